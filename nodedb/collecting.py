@@ -27,6 +27,13 @@ if TYPE_CHECKING:
     from nodedb.schedule import Schedule, Timer
 
 BATCH: Final = 2000
+PIECE: Final = 125
+"""Of a batch, between two looks at the clock."""
+STEP_SECONDS: Final = 0.005
+TIME_SHARE: Final = 0.2
+"""Of a process's time, for all its groups together; unless the disk is short of room."""
+COUNTED_SECONDS_MAX: Final = 0.2
+"""A step that has taken longer was held up by something else."""
 ROUNDS_PER_TTL: Final = 4
 PAUSE_SECONDS: Final = 0.05
 REPLICATED_TTL_SECONDS_MIN: Final = 10
@@ -117,8 +124,13 @@ class Collection:
         *,
         line_at: Callable[[int], int] | None = None,
         horizon: Horizon | None = None,
+        amid_round: set[Collection] | None = None,
     ) -> None:
-        """``line_at`` turns a time of the clock into one of the timestamps (milliseconds)."""
+        """``line_at`` turns a time of the clock into one of the timestamps (milliseconds).
+
+        ``amid_round`` is one set for all groups of a process, which share ``TIME_SHARE`` by it.
+        """
+        self._amid_round = set() if amid_round is None else amid_round
         self._horizon = horizon or Horizon()
         self._line_at = line_at or int
         self._transactions = transactions
@@ -149,6 +161,7 @@ class Collection:
     def stop(self) -> None:
         """Collect no more: the replica is removed."""
         self._is_stopped = True
+        self._amid_round.discard(self)
         if self._next_round is not None:
             self._next_round.cancel()
             self._next_round = None
@@ -175,15 +188,37 @@ class Collection:
             # It would run after what a long commit replaces, none of which may go yet.
             self._schedule.later(PAUSE_SECONDS, partial(self._step, position))
             return
+        began = self._clock.monotonic()
         try:
-            following, _ = self._transactions.collect(position, BATCH)
+            following, count = self._collect_until(position, began + STEP_SECONDS)
         except StorageError:
             return  # The engine is closed, or has failed: the node stops.
         if following is None:
+            self._amid_round.discard(self)
             self.schedule_rounds()
         else:
-            pause = HURRIED_PAUSE_SECONDS if self._is_hurried else PAUSE_SECONDS
+            self._amid_round.add(self)
+            pause = self._pause_after(count, self._clock.monotonic() - began)
             self._schedule.later(pause, partial(self._step, following))
+
+    def _collect_until(self, position: bytes, deadline: float) -> tuple[bytes | None, int]:
+        """Go over a batch, or as much as there is time for; returns where to go on, and how much.
+
+        Versions of scattered rows take many times as long as those of neighbours.
+        """
+        limit = BATCH if self._is_hurried else PIECE
+        for count in range(limit, BATCH + 1, limit):
+            following, _ = self._transactions.collect(position, limit)
+            if following is None or self._clock.monotonic() > deadline:
+                return following, count
+            position = following
+        return position, BATCH
+
+    def _pause_after(self, count: int, seconds: float) -> float:
+        if self._is_hurried:
+            return HURRIED_PAUSE_SECONDS
+        cycle = min(seconds, COUNTED_SECONDS_MAX) * len(self._amid_round) / TIME_SHARE
+        return max(PAUSE_SECONDS * count / BATCH, cycle - seconds)
 
     def _raise_watermark(self) -> Waiter[int] | None:
         """Propose a watermark ``ttl_seconds`` behind now.

@@ -120,6 +120,7 @@ class NodeData:
         self.transactions.timestamps.follow(self.line_clock)
         ttl_seconds = config.gc_ttl_seconds
         self.horizon = Horizon()
+        self._amid_round: set[Collection] = set()
         self.collections = [
             Collection(
                 self.transactions,
@@ -128,6 +129,7 @@ class NodeData:
                 ttl_seconds,
                 line_at=self._line_at,
                 horizon=self.horizon,
+                amid_round=self._amid_round,
             )
         ]
 
@@ -185,6 +187,7 @@ class NodeData:
             max(self._config.gc_ttl_seconds, REPLICATED_TTL_SECONDS_MIN),
             line_at=self._line_at,
             horizon=self.horizon,
+            amid_round=self._amid_round,
         )
         self.collections.append(collection)
         collection.schedule_rounds()
