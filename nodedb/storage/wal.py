@@ -58,8 +58,6 @@ CACHE_BYTES_MAX_DEFAULT: Final = 16 * 1024 * 1024
 _REWRITE_DIVISOR: Final = 4
 # Copying an entry may take a read of the disk, however short it is.
 _ENTRY_WEIGHT_BYTES: Final = 2048
-# This part of a step is copied at once: it may all be entries of a few bytes.
-_AT_ONCE_DIVISOR: Final = 32
 # Zeros written ahead in one step, for which flushes wait.
 _FILL_BYTES: Final = 1024 * 1024
 # At least the bytes of a group's hard state and base, which a rewritten segment may hold.
@@ -396,15 +394,15 @@ class Wal:
         (rule 58). Raises as ``flush`` does: StorageFull before anything was collected for that
         batch, so that flushes that fit go on. Call it after each commit of the engine.
 
-        Of many entries a call copies ``step_bytes`` for each full segment behind theirs; so none
-        while they are young, and most likely to be compacted soon.
+        With ``step_bytes`` a call copies so much of entries for each full segment behind theirs;
+        so none while they are young, and most likely to be compacted soon.
         """
         self._prepare_change()
         freed = 0
         live = self._segments.live
         while len(live) > 1 and self._is_worth_recycling(live[0]):
             oldest = live[0]
-            if oldest.live_bytes > step_bytes // _AT_ONCE_DIVISOR:
+            if oldest.live_bytes and step_bytes < sys.maxsize:
                 if step_bytes and len(live) > 2:
                     self._rewrite_some(oldest, step_bytes * (len(live) - 2))
                 if oldest.live_bytes:
@@ -626,20 +624,28 @@ class Wal:
         self._rewritten_groups.clear()
 
     def _entries_in(self, oldest: Segment, step_bytes: int) -> list[tuple[int, int]]:
-        """Return (group, position) of a segment's entries, until they weigh so much."""
+        """Return (group, position) of a segment's entries, until they weigh so much.
+
+        Or until so much has to be read for them: a batch is checked as a whole.
+        """
         found: list[tuple[int, int]] = []
-        left = oldest.live_bytes
+        left, read_bytes = oldest.live_bytes, step_bytes
+        read: WalBatch | None = None
         for group_id, group in self._groups.items():
             if not left or group_id in self._rewritten_groups:
                 continue
             before = left
             for position, (batch, _, length) in enumerate(group.places):
-                if batch.segment is oldest:
-                    found.append((group_id, position))
-                    left -= ENTRY_HEADER_BYTES + length
-                    step_bytes -= _ENTRY_WEIGHT_BYTES + length
-                    if step_bytes <= 0:
-                        return found
+                if batch.segment is not oldest:
+                    continue
+                is_unread = batch is not read and group.payloads[position] is None
+                if step_bytes <= 0 or (is_unread and read_bytes <= 0):
+                    return found
+                if is_unread:
+                    read, read_bytes = batch, read_bytes - batch.payload_bytes
+                found.append((group_id, position))
+                left -= ENTRY_HEADER_BYTES + length
+                step_bytes -= _ENTRY_WEIGHT_BYTES + length
             if left == before:
                 self._rewritten_groups.add(group_id)
         return found

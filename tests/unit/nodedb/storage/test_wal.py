@@ -505,7 +505,7 @@ class TestRecycling:
         before = wal.segments()
         assert (wal.recycle(20_000), wal.segments()) == (0, before)
         for group in (2, 3):
-            wal.compact(group, 39)
+            wal.compact(group, 40)
         assert wal.recycle(20_000) == 1
 
     @pytest.mark.parametrize(("segment_count", "left"), [(3, [70, 60, 50]), (4, [60, 40, 20])])
@@ -521,6 +521,17 @@ class TestRecycling:
         for group in (2, 3):
             expected = [(index, 1, payload(group, index)) for index in range(1, 41)]
             assert open_wal(disk).entries(group, 1, 41) == expected
+
+    def test_a_step_counts_the_batches_that_it_has_to_read(self):
+        wal = open_wal(SimulatedDisk(1), cache_bytes_max=1)
+        while len(wal.segments()) < 3:
+            append(wal, 1, wal.last_index(1) + 1, size=12_000)
+            append(wal, 2, wal.last_index(2) + 1)
+            wal.flush()
+        wal.compact(1, wal.last_index(1))
+        before = wal.segments()[0].live_bytes
+        assert wal.recycle(20_000) == 0
+        assert before - wal.segments()[0].live_bytes == 2 * (wal_format.ENTRY_HEADER_BYTES + 20)
 
     def test_a_segment_opened_in_vain_leaves_no_gap(self):
         disk = SimulatedDisk(1)
