@@ -17,7 +17,7 @@ Limits and differences: Statistics views
   ``pg_stat_database``.
 * ``idle_in_transaction_time``: grows when a block ends.
 * ``pg_stat_bgwriter``: a checkpoint is a commit of the storage engine; ``buffers_checkpoint`` is
-  its changes in 8 kB.
+  its changes in 8 kB. Only members of a cluster count ``checkpoint_write_time``.
 * ``pg_stat_wal``: entries proposed; bytes and flushes of all replicas' logs.
 * ``pg_stat_user_functions``: with ``track_functions``; SQL functions that are inlined do not count.
 * ``pg_stat_progress_copy``, ``_analyze``, ``_vacuum``, ``_create_index``: the phase, and for COPY
