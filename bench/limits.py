@@ -4,6 +4,7 @@ For root, by control groups of version 1 that are made for the purpose and remov
 """
 
 import contextlib
+import os
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
@@ -34,3 +35,8 @@ def _remove(folder: Path) -> None:
         with contextlib.suppress(ProcessLookupError):
             (CONTROL_GROUPS / "cgroup.procs").write_text(process_id)
     folder.rmdir()
+
+
+def stolen_seconds() -> float:
+    """Return how long the cores of this virtual machine, together, have waited for their host."""
+    return int(Path("/proc/stat").read_text().split()[8]) / os.sysconf("SC_CLK_TCK")

@@ -4,7 +4,9 @@ Each process is held to a quarter of a core (1 ms in 4; for root, by control gro
 stands for several. 96 clients of pgbench, prepared, are spread over all nodes. Both sides of a
 comparison run at once and are measured in turn. Printed are medians, their ratio beside its target,
 the CPU time that all processes of a side take for one operation, and the lowest and the highest
-ratio of a round: a target between these two is neither surely met nor surely missed.
+ratio of a round: a target between these two is neither surely met nor surely missed. ``stolen`` are
+the cores that the host of a virtual machine withheld while the larger side ran. That side needs most
+of two cores and the smaller one does not, so what is stolen lowers the ratio.
 
 | comparison | larger | smaller |
 | --- | --- | --- |
@@ -46,7 +48,7 @@ from typing import Any, NamedTuple
 
 import psycopg
 
-from bench.limits import limited
+from bench.limits import limited, stolen_seconds
 from bench.servers import Server, Unavailable, cpu_seconds, find_program
 from bench.side_by_side import ROOT, machine, write_report
 from tests.e2e.cluster_process import ClusterProcess, wait_for
@@ -98,6 +100,7 @@ class Throughput(NamedTuple):
     rate: float
     cpu_us: float = 0.0
     busiest: float = 0.0
+    stolen_cores: float = 0.0
 
 
 Rounds = list[list[Throughput]]
@@ -216,10 +219,12 @@ def measure(
         with limited(ids, options.cores, PERIOD_US):
             time.sleep(0.5)
             before = [cpu_seconds(each) for each in ids]
+            stolen_before = stolen_seconds()
             time.sleep(seconds)
+            stolen = (stolen_seconds() - stolen_before) / seconds
             used = [cpu_seconds(each) - start for each, start in zip(ids, before, strict=True)]
             rate = sum(load.result() for load in loads)
-    return Throughput(rate, sum(used) * 1e6 / (rate * seconds), max(used) / sum(used))
+    return Throughput(rate, sum(used) * 1e6 / (rate * seconds), max(used) / sum(used), stolen)
 
 
 def _rate(command: list[str], script: str, server: Server, seconds: int) -> float:
@@ -293,6 +298,7 @@ def report(name: str, row: str, rounds: Rounds) -> dict[str, Any]:
     if smaller.cpu_us:
         line += f"{larger.cpu_us:>9.0f} /{smaller.cpu_us:>5.0f}"
         line += f" = {larger.cpu_us / smaller.cpu_us:.2f}{larger.busiest:>9.0%}"
+        line += f"{larger.stolen_cores:>8.2f}"
         line += f"{min(ratios):>7.2f} to {max(ratios):.2f}"
     print(line, flush=True)
     sides = {"larger": larger._asdict(), "smaller": smaller._asdict()}
@@ -329,7 +335,7 @@ def main() -> int:
     options.folder.mkdir(parents=True, exist_ok=True)
     before = machine()
     print(
-        f"{'larger':>29}   smaller  ratio target   CPU us per operation  busiest   rounds",
+        f"{'larger':>29}   smaller  ratio target   CPU us per operation  busiest  stolen   rounds",
         flush=True,
     )
     try:
