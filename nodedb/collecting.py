@@ -2,6 +2,9 @@
 
 The watermark is an entry of the group's log, so the leader raises it; each replica removes for
 itself what it allows.
+
+A round goes at a leisurely pace, which writers can outrun. So once it has lasted as long as the
+wait between two rounds, each new version adds to a debt, which is paid with up to half the time.
 """
 
 from __future__ import annotations
@@ -31,7 +34,9 @@ PIECE: Final = 125
 """Of a batch, between two looks at the clock."""
 STEP_SECONDS: Final = 0.005
 TIME_SHARE: Final = 0.2
-"""Of a process's time, for all its groups together; unless the disk is short of room."""
+"""Of a process's time, for all its groups together; unless in debt, or short of room."""
+DEBT_PER_VERSION: Final = 4
+"""Versions to go over for each new one. With two or fewer, each round may outlast the last."""
 COUNTED_SECONDS_MAX: Final = 0.2
 """A step that has taken longer was held up by something else."""
 ROUNDS_PER_TTL: Final = 4
@@ -141,6 +146,10 @@ class Collection:
         self._is_stopped = False
         self._next_round: Timer | None = None
         """The wait between two rounds."""
+        self._round_began = self._step_due = 0.0
+        self._version_count: int | None = None
+        """Of the group, after the last step of a round that is overdue."""
+        self._debt = 0
 
     @property
     def _ttl(self) -> int:
@@ -153,10 +162,13 @@ class Collection:
             REPLICATED_TTL_SECONDS_MIN if is_replicated else HURRIED_TTL_SECONDS, self._ttl_seconds
         )
 
+    @property
+    def _interval(self) -> float:
+        return max(self._ttl / ROUNDS_PER_TTL, 1.0)
+
     def schedule_rounds(self) -> None:
         """Collect again and again, ``ROUNDS_PER_TTL`` times in each ``ttl_seconds``."""
-        interval = max(self._ttl / ROUNDS_PER_TTL, 1.0)
-        self._next_round = self._schedule.later(interval, self._begin_round)
+        self._next_round = self._schedule.later(self._interval, self._begin_round)
 
     def stop(self) -> None:
         """Collect no more: the replica is removed."""
@@ -179,6 +191,8 @@ class Collection:
         self._next_round = None
         self._transactions.group.collection_round += 1
         self._raise_watermark()
+        self._round_began, self._debt = self._clock.monotonic(), 0
+        self._version_count = None
         self._step(b"\0")
 
     def _step(self, position: bytes) -> None:
@@ -186,39 +200,64 @@ class Collection:
             return
         if self._transactions.group.unseen_timestamp and not self._is_hurried:
             # It would run after what a long commit replaces, none of which may go yet.
-            self._schedule.later(PAUSE_SECONDS, partial(self._step, position))
+            self._step_later(PAUSE_SECONDS, position)
             return
         began = self._clock.monotonic()
+        self._amid_round.add(self)
         try:
-            following, count = self._collect_until(position, began + STEP_SECONDS)
+            if self._version_count is not None:
+                self._debt += DEBT_PER_VERSION * max(self._count() - self._version_count, 0)
+            following, count = self._collect_until(position, began + self._step_seconds(began))
+            is_overdue = began > self._round_began + self._interval
+            self._version_count = self._count() if is_overdue else None
         except StorageError:
             return  # The engine is closed, or has failed: the node stops.
         if following is None:
             self._amid_round.discard(self)
             self.schedule_rounds()
         else:
-            self._amid_round.add(self)
-            pause = self._pause_after(count, self._clock.monotonic() - began)
-            self._schedule.later(pause, partial(self._step, following))
+            self._debt = max(self._debt - count, 0)
+            self._step_later(self._pause_after(count, self._clock.monotonic() - began), following)
+
+    def _step_later(self, pause: float, position: bytes) -> None:
+        self._step_due = self._clock.monotonic() + pause
+        self._schedule.later(pause, partial(self._step, position))
+
+    def _count(self) -> int:
+        """Count the newest versions too: they are garbage once their table is dropped."""
+        group = self._transactions.group
+        return group.rows.count() + group.history.count()
+
+    @property
+    def _steps_between(self) -> int:
+        """How many steps' time lies between two of a group, if all groups together take half."""
+        return 2 * len(self._amid_round) - 1
+
+    def _step_seconds(self, now: float) -> float:
+        """In debt, make up for coming late: a turn of the loop has one step, however long it is."""
+        late = min(now - self._step_due, COUNTED_SECONDS_MAX) if self._debt else 0.0
+        return STEP_SECONDS + late / self._steps_between
 
     def _collect_until(self, position: bytes, deadline: float) -> tuple[bytes | None, int]:
-        """Go over a batch, or as much as there is time for; returns where to go on, and how much.
+        """Go over a batch or the debt, while there is time; returns where to go on, and how much.
 
         Versions of scattered rows take many times as long as those of neighbours.
         """
         limit = BATCH if self._is_hurried else PIECE
-        for count in range(limit, BATCH + 1, limit):
+        for count in range(limit, max(BATCH, self._debt) + limit, limit):
             following, _ = self._transactions.collect(position, limit)
             if following is None or self._clock.monotonic() > deadline:
                 return following, count
             position = following
-        return position, BATCH
+        return position, count
 
     def _pause_after(self, count: int, seconds: float) -> float:
         if self._is_hurried:
             return HURRIED_PAUSE_SECONDS
+        if self._debt:
+            return STEP_SECONDS * self._steps_between
         cycle = min(seconds, COUNTED_SECONDS_MAX) * len(self._amid_round) / TIME_SHARE
-        return max(PAUSE_SECONDS * count / BATCH, cycle - seconds)
+        return max(PAUSE_SECONDS * min(count / BATCH, 1), cycle - seconds)
 
     def _raise_watermark(self) -> Waiter[int] | None:
         """Propose a watermark ``ttl_seconds`` behind now.
