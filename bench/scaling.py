@@ -5,8 +5,8 @@ stands for several. 96 clients of pgbench, prepared, are spread over all nodes. 
 comparison run at once and are measured in turn. Printed are medians, their ratio beside its target,
 the CPU time that all processes of a side take for one operation, and the lowest and the highest
 ratio of a round: a target between these two is neither surely met nor surely missed. ``stolen`` are
-the cores that the host of a virtual machine withheld while the larger side ran. That side needs most
-of two cores and the smaller one does not, so what is stolen lowers the ratio.
+the cores that the host of a virtual machine withheld while the larger side ran. That side needs
+most of two cores and the smaller one does not, so what is stolen lowers the ratio.
 
 | comparison | larger | smaller |
 | --- | --- | --- |
