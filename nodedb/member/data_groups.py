@@ -26,7 +26,7 @@ from nodedb.member.touching import Touching
 from nodedb.member.wait_calls import WaitCalls
 from nodedb.txn.distributed import Coordinator
 from nodedb.txn.local_groups import LocalGroups
-from nodedb.txn.requests import forget_old
+from nodedb.txn.requests import RequestSweep
 from nodedb.txn.router import Router
 from nodedb.txn.routing import Routing
 
@@ -41,7 +41,7 @@ if TYPE_CHECKING:
 
 _LOGGER: Final = logging.getLogger("nodedb.groups")
 TICK_SECONDS: Final = 0.25
-FORGET_TICKS: Final = 40
+SWEEP_TICKS: Final = 240
 
 
 class DataGroups:
@@ -102,6 +102,7 @@ class DataGroups:
         self.replicas = LocalReplicas(*own, self.router, stored, self._make_leader, statement_count)
         self.mover = VshardMover(*own, self.router, stored.groups)
         self._touching = Touching(*own, self.router)
+        self._request_sweep = RequestSweep(transactions, self.router.has_lease)
         self._groups = stored.groups
 
     def start(self) -> None:
@@ -170,5 +171,5 @@ class DataGroups:
         self._touching.tick()
         self.mover.tick()
         self._tick_count += 1
-        if self._tick_count % FORGET_TICKS == 0 and self._member.leadership.has_lease:
-            forget_old(self._transactions)
+        if self._tick_count % SWEEP_TICKS == 0:
+            self._request_sweep.begin_round()

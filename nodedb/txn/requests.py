@@ -10,22 +10,30 @@ next node that leads it finds decision and answer together (PROTOCOL rule 17).
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from cluster.metadata.oracle import pack_timestamp
+from nodedb.errors import StorageError
 from nodedb.kv.completions import KEPT_MS
 from nodedb.kv.effects import RowWrites, encode_effects
 from nodedb.kv.keys import HEADER, REQUEST_STORAGE_ID, index_prefix, prefix_range, vshard_of
+from sql.errors import SqlError
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from nodedb.kv.completions import CompletionRecord
     from nodedb.kv.group import DataGroup
     from nodedb.txn.running import RunningTransactions
     from nodedb.txn.transaction import Transaction
+    from nodedb.waiter import Waiter
 
 _PREFIX: Final = index_prefix(REQUEST_STORAGE_ID, 1)
+_END: Final = prefix_range(_PREFIX)[1]
 _KNOWN: Final = b"\x01"
-_BATCH_ROWS: Final = 1000
+BATCH_ROWS: Final = 1000
+PAUSE_SECONDS: Final = 0.01
 
 
 def _key(origin: int, number: int) -> bytes:
@@ -53,18 +61,54 @@ def covers(group: DataGroup, since: int) -> bool:
     return since > group.last_timestamp - pack_timestamp(KEPT_MS)
 
 
-def forget_old(manager: RunningTransactions) -> int:
-    """Remove records that nobody asks for any more, some at a time; returns how many."""
-    group = manager.group
-    oldest = group.last_timestamp - 2 * pack_timestamp(KEPT_MS)
-    items = group.rows.scan(*prefix_range(_PREFIX), _BATCH_ROWS, False)  # noqa: FBT003  its signature
-    old = [
-        (vshard, key, b"")
-        for key, value in items
-        for timestamp, vshard in [HEADER.unpack_from(value)]
-        if len(value) > HEADER.size and timestamp < oldest
-    ]
-    if old:
-        effects = RowWrites(manager.allocate_timestamp(), 0, old)
-        manager.replicator.propose(group.group_id, encode_effects(effects), effects)
-    return len(old)
+class RequestSweep:
+    """Removes the records that nobody asks for any more, by rounds over all of them.
+
+    A round passes what it cannot remove: young records, and tombstones that await collection.
+    ``has_lease`` tells whether this process leads the metadata group and the first data group.
+    """
+
+    def __init__(self, manager: RunningTransactions, has_lease: Callable[[], bool]) -> None:
+        self._manager = manager
+        self._has_lease = has_lease
+        self._is_amid_round = False
+
+    def begin_round(self) -> None:
+        """Go over all records, unless that is under way."""
+        if not self._is_amid_round:
+            self._step(_PREFIX)
+
+    def _step(self, start: bytes) -> None:
+        self._is_amid_round = False
+        if not self._has_lease():
+            return
+        try:
+            items = self._manager.group.rows.scan(start, _END, BATCH_ROWS)
+            removed = self._remove_old(items)
+        except (SqlError, StorageError):
+            return  # The disk is full, or the node stops.
+        if len(items) == BATCH_ROWS:
+            self._is_amid_round = True
+            step = partial(self._step, items[-1][0] + b"\0")
+
+            def go_on() -> None:
+                self._manager.schedule.later(PAUSE_SECONDS, step)
+
+            if removed is None:
+                go_on()
+            else:
+                removed.on_done(go_on)
+
+    def _remove_old(self, items: list[tuple[bytes, bytes]]) -> Waiter[int] | None:
+        manager = self._manager
+        oldest = manager.group.last_timestamp - 2 * pack_timestamp(KEPT_MS)
+        old = [
+            (vshard, key, b"")
+            for key, value in items
+            for timestamp, vshard in [HEADER.unpack_from(value)]
+            if len(value) > HEADER.size and timestamp < oldest
+        ]
+        if not old or not (now := manager.timestamps.sample()):
+            return None
+        effects = RowWrites(now, 0, old)
+        return manager.replicator.propose(manager.group.group_id, encode_effects(effects), effects)
