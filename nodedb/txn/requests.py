@@ -10,6 +10,7 @@ next node that leads it finds decision and answer together (PROTOCOL rule 17).
 
 from __future__ import annotations
 
+import logging
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
@@ -29,6 +30,7 @@ if TYPE_CHECKING:
     from nodedb.txn.transaction import Transaction
     from nodedb.waiter import Waiter
 
+_LOGGER: Final = logging.getLogger("nodedb.groups")
 _PREFIX: Final = index_prefix(REQUEST_STORAGE_ID, 1)
 _END: Final = prefix_range(_PREFIX)[1]
 _KNOWN: Final = b"\x01"
@@ -85,19 +87,23 @@ class RequestSweep:
         try:
             items = self._manager.group.rows.scan(start, _END, BATCH_ROWS)
             removed = self._remove_old(items)
-        except (SqlError, StorageError):
-            return  # The disk is full, or the node stops.
-        if len(items) == BATCH_ROWS:
-            self._is_amid_round = True
-            step = partial(self._step, items[-1][0] + b"\0")
+        except (SqlError, StorageError) as error:
+            self._go_on(None, error)
+            return
+        self._is_amid_round = True
+        following = items[-1][0] + b"\0" if len(items) == BATCH_ROWS else None
+        if removed is None:
+            self._go_on(following, None)
+        else:
+            removed.on_done(lambda: self._go_on(following, removed.error))
 
-            def go_on() -> None:
-                self._manager.schedule.later(PAUSE_SECONDS, step)
-
-            if removed is None:
-                go_on()
-            else:
-                removed.on_done(go_on)
+    def _go_on(self, start: bytes | None, error: BaseException | None) -> None:
+        if error is not None:
+            _LOGGER.warning("old answers to requests stay until the next round: %s", error)
+        if error is not None or start is None:
+            self._is_amid_round = False
+        else:
+            self._manager.schedule.later(PAUSE_SECONDS, partial(self._step, start))
 
     def _remove_old(self, items: list[tuple[bytes, bytes]]) -> Waiter[int] | None:
         manager = self._manager

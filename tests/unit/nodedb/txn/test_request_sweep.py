@@ -5,6 +5,7 @@ import pytest
 from nodedb.kv.completions import KEPT_MS, CompletionRecord
 from nodedb.kv.replicator import Replicator
 from nodedb.txn import requests
+from nodedb.waiter import Waiter
 from sql.errors import DiskFull
 from tests.unit.nodedb.txn.simulation import SimulatedNode
 
@@ -64,15 +65,23 @@ def test_a_round_ends_with_the_lease() -> None:
     assert count_kept(node, 1) == 0
 
 
-def test_a_full_disk_leaves_the_records_to_the_next_round(monkeypatch: pytest.MonkeyPatch) -> None:
-    def refuse(*_: object) -> None:
-        raise DiskFull("no room")
+@pytest.mark.parametrize("when", ["proposed", "flushed"])
+def test_a_full_disk_is_logged_and_leaves_the_records_to_the_next_round(
+    when: str, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    def refuse(*_: object) -> Waiter[int]:
+        if when == "proposed":
+            raise DiskFull("no room")
+        entry: Waiter[int] = Waiter()
+        node.schedule.soon(lambda: entry.set_error(DiskFull("no room")))
+        return entry
 
     node = with_old_and_young(2, 1)
     sweep = requests.RequestSweep(node.transactions, lambda: True)
     with monkeypatch.context() as patch:
-        patch.setattr(Replicator, "check_size", refuse)
+        patch.setattr(Replicator, "propose", refuse)
         run_round(node, sweep)
+    assert caplog.messages == ["old answers to requests stay until the next round: no room"]
     assert count_kept(node, 2) == COUNT
     run_round(node, sweep)
     assert count_kept(node, 2) == 0
