@@ -58,6 +58,7 @@ from nodedb.kv.fault_points import PassPlace, fault_points, pass_no_step, pass_n
 from nodedb.log import set_node
 from nodedb.member.links import RaftLinks
 from nodedb.member.processor import ProcessorWatch
+from nodedb.member.temporary_schemas import TemporarySchemas
 from nodedb.member.timekeeping import Timekeeping
 from nodedb.memory import (
     MemoryReturn,
@@ -234,6 +235,7 @@ class NodeServer:
         else:
             self.sessions.schema_changes.resume()
             self._scheduler.resume()
+            TemporarySchemas(self.sessions).run()
             if config.fault_injection and os.environ.get(FAULT_FORWARD):
                 forward_to_itself(self.sessions, self._sql_settings())
         await self._start_sql()

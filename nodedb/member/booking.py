@@ -63,6 +63,7 @@ class Booking:
             lambda: [self._locks.keeper.locks] if self._locks.keeper else []
         )
         self._member.supervisor.repeat("book", TICK_SECONDS, self._tick)
+        self._temporary.run()
 
     # This process's life
 
@@ -129,7 +130,6 @@ class Booking:
     def _tick(self) -> None:
         if self._locks.book is not None:
             self._locks.book.tick()
-            self._temporary.tick()
         if self._locks.book is not None and self._locks.book.is_awaited:
             # Asking renews the lease, by which a silent leader of sleeping groups is found out.
             _ = self._lives.may_serve

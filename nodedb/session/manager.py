@@ -25,7 +25,7 @@ from nodedb.variables.client_socket import SocketVariables
 from nodedb.variables.newer_variables import known_here
 from nodedb.variables.settings import node_setting_text
 from nodedb.views.lock_rows import SessionLockNames
-from sql.catalog.descriptor import Database
+from sql.catalog.descriptor import SUPERUSER_ID, Database
 from sql.errors import (
     CannotConnectNow,
     InsufficientPrivilege,
@@ -306,14 +306,8 @@ class SessionManager(NodeServices[SessionContext]):
         """Make an unlisted session of a table's owner, with the search path of who waits for it."""
         owner = self.metadata.catalog.role_by_id(table.owner)
         assert owner is not None, table.owner
-        client = ClientIdentity(
-            process_id=process_id or self.take_process_id(),
-            secret_key=secrets.randbits(32),
-            user_id=owner.id,
-            database_id=self.catalog_for(table).database_id,
-            peer="",
-            server_address="",
-            connected_at=sql_timestamp(self.clock.wall_us()),
+        client = self._without_connection(
+            process_id or self.take_process_id(), owner, self.catalog_for(table).database_id
         )
         defaults = self._start_settings(owner, client.database_id)
         if (waiting := self.find_session(process_id)) is not None:
@@ -321,6 +315,33 @@ class SessionManager(NodeServices[SessionContext]):
         session = self._open(client, defaults, self.executor_leadership, None, interrupts).context
         session.restriction = roles.MAINTENANCE
         return session
+
+    def open_for_upkeep(self, database_id: int, variables: dict[str, str]) -> Session:
+        """Make a superuser's session for the node's own work in a database that exists.
+
+        Limits on connections, and the variables stored for role and database, are for clients.
+        """
+        catalog = self.metadata.catalog
+        database, role = catalog.get(database_id), catalog.role_by_id(SUPERUSER_ID)
+        assert isinstance(database, Database), database_id
+        assert role is not None
+        client = self._without_connection(self._process_id_in(database), role, database_id)
+        defaults = self._start_settings(role, database_id) | variables
+        opened = self._open(client, defaults, self.executor_leadership)
+        self.sessions[client.process_id] = opened.context
+        self.census.note(client.process_id, role_id=role.id, database_id=database_id)
+        return opened
+
+    def _without_connection(self, process_id: int, role: Role, database_id: int) -> ClientIdentity:
+        return ClientIdentity(
+            process_id=process_id,
+            secret_key=secrets.randbits(32),
+            user_id=role.id,
+            database_id=database_id,
+            peer="",
+            server_address="",
+            connected_at=sql_timestamp(self.clock.wall_us()),
+        )
 
     def _needed_snapshots(self, transaction: Transaction, earliest: float) -> list[int]:
         """Return the timestamps that a transaction may still read at.
