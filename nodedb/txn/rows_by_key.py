@@ -30,8 +30,13 @@ async def rows_by_key(
     if not found:
         return [[] for _ in keys]
     indexed = [k.position for k in index.index.keys] if index else table.clustering_key
-    positions = indexed[: len(keys[0])]
-    if columns is not None:
+    width = len(keys[0])
+    positions = indexed[:width]
+    make_key = None
+    if -1 in positions:  # An expression, which may need any column.
+        (make_key,) = (maker.make for maker in access.makers if maker.index_id == index_id)
+        columns = None
+    elif columns is not None:
         columns |= set(positions)
     spans = [KeySpan(key, key) for key in keys if None not in key]
     cursor: Cursor
@@ -41,5 +46,7 @@ async def rows_by_key(
         cursor = store.scan_index(access, index_id, spans, columns=columns)
     while rows := await cursor.next_batch():
         for row in rows:
-            found[space.partial(tuple([row[at] for at in positions]))].append(row)
+            key = tuple([row[at] for at in positions]) if make_key is None else make_key(row)
+            assert key is not None, "a row that the index has found satisfies its predicate"
+            found[space.partial(key[:width])].append(row)
     return [[] if None in key else found[space.partial(key)] for key in keys]
