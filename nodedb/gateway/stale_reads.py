@@ -52,6 +52,9 @@ class ClosedSource(Protocol):
     async def catch_up(self, timestamp: int) -> None:
         """Wait a moment for a timestamp to be usable."""
 
+    async def catch_up_to_moment(self, seconds_ago: float) -> None:
+        """Wait a while for this node's replicas to have all that was acknowledged so long ago."""
+
     def usable(self) -> Collection[int]:
         """Return up to which timestamp this node's replica of each group serves; 0: none."""
 

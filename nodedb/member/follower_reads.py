@@ -58,6 +58,7 @@ INTEREST_SECONDS: Final = 10.0
 """So long after the last stale read a node goes on asking."""
 KEEP_UP_SECONDS: Final = 1.0
 CATCH_UP_SECONDS: Final = 0.1
+APPLIED_SECONDS: Final = 2.0
 HURRIED_SECONDS: Final = 0.02
 POLL_SECONDS: Final = 0.002
 """How long a session waits for its replicas, and how often the node asks, and looks, meanwhile."""
@@ -157,8 +158,20 @@ class FollowerReads:
 
     async def catch_up(self, timestamp: int) -> None:
         """Ask at once, and wait a moment for a timestamp to be closed everywhere."""
-        deadline = self._now() + CATCH_UP_SECONDS
-        while min(self.usable()) < timestamp and self._now() < deadline:
+        await self._hurry(lambda: min(self.usable()) >= timestamp, self._now() + CATCH_UP_SECONDS)
+
+    async def catch_up_to_moment(self, seconds_ago: float) -> None:
+        """Wait until the replicas here have applied all that was acknowledged so long ago.
+
+        It gives up ``APPLIED_SECONDS`` after that moment, as when a group has no leader.
+        """
+        moment = self._now() - seconds_ago
+        await self._hurry(
+            lambda: self.age(min(self.usable())) <= self._now() - moment, moment + APPLIED_SECONDS
+        )
+
+    async def _hurry(self, is_done: Callable[[], bool], deadline: float) -> None:
+        while not is_done() and self._now() < deadline:
             if self._now() >= self._asked_at + HURRIED_SECONDS:
                 self._ask_oracle()
             await self._transactions.pause(POLL_SECONDS)

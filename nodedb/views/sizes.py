@@ -30,7 +30,14 @@ _PREFIX_BYTES: Final = 6
 async def stored_bytes(
     session: SessionContext, relation_ids: Iterable[int], *, with_long_values: bool
 ) -> int:
-    """Return the bytes of some tables, indexes and sequences together."""
+    """Return the bytes of some tables, indexes and sequences together.
+
+    A follower applies a commit after its client was answered. So the replicas here first catch up
+    with the start of the statement, which takes one wait however many relations it measures.
+    """
+    source = session.node.stale_reads.source
+    if source is not None and session.node.transactions.has_lives and not session.is_stale_read:
+        await source.catch_up_to_moment((session.now() - session.query_start) / 1e6)
     sizes = await bytes_of_each(session, relation_ids, with_long_values=with_long_values)
     return sum(sizes)
 
