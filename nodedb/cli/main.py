@@ -217,10 +217,27 @@ def main(arguments: Sequence[str] | None = None) -> int:
     given = sys.argv[1:] if arguments is None else arguments
     known = {*_MODULES, "start", "version"}
     only = given[0] if given and given[0] in known else ""
-    parsed = _parser(only).parse_args(given)
+    parser = _parser(only)
+    if (group := _command_group(parser, given)) is not None:
+        group.print_help()
+        return 0
+    parsed = parser.parse_args(given)
     if parsed.command == "start":
         return _start(parsed, given)
     return _run_command(parsed)
+
+
+def _command_group(
+    parser: argparse.ArgumentParser, words: Sequence[str]
+) -> argparse.ArgumentParser | None:
+    """Return the parser of ``nodedb`` or ``nodedb node`` if the words name none of its commands."""
+    for action in parser._actions:  # noqa: SLF001  argparse has no public way to its subparsers
+        if isinstance(action.choices, dict):
+            if not words:
+                return parser
+            if words[0] in action.choices:
+                return _command_group(action.choices[words[0]], words[1:])
+    return None
 
 
 def _run_command(parsed: argparse.Namespace) -> int:

@@ -59,6 +59,8 @@ def add_parser(commands: Any) -> None:
     ready = actions.add_parser("ready", help="exit status 0 if a node is ready, for health checks")
     add_url(ready, what="http://... of the node")
     ready.add_argument("--local", action="store_true", help="the node on this machine")
+    ready.add_argument("--wait", action="store_true", help="until it is, as after its start")
+    _add_timeout(ready)
     ready.set_defaults(act=_ready)
     drain = actions.add_parser("drain", help="take a node out of service in order, and stop it")
     add_url(drain, what="http://... of the node")
@@ -305,14 +307,28 @@ def _store_info(store: Path, secret_file: str | None) -> dict[str, Any]:
 
 def _ready(arguments: argparse.Namespace) -> int:
     """Ask whether the node is ready; status 1 and the reasons if it is not."""
-    from nodedb.cli.http_client import ask  # noqa: PLC0415  only this command
-
     url = _node_url(arguments)
-    answer = ask(url, "/health/ready")
-    if answer.status != 200:
-        reasons = answer.body.get("reasons") or [_sentence(answer.body)]
-        raise CommandFailed(f"{url} is not ready: {'; '.join(map(str, reasons))}")
+    patience = arguments.timeout if arguments.wait else 0.0
+    deadline = time.monotonic() + patience  # noqa: TID251  the operator's wait
+    while reason := _why_not_ready(url):
+        if time.monotonic() >= deadline:  # noqa: TID251  the operator's wait
+            raise CommandFailed(reason)
+        time.sleep(_POLL_SECONDS)
     return 0
+
+
+def _why_not_ready(url: str) -> str:
+    """Return a sentence for the operator, or "" if the node is ready."""
+    from nodedb.cli.http_client import Unreachable, ask  # noqa: PLC0415  only commands over HTTP
+
+    try:
+        answer = ask(url, "/health/ready")
+    except Unreachable as error:
+        return str(error)
+    if answer.status == 200:
+        return ""
+    reasons = answer.body.get("reasons") or [_sentence(answer.body)]
+    return f"{url} is not ready: {'; '.join(map(str, reasons))}"
 
 
 def _drain(arguments: argparse.Namespace) -> int:

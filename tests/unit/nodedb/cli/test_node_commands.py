@@ -187,6 +187,42 @@ def test_ready(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPat
     with_port(services, act)
 
 
+def test_ready_waits_for_a_node_until_its_timeout(
+    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    services = services_of(ScriptedDrain([DrainPhase.DRAINED]))
+    view = services.cluster
+    assert isinstance(view, FakeView)
+
+    def act(url: str) -> None:
+        view.quorum = False
+        assert main(["node", "ready", "--url", url, "--wait", "--timeout", "0.2"]) == 1
+        assert "is not ready" in capsys.readouterr().err
+        # The node finds its quorum during the command's first pause.
+        monkeypatch.setattr("nodedb.cli.node.time.sleep", lambda _: setattr(view, "quorum", True))
+        assert main(["node", "ready", "--url", url, "--wait"]) == 0
+        assert view.quorum
+
+    with_port(services, act)
+
+
+@pytest.mark.parametrize(
+    ("words", "listed"),
+    [
+        ("", "start sql backup restore import doctor version"),
+        ("node", "status ready drain decommission"),
+        ("cert", "create-ca create-node"),
+        ("workload run", "bank"),
+    ],
+)
+def test_a_group_of_commands_lists_them(
+    capsys: pytest.CaptureFixture[str], words: str, listed: str
+) -> None:
+    assert main(words.split()) == 0
+    lines = capsys.readouterr().out.splitlines()
+    assert set(listed.split()) <= {line.split()[0] for line in lines if line.startswith("    ")}
+
+
 def test_which_node_to_drain_must_be_said(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
