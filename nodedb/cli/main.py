@@ -218,9 +218,12 @@ def main(arguments: Sequence[str] | None = None) -> int:
     known = {*_MODULES, "start", "version"}
     only = given[0] if given and given[0] in known else ""
     parser = _parser(only)
-    if (group := _command_group(parser, given)) is not None:
-        group.print_help()
+    if not given:
+        parser.print_help()
         return 0
+    if (group := _command_group(parser, given)) is not None:
+        # A script whose variable is empty must not take `nodedb workload check $NAME` for success.
+        group.exit(2, group.format_help())
     parsed = parser.parse_args(given)
     if parsed.command == "start":
         return _start(parsed, given)
@@ -230,7 +233,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
 def _command_group(
     parser: argparse.ArgumentParser, words: Sequence[str]
 ) -> argparse.ArgumentParser | None:
-    """Return the parser of ``nodedb`` or ``nodedb node`` if the words name none of its commands."""
+    """Return the parser of a group like ``nodedb node`` if the words name none of its commands."""
     for action in parser._actions:  # noqa: SLF001  argparse has no public way to its subparsers
         if isinstance(action.choices, dict):
             if not words:

@@ -90,6 +90,7 @@ class TransactionBlock:
         "foreign",
         "gateway_timestamp",
         "has_snapshot",
+        "is_handed_over",
         "lasting_count",
         "on_commit",
         "on_each_commit",
@@ -157,6 +158,8 @@ class TransactionBlock:
         self.on_rollback: list[Callable[[], None]] = []
         self.has_snapshot = False
         """A statement of the transaction has read or written: its characteristics are settled."""
+        self.is_handed_over = False
+        """The fast path began the transaction and left its one statement to the ordinary path."""
         self._commit_waiter: Waiter[int] | None = None
         self.completes: Callable[[], CompletionRecord | None] | None = None
         """Set while a forwarded request runs that commits by itself, at the end of its batch.
@@ -185,7 +188,7 @@ class TransactionBlock:
                 transaction.is_gateway = self.gateway_timestamp > 0
             self.first_catalog = self._metadata.catalog
             self.started_at = now
-            self.has_snapshot = False
+            self.has_snapshot = self.is_handed_over = False
             if self.state == "idle":
                 self.state = "implicit"
         elif transaction.life != self._manager.life:

@@ -79,9 +79,11 @@ async def execute(
         else:
             result = await point.run(session, plan, parameters)
     except TakesLong:
-        return None
+        result = None
     if result is None:
-        return None  # Its table may have changed while it waited: the ordinary path plans again.
+        # Its table may have changed while it waited: the ordinary path plans again.
+        session.block.is_handed_over = state == "idle"
+        return None
     session.row_count += int(result.tag.rpartition(" ")[2])
     if session.block.state == "implicit" and session.block.completes is None:
         await commit(session)

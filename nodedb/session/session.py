@@ -402,7 +402,10 @@ class Session:
         if self._settings.logs_statements:
             self.request.log.note_execute(found)
         is_fresh = prepared.plan is not None and not found.is_cursor
-        if is_fresh and self._block.state == "idle":
+        # A statement that the fast path has handed over is still alone in its transaction.
+        is_alone = self._block.state == "idle" or self._block.is_handed_over
+        self._block.is_handed_over = False
+        if is_fresh and is_alone:
             return await self._run_alone(found, row_limit)
         return await running.run(session, found, row_limit)
 
