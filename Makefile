@@ -5,14 +5,19 @@ PYTHON ?= $(shell tools/newest-python || echo false)
 BIN    := $(VENV)/bin
 PYTEST := $(BIN)/python -m pytest
 
-# The default selection of `make test`; `make test-all` runs everything that can run here.
-FAST   := not slow and not docker and not browser
-
-# Narrows it: ONLY='not heavy' saves a quarter of the time.
-ONLY   ?=
+# ON=cluster runs a target's tests of SQL on a default three-node cluster, and leaves out its others.
+ON ?= node
+ifeq ($(filter node cluster,$(ON)),)
+$(error ON is "$(ON)": it may be node or cluster)
+endif
 
 # Test processes side by side, a file in one of them. Most tests wait for processes they have started.
-WORKERS ?= 3
+WORKERS ?= $(if $(filter cluster,$(ON)),2,3)
+
+# Which share `make test-share` runs, of how many. The last line of .ci/run names the one that it chose.
+SHARE   ?= 0/32
+
+TESTING  = $(PYTEST) -n $(WORKERS) --dist loadfile $(if $(filter cluster,$(ON)),--cluster)
 
 # Passed to `make bench` and `make bench-cluster`: one benchmark's name (empty: all), seconds per run, --full for everything.
 NAME    ?=
@@ -31,11 +36,15 @@ WORLD   ?= groups
 COMPILED ?= build/compiled
 TESTS    ?= tests/clients tests/golden tests/oracle tests/fuzz
 
+# Libraries are installed without bytecode. With this variable, each process would compile them anew.
+unexport PYTHONDONTWRITEBYTECODE
+
 .DEFAULT_GOAL := help
-.PHONY: help setup runtime run test test-all lint fmt wheel compiled test-compiled bench bench-cluster bench-scaling sim golden clean
+.PHONY: help setup runtime run test test-e2e test-cluster test-installed test-upgrade test-long test-share test-all
+.PHONY: lint fmt wheel compiled test-compiled bench bench-cluster bench-scaling sim golden clean
 
 help: ## List the commands
-	@awk -F':.*## ' '/^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 setup: $(VENV)/.installed ## Create .venv with the nodedb command and the tools of development
 
@@ -44,8 +53,8 @@ runtime: $(VENV)/.runnable ## The same with only what running needs
 # Each is redone only when pyproject.toml has changed, or when the virtual environment is gone.
 define install
 	@test -x $(BIN)/python || $(PYTHON) -m venv $(VENV)
-	$(BIN)/python -m pip install --quiet --disable-pip-version-check --editable '$(1)'
-	@$(BIN)/python -m compileall -q nodedb sql cluster
+	tools/install-editable $(BIN)/python '$(1)'
+	@$(BIN)/python -m compileall -j0 -q nodedb sql cluster
 endef
 
 $(VENV)/.installed: pyproject.toml
@@ -56,14 +65,40 @@ $(VENV)/.runnable: pyproject.toml
 	$(call install,.)
 	@touch $@
 
+# pytest rewrites the asserts of a test file once, and caches the result. In a fresh clone every worker
+# would do that for all files, so two processes do half each beforehand. The real run reports errors.
+$(VENV)/.collected: $(VENV)/.installed
+	@$(PYTEST) --collect-only tests/unit/nodedb >/dev/null & \
+		$(PYTEST) --collect-only --tier=quick --ignore=tests/unit/nodedb >/dev/null; wait
+	@touch $@
+
 run: runtime ## Start a node in the foreground (data in node-data/, no passwords on loopback)
 	$(BIN)/nodedb start --store node-data --insecure $(ARGS)
 
-test: setup ## Unit, golden, property, tidy, oracle, end-to-end and short kill tests
-	$(PYTEST) -m '$(FAST)$(if $(ONLY), and ($(ONLY)))' -n $(WORKERS) --dist loadfile $(ARGS)
+# The tiers' folders are in tests/lib/tiers.py. ARGS goes to pytest: ARGS=tests/oracle narrows a tier.
+test: $(VENV)/.collected ## What to run before a commit: unit, golden, property, corpus, isolation, simulation, smoke
+	$(TESTING) --tier=quick $(ARGS)
 
-test-all: setup ## Every test, the slow ones too
-	$(PYTEST) -m 'not docker' $(ARGS)
+test-e2e: setup ## Clients, drivers, commands and the manual on real nodes; ON=cluster
+	$(TESTING) --tier=e2e $(ARGS)
+
+test-cluster: setup ## Clusters of several shapes, kills and other faults
+	$(TESTING) --tier=cluster $(ARGS)
+
+test-installed: setup ## A wheel, a source distribution and a git URL, installed outside the checkout
+	$(TESTING) --tier=installed $(ARGS)
+
+test-upgrade: setup ## Stores and clusters of the released commits, upgraded under load
+	$(TESTING) --tier=upgrade $(ARGS)
+
+test-long: setup ## The tests marked slow, fuzzing and the browser: hours
+	$(TESTING) --tier=long $(ARGS)
+
+test-share: setup ## One share of test-cluster and test-long, or with ON=cluster of all tiers; SHARE=3/32
+	$(TESTING) $(if $(filter node,$(ON)),--tier=cluster --tier=long) --share $(SHARE) $(ARGS)
+
+test-all: setup ## Every tier
+	$(TESTING) $(ARGS)
 
 lint: setup ## ruff, formatting, types, import contracts
 	$(BIN)/ruff check .
@@ -91,7 +126,7 @@ test-compiled: compiled ## Clients, golden scripts, corpus and generator against
 	rm -rf $(COMPILED)/tree && mkdir $(COMPILED)/tree
 	cp -R tests bench tools docs deploy pyproject.toml $(COMPILED)/tree
 	cd $(COMPILED)/tree && $(abspath $(COMPILED))/bin/python -m nodedb version --build | grep ', compiled$$'
-	cd $(COMPILED)/tree && $(abspath $(COMPILED))/bin/python -m pytest -m '$(FAST)' -n $(WORKERS) --dist loadfile $(TESTS) $(ARGS)
+	cd $(COMPILED)/tree && $(abspath $(COMPILED))/bin/python -m pytest -m 'not slow' -n $(WORKERS) --dist loadfile $(TESTS) $(ARGS)
 
 bench: setup ## Side by side with PostgreSQL 15; NAME=one SECONDS=10 ARGS=--full
 	$(BIN)/python -m bench.side_by_side --seconds $(SECONDS) $(if $(NAME),--name $(NAME)) $(ARGS)

@@ -28,7 +28,7 @@ from bench.servers import (
     run_unprivileged,
 )
 from nodedb.cli.free_ports import free_port
-from tests.e2e.cluster_process import running_cluster
+from tests.lib.cluster_process import running_cluster
 
 STANDBYS = ("s1", "s2")
 

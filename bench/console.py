@@ -30,8 +30,8 @@ from nodedb.health.history import HISTORY_SECONDS, SAMPLE_SECONDS, History, Hist
 from nodedb.latency import BUCKET_COUNT
 from nodedb.monitoring.ring_file import RingFile
 from tests.browser.chromium import CHROMIUM, Page, chromium
-from tests.e2e.cluster_process import query, running_cluster, wait_for
-from tests.e2e.node_process import NodeProcess, running
+from tests.lib.cluster_process import query, running_cluster, wait_for
+from tests.lib.node_process import NodeProcess, running
 
 BOUND_MS: Final = 200.0
 BATCH_TABLES: Final = 50

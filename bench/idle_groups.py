@@ -13,7 +13,7 @@ import time
 from pathlib import Path
 
 from bench.servers import cpu_seconds
-from tests.e2e.cluster_process import ClusterProcess, http, wait_for
+from tests.lib.cluster_process import ClusterProcess, http, wait_for
 
 SETTLE_SECONDS = 20.0
 """Until the groups have voters everywhere and have gone to sleep."""

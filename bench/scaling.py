@@ -51,8 +51,8 @@ import psycopg
 from bench.limits import limited, stolen_seconds
 from bench.servers import Server, Unavailable, cpu_seconds, find_program
 from bench.side_by_side import ROOT, machine, write_report
-from tests.e2e.cluster_process import ClusterProcess, wait_for
-from tests.e2e.node_process import NodeProcess
+from tests.lib.cluster_process import ClusterProcess, wait_for
+from tests.lib.node_process import NodeProcess
 from tests.lib.small_disk import small_disk
 
 PERIOD_US = 4000

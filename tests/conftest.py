@@ -1,14 +1,81 @@
-"""What holds for all tests."""
+"""What holds for all tests: the options that choose them, their server, and their clean-up."""
 
+import argparse
+import functools
 import gc
+import os
+import shutil
+import sys
+import zlib
+from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
-from tests.e2e.node_process import NodeProcess, fork_nodes
+from tests.lib import servers, tiers
+from tests.lib.node_process import PSQL, NodeProcess, SqlServer, fork_nodes
 
 # With Python's own thresholds, and a heap that holds every test, more than a third of the time of
 # the tests that run in this process goes to the collector.
 gc.set_threshold(20_000, 20, 100)
+# Without bytecode, each of the many processes that tests start would compile its libraries anew.
+os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+sys.dont_write_bytecode = False
+# A node allocates two segments and fills one with zeros: at the default size that is 128 MiB.
+NodeProcess.wal_segment_bytes = 4 << 20
+_ROTATION = servers.Rotation()
+
+
+# Choosing tests
+
+
+def _share(text: str) -> tuple[int, int]:
+    number, _, count = text.partition("/")
+    if not (number.isdigit() and count.isdigit() and int(count)):
+        raise argparse.ArgumentTypeError("expected NUMBER/COUNT, such as 3/20")
+    return int(number), int(count)
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    group = parser.getgroup("nodedb's tests")
+    group.addoption(
+        "--tier",
+        action="append",
+        choices=tiers.FOLDERS,
+        help="run this tier; may be repeated. Write --tier=NAME, or pytest takes `cluster` for a path",
+    )
+    group.addoption(
+        "--cluster",
+        action="store_true",
+        help="use a default three-node cluster, and run only the tests that follow this switch",
+    )
+    group.addoption("--share", type=_share, metavar="NUMBER/COUNT", help="run one share of them")
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Do not import the folders of other tiers. Slow tests are in all folders."""
+    chosen, tier = config.option.tier, tiers.tier_of_path(collection_path)
+    return True if chosen and tier and "long" not in chosen and tier not in chosen else None
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_pycollect_makeitem() -> Iterator[None]:
+    collected = yield
+    if isinstance(collected, list):  # The cases of one test function.
+        tiers.mark_all_but_a_sample(collected)
+    return collected
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    chosen = config.option.tier or tiers.FOLDERS
+    kept = [item for item in items if tiers.tier_of(item) in chosen]
+    if config.option.cluster:
+        kept = [item for item in kept if "serve" in item.fixturenames]
+    if config.option.share:
+        kept = tiers.share_of(kept, *config.option.share)
+    config.hook.pytest_deselected(items=list(set(items) - set(kept)))
+    items[:] = kept
 
 
 def pytest_collection_finish() -> None:
@@ -16,7 +83,74 @@ def pytest_collection_finish() -> None:
     fork_nodes()
 
 
+# Servers
+
+
+@pytest.fixture(scope="session")
+def serve(pytestconfig: pytest.Config) -> servers.Serve:
+    """``with serve(directory, *flags) as server`` runs a node, or with ``--cluster`` three."""
+    if pytestconfig.option.cluster:
+        return functools.partial(servers.clustered, _ROTATION)
+    return servers.standalone
+
+
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    is_pinned = item.get_closest_marker("one_node") is not None
+    _ROTATION.restart(zlib.crc32(item.nodeid.encode()), is_pinned=is_pinned)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item: pytest.Item) -> Iterator[None]:
+    """Show the logs of a failed test's servers."""
+    report = yield
+    if report.when == "call" and report.failed:
+        values = getattr(item, "funcargs", {}).values()
+        for server in {value for value in values if isinstance(value, SqlServer)}:
+            report.sections.append(("log of the server", server.log()))
+    return report
+
+
+@pytest.fixture
+def store(tmp_path: Path) -> Path:
+    """A path for the store of a node that a test starts itself."""
+    return tmp_path / "store"
+
+
 @pytest.fixture
 def unforked(monkeypatch: pytest.MonkeyPatch) -> None:
     """Nodes are started by their command: for tests of a process's life."""
     monkeypatch.setattr(NodeProcess, "parents", None)
+
+
+@pytest.fixture
+def needs_psql() -> None:
+    if PSQL is None:
+        pytest.skip("psql is not installed")
+
+
+# Disk space
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_fixture_setup(
+    fixturedef: pytest.FixtureDef[object], request: pytest.FixtureRequest
+) -> Iterator[None]:
+    """Remove a shared fixture's directories when it ends; pytest would keep them to the end.
+
+    After a failure they stay, for their logs.
+    """
+    if fixturedef.scope == "function" or "tmp_path_factory" not in fixturedef.argnames:
+        return (yield)
+    base = request.getfixturevalue("tmp_path_factory").getbasetemp()
+    before, made = set(base.iterdir()), set()
+    failed_before = request.session.testsfailed
+
+    def remove() -> None:
+        if request.session.testsfailed == failed_before:
+            for path in made:
+                shutil.rmtree(path, ignore_errors=True)
+
+    request.addfinalizer(remove)  # Added first, so it runs after the fixture's own teardown.
+    value = yield
+    made.update(set(base.iterdir()) - before)
+    return value

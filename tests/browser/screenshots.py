@@ -21,10 +21,10 @@ import psycopg
 from nodedb.console.files import PAGES
 from tests.browser.chromium import DESKTOP, PHONE, Page, chromium
 from tests.browser.visiting import blocked, visit
-from tests.e2e.cluster_process import ClusterProcess, running_cluster
+from tests.lib.cluster_process import ClusterProcess, running_cluster
 
 if TYPE_CHECKING:
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 IMAGES = Path(__file__).parents[2] / "docs" / "images"
 ROWS = 5000

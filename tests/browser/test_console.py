@@ -25,8 +25,8 @@ from tests.browser.visiting import (
     visit,
     wait_until_well,
 )
-from tests.e2e.cluster_process import ClusterProcess, query, running_cluster, wait_for
-from tests.e2e.node_process import NodeProcess, running
+from tests.lib.cluster_process import ClusterProcess, query, running_cluster, wait_for
+from tests.lib.node_process import NodeProcess, running
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

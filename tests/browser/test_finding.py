@@ -14,10 +14,10 @@ import pytest
 from nodedb.console.files import PAGES
 from tests.browser.chromium import CHROMIUM, Page
 from tests.browser.visiting import WIDTHS, blocked, find, go, sign_in, visit, wait_until_well
-from tests.e2e.cluster_process import ClusterProcess, query, running_cluster, wait_for
-from tests.e2e.node_process import NodeProcess, running
 from tests.fault.test_full_disk import FLAGS, MIB, fill
 from tests.lib.authority import Authority
+from tests.lib.cluster_process import ClusterProcess, query, running_cluster, wait_for
+from tests.lib.node_process import NodeProcess, running
 from tests.lib.small_disk import fill_to_the_last_byte, small_disk
 
 if TYPE_CHECKING:

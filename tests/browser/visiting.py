@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from tests.browser.chromium import Page
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 IS_LIVE = "document.getElementById('status').textContent === 'live'"
 IS_DRAWN = "document.querySelector('main').ariaBusy === 'false'"

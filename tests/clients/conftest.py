@@ -1,4 +1,4 @@
-"""One node for all drivers, and the matrix of what works with which, written to docs/clients.md."""
+"""One server for all drivers, and the matrix of what works with which, written to docs/clients.md."""
 
 import importlib.metadata
 import os
@@ -8,7 +8,8 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from tests.e2e.node_process import NodeProcess, running
+from tests.lib.node_process import SqlServer
+from tests.lib.servers import Serve
 
 MATRIX = Path(__file__).parents[2] / "docs" / "clients.md"
 DISTRIBUTIONS = {
@@ -32,7 +33,7 @@ TITLES = {
 HEADER = """# Clients
 
 Drivers that run against a node unmodified, and what was tried with each. Written by `tests/clients`
-(`CLIENT_MATRIX=write make test ARGS=tests/clients`). An empty cell: the driver has no such
+(`CLIENT_MATRIX=write make test-e2e ARGS=tests/clients`). An empty cell: the driver has no such
 feature, or it was not tried. SQLAlchemy's ORM runs over psycopg and over asyncpg, Django over
 psycopg with a project of its own (`tests/clients/django_project`). How the drivers' own test suites
 fare is in [drivers' own tests](testing.md#drivers-own-tests).
@@ -43,13 +44,13 @@ _results: dict[tuple[str, str], str] = {}
 
 
 @pytest.fixture(scope="session")
-def client_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
-    with running(tmp_path_factory.mktemp("clients") / "store", "--set", "autovacuum=off") as node:
+def client_node(serve: Serve, tmp_path_factory: pytest.TempPathFactory) -> Iterator[SqlServer]:
+    with serve(tmp_path_factory.mktemp("clients"), "--set", "autovacuum=off") as node:
         yield node
 
 
 @pytest.fixture
-def node(client_node: NodeProcess) -> NodeProcess:
+def node(client_node: SqlServer) -> SqlServer:
     """A node with one empty table ``item`` and nothing else in schema public."""
     with client_node.connect() as connection:
         connection.execute("DROP SCHEMA IF EXISTS public CASCADE")
@@ -59,7 +60,7 @@ def node(client_node: NodeProcess) -> NodeProcess:
 
 
 @pytest.fixture
-def observer(node: NodeProcess) -> Iterator[psycopg.Connection]:
+def observer(node: SqlServer) -> Iterator[psycopg.Connection]:
     with node.connect() as connection:
         yield connection
 
@@ -74,9 +75,6 @@ def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) ->
         mark = {"passed": "yes", "failed": "no", "skipped": ""}[report.outcome]
         if _results.get((feature, driver)) != "no":
             _results[feature, driver] = mark
-    shared = getattr(item, "funcargs", {}).get("client_node")
-    if report.when == "call" and report.failed and shared is not None:
-        report.sections.append(("log of the node", shared.log()))
     return report
 
 

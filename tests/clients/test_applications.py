@@ -17,16 +17,17 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from tests.e2e.cluster_process import query
-from tests.e2e.node_process import NodeProcess, running
+from tests.lib.cluster_process import query
+from tests.lib.node_process import NodeProcess
+from tests.lib.servers import Serve
 
 USERS_FUNCTIONS = "SELECT proname FROM pg_proc WHERE pronamespace = 'public'::regnamespace"
 USERS_TABLES = "SELECT tablename FROM pg_tables WHERE schemaname = 'public'"
 
 
 @pytest.fixture
-def node(tmp_path: Path) -> Iterator[NodeProcess]:
-    with running(tmp_path / "store") as started:
+def node(serve: Serve, tmp_path: Path) -> Iterator[NodeProcess]:
+    with serve(tmp_path) as started:
         yield started
 
 

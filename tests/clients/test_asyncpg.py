@@ -10,7 +10,7 @@ import uuid
 import asyncpg
 import pytest
 
-from tests.e2e.node_process import NodeProcess
+from tests.lib.node_process import NodeProcess
 
 VALUES = [
     ("bool", True),

@@ -13,7 +13,7 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from tests.e2e.node_process import NodeProcess
+from tests.lib.node_process import NodeProcess
 
 PROJECT = Path(__file__).with_name("django_project")
 RUN_SECONDS = 240.0
@@ -99,7 +99,6 @@ def catalog(project: Project) -> list[tuple[object, ...]]:
         ).fetchall()
 
 
-@pytest.mark.heavy
 def test_migrations(project: Project) -> None:
     assert "No changes detected" in project.manage("makemigrations", "--check", "--dry-run")
     project.manage("migrate", "shop", "0004")

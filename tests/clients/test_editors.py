@@ -5,7 +5,7 @@ from typing import Any
 import psycopg
 import pytest
 
-from tests.e2e.node_process import NodeProcess
+from tests.lib.node_process import NodeProcess
 
 SHOP = """
 CREATE SCHEMA shop;

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.node_process import NodeProcess
+from tests.lib.node_process import NodeProcess
 
 JAR = Path("/usr/share/java/postgresql.jar")
 ODBC_DRIVERS = Path("/etc/odbcinst.ini")

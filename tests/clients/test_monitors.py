@@ -13,14 +13,16 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from nodedb.cli.free_ports import free_ports
-from tests.e2e.cluster_process import wait_for
-from tests.e2e.node_process import NodeProcess, running
+from tests.lib.cluster_process import wait_for
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
     from prometheus_client.samples import Sample
+
+    from tests.lib.node_process import NodeProcess
+    from tests.lib.servers import Serve
 
 EXPORTER = shutil.which("prometheus-postgres-exporter") or shutil.which("postgres_exporter")
 CHECK = shutil.which("check_postgres")
@@ -37,8 +39,8 @@ table:
 
 
 @pytest.fixture(scope="module")
-def watched(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
-    with running(tmp_path_factory.mktemp("monitors") / "store") as node:
+def watched(serve: Serve, tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
+    with serve(tmp_path_factory.mktemp("monitors")) as node:
         with node.connect() as connection:
             connection.execute("CREATE ROLE watcher LOGIN IN ROLE pg_monitor")
             connection.execute("CREATE TABLE orders (id serial PRIMARY KEY, note text)")

@@ -4,16 +4,17 @@ import random
 import re
 import threading
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 
 import psycopg
 import pytest
 
 from tests.clients.test_pg_dump import dump, new_database, run
-from tests.e2e.cluster_process import READY_SECONDS, wait_for
-from tests.e2e.node_process import running
 from tests.isolation.postgresql import BINARIES, running_postgresql
+from tests.lib.cluster_process import READY_SECONDS, wait_for
+from tests.lib.node_process import SqlServer
+from tests.lib.servers import Serve, standalone
 
 pytestmark = [
     pytest.mark.slow,
@@ -132,11 +133,18 @@ def without_rows(text: str) -> str:
     return re.sub(r"(?s)FROM stdin;\n.*?\\\.\n", "", text)
 
 
-@pytest.mark.parametrize("processes", ["1", "2"])
-def test_a_parallel_dump_is_of_one_moment(tmp_path: Path, processes: str) -> None:
+def test_a_parallel_dump_is_of_one_moment(serve: Serve, tmp_path: Path) -> None:
+    check_parallel_dump(serve(tmp_path), tmp_path)
+
+
+def test_so_is_that_of_a_node_of_two_processes(tmp_path: Path) -> None:
+    check_parallel_dump(standalone(tmp_path, "--processes", "2"), tmp_path)
+
+
+def check_parallel_dump(server: AbstractContextManager[SqlServer], tmp_path: Path) -> None:
     print("seed", SEED)
     archive = tmp_path / "archive"
-    with running(tmp_path / "store", "--processes", processes) as node:
+    with server as node:
         source = new_database(node.dsn(), "source", schema())
         with transfers(source) as moved:
             before = len(moved)

@@ -10,7 +10,7 @@ import pg8000.dbapi
 import pg8000.native
 import pytest
 
-from tests.e2e.node_process import NodeProcess
+from tests.lib.node_process import NodeProcess
 
 VALUES = [
     ("bool", True),

@@ -13,8 +13,9 @@ from pathlib import Path
 import pytest
 from psycopg.conninfo import make_conninfo
 
-from tests.e2e.node_process import running
 from tests.isolation.postgresql import BINARIES, running_postgresql
+from tests.lib.node_process import SqlServer
+from tests.lib.servers import Serve
 
 FOLDER = Path(__file__).parent / "dump"
 RECORDED_DUMP = FOLDER / "library.dump"
@@ -64,15 +65,20 @@ def use(dsn: str) -> str:
 
 
 @pytest.fixture(scope="module")
-def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
-    with running(tmp_path_factory.mktemp("dump") / "store") as node:
+def dumped_node(serve: Serve, tmp_path_factory: pytest.TempPathFactory) -> Iterator[SqlServer]:
+    with serve(tmp_path_factory.mktemp("dump")) as node:
         execute(node.dsn(), "CREATE ROLE librarian")
-        yield node.dsn()
+        yield node
+
+
+@pytest.fixture
+def server(dumped_node: SqlServer) -> str:
+    return dumped_node.dsn()
 
 
 @pytest.fixture(scope="module")
-def library(server: str) -> str:
-    return new_database(server, "library", (FOLDER / "library.sql").read_text())
+def library(dumped_node: SqlServer) -> str:
+    return new_database(dumped_node.dsn(), "library", (FOLDER / "library.sql").read_text())
 
 
 @pytest.fixture(scope="module")
@@ -149,13 +155,13 @@ def test_restore_cleans_an_empty_database_and_makes_one_anew(server: str, tmp_pa
 
 
 @pytest.mark.slow
-def test_pg_dumpall_brings_roles_and_databases(tmp_path: Path) -> None:
+def test_pg_dumpall_brings_roles_and_databases(serve: Serve, tmp_path: Path) -> None:
     def dump_all(dsn: str) -> str:
         return WITHOUT_CONTENT.sub("", run("pg_dumpall", dsn))
 
     roles = """CREATE ROLE librarian; CREATE ROLE reader LOGIN PASSWORD 'x' IN ROLE librarian;
         ALTER ROLE reader SET work_mem = '8MB';"""
-    with running(tmp_path / "first") as first, running(tmp_path / "second") as second:
+    with serve(tmp_path / "first") as first, serve(tmp_path / "second") as second:
         execute(first.dsn(), roles)
         new_database(first.dsn(), "library", (FOLDER / "library.sql").read_text())
         script = dump_all(first.dsn())

@@ -7,7 +7,7 @@ from pathlib import Path
 import procrastinate
 import pytest
 
-from tests.e2e.cluster_process import query, running_cluster
+from tests.lib.cluster_process import query, running_cluster
 
 
 def application(dsn: str, done: list[int]) -> procrastinate.App:
@@ -34,7 +34,6 @@ async def defer_and_work(apps: list[procrastinate.App], jobs: int) -> None:
 
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("jobs", [200, pytest.param(1000, marks=pytest.mark.slow)])
-@pytest.mark.heavy
 def test_two_workers_at_two_nodes_do_each_job_once(tmp_path: Path, jobs: int) -> None:
     first: list[int] = []
     second: list[int] = []

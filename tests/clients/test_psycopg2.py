@@ -11,7 +11,7 @@ import psycopg2.errors
 import psycopg2.extras
 import pytest
 
-from tests.e2e.node_process import NodeProcess
+from tests.lib.node_process import NodeProcess
 
 VALUES = [
     ("bool", True),

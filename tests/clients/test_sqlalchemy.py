@@ -11,7 +11,7 @@ from sqlalchemy.dialects import postgresql
 from sqlalchemy.exc import IntegrityError, ProgrammingError
 from sqlalchemy.ext.asyncio import AsyncConnection, create_async_engine
 
-from tests.e2e.node_process import NodeProcess
+from tests.lib.node_process import NodeProcess
 
 metadata = sa.MetaData()
 author = sa.Table(

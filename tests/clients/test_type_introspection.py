@@ -16,7 +16,7 @@ from psycopg.types.multirange import MultirangeInfo
 from psycopg.types.range import Range, RangeInfo, register_range
 
 from tests.clients.test_jdbc_odbc import JAR
-from tests.e2e.node_process import NodeProcess
+from tests.lib.node_process import NodeProcess
 
 SCHEMA = """
 CREATE DOMAIN grams AS int NOT NULL DEFAULT 1 CONSTRAINT heavy CHECK (VALUE > 0);

@@ -6,15 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.node_process import NODEDB
+from tests.lib.node_process import NODEDB
 
 ROOT = Path(__file__).parents[2]
-
-
-@pytest.fixture
-def store(tmp_path: Path) -> Path:
-    """A path for the store of a node that a test starts itself."""
-    return tmp_path / "store"
 
 
 def make_secrets(authority: Path, *directories: Path, **environment: str) -> None:

@@ -15,7 +15,7 @@ from tests.deploy.commands import flags_of
 from tests.deploy.conftest import make_secrets
 from tests.deploy.test_docker import compose_command
 from tests.deploy.test_kubernetes import environment_of, local
-from tests.e2e.node_process import NODEDB, running
+from tests.lib.node_process import NODEDB, running
 
 ROOT = Path(__file__).parents[2]
 NODES = ("node1", "node2", "node3")

@@ -16,7 +16,7 @@ import pytest
 
 from tests.deploy.commands import commands_for
 from tests.deploy.conftest import ROOT
-from tests.e2e.cluster_process import wait_for
+from tests.lib.cluster_process import wait_for
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -49,7 +49,7 @@ def succeeds(*command: object, **options: object) -> str:
 
 @pytest.mark.slow
 def test_pip_installs_what_running_needs(checkout: Path, tmp_path: Path) -> None:
-    """Asks the package index. Compiling is left to ``make test-compiled``."""
+    """Asks the package index. Compiling is left to ``tests/installed``."""
     succeeds(sys.executable, "-m", "venv", tmp_path / "venv")
     path = f"{tmp_path}/venv/bin:{os.environ['PATH']}"
     environment = os.environ | {"PATH": path, "NODEDB_COMPILE": "no"}

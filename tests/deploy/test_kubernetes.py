@@ -11,9 +11,9 @@ import pytest
 from nodedb.config import load_config
 from tests.deploy import kubernetes_model as k8s
 from tests.deploy.commands import flags_of, start_flags
-from tests.e2e.node_process import NODEDB, NodeProcess, running
 from tests.e2e.test_health import ask
 from tests.e2e.test_process import wait_until
+from tests.lib.node_process import NODEDB, NodeProcess, running
 
 ROOT = Path(__file__).parents[2]
 MANIFEST = ROOT / "deploy/kubernetes/nodedb.yaml"

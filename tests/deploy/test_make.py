@@ -1,4 +1,4 @@
-"""What ``make run`` and ``make setup`` install, in either order; pip only takes notes."""
+"""What ``make run`` and ``make setup`` install, in either order; the installers only take notes."""
 
 import os
 import shutil
@@ -17,8 +17,9 @@ _NOTING = '#!/bin/sh\necho "${0##*/} $*" >>calls\n'
 def checkout(tmp_path: Path) -> Path:
     if shutil.which("make") is None or not (ROOT / "Makefile").exists():
         pytest.skip("make or the Makefile is not here")
-    for name in ("Makefile", "pyproject.toml"):
-        shutil.copy2(ROOT / name, tmp_path)
+    (tmp_path / "tools").mkdir()
+    for name in ("Makefile", "pyproject.toml", "tools/install-editable"):
+        shutil.copy2(ROOT / name, tmp_path / name)
     (tmp_path / ".venv/bin").mkdir(parents=True)
     for name in ("python", "nodedb"):
         (tmp_path / ".venv/bin" / name).write_text(_NOTING)
@@ -32,7 +33,23 @@ def installed_by(checkout: Path, target: str) -> list[str]:
     environment = {"PATH": os.environ["PATH"]}
     command = ["make", target, "PYTHON=false"]
     subprocess.run(command, cwd=checkout, env=environment, check=True, capture_output=True)
-    return [line.split()[-1] for line in calls.read_text().splitlines() if "pip install" in line]
+    return [line.split()[-1] for line in calls.read_text().splitlines() if "--editable" in line]
+
+
+@pytest.mark.parametrize(
+    ("behaviour", "installers"),
+    [
+        ("", ["uv"]),
+        ('case "$*" in *"config list") echo "global.index-url=x";; esac', ["pip"]),
+        ('test "$2" != uv', ["uv", "pip"]),
+    ],
+    ids=["by default", "pip has an index of its own", "uv fails"],
+)
+def test_which_installer_works(checkout: Path, behaviour: str, installers: list[str]) -> None:
+    (checkout / ".venv/bin/python").write_text(f"{_NOTING}{behaviour}\n")
+    installed_by(checkout, "run")
+    calls = (checkout / "calls").read_text().splitlines()
+    assert [line.split()[2] for line in calls if "--editable" in line] == installers
 
 
 def test_run_installs_no_tools_of_development(checkout: Path) -> None:

@@ -25,11 +25,11 @@ from cluster.transport.credentials.driver import load_credentials, refusal_by_pe
 from tests.deploy import kubernetes_model as k8s
 from tests.deploy.commands import commands_for
 from tests.deploy.conftest import ROOT, make_secrets
-from tests.e2e.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
-from tests.e2e.node_process import NODEDB, NodeProcess
 from tests.e2e.test_certificates import cert
-from tests.e2e.tls_clients import Logins, strict
 from tests.lib.accounts import ACCOUNT, as_account
+from tests.lib.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
+from tests.lib.node_process import NODEDB, NodeProcess
+from tests.lib.tls_clients import Logins, strict
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -16,8 +16,8 @@ import pytest
 from nodedb.config import load_config
 from nodedb.config.node_config import field_names
 from tests.deploy.conftest import ROOT
-from tests.e2e.cluster_process import http, wait_for
-from tests.e2e.node_process import NODEDB, NodeProcess, running
+from tests.lib.cluster_process import http, wait_for
+from tests.lib.node_process import NODEDB, NodeProcess, running
 
 if TYPE_CHECKING:
     from pathlib import Path

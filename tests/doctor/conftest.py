@@ -2,7 +2,6 @@
 
 import os
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
@@ -18,11 +17,6 @@ def _no_settings_around(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.fixture
 def doctor() -> Doctor:
     return Doctor()
-
-
-@pytest.fixture
-def store(tmp_path: Path) -> Path:
-    return tmp_path / "store"
 
 
 @pytest.hookimpl(wrapper=True)

@@ -14,12 +14,12 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from nodedb.cli.main import main
-from tests.e2e.node_process import NODEDB
+from tests.lib.node_process import NODEDB
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 Finding = dict[str, Any]
 WAIT_SECONDS = 90.0

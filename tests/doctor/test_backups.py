@@ -9,8 +9,8 @@ import pytest
 from nodedb.cli.backup_files import BackupReader
 from nodedb.cli.restore_staged import Restore
 from tests.doctor.practice import Doctor, causes, shell, url
-from tests.e2e.cluster_process import query, wait_for
-from tests.e2e.node_process import running
+from tests.lib.cluster_process import query, wait_for
+from tests.lib.node_process import running
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -19,9 +19,10 @@ from tests.doctor.practice import (
     shell,
     url,
 )
-from tests.e2e.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
-from tests.e2e.node_process import running
-from tests.fault.test_cluster_upgrade import VERSION, old_release
+from tests.lib.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
+from tests.lib.node_process import running
+from tests.lib.releases import LAST_COMMITS, unpack
+from tests.upgrade.test_rolling import VERSION
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -216,11 +217,8 @@ def test_a_frozen_process_of_a_node(store: Path, doctor: Doctor) -> None:
 
 @causes("mixed-releases", "version-not-raised")
 def test_amid_an_upgrade_and_after_it(tmp_path: Path, doctor: Doctor) -> None:
-    old = tmp_path / "old"
-    with (
-        old_release(old, VERSION - 1),
-        running_cluster(tmp_path, 3, environment={"PYTHONPATH": str(old)}) as cluster,
-    ):
+    old = unpack(LAST_COMMITS[VERSION - 1], tmp_path / "old")
+    with running_cluster(tmp_path, environment=old) as cluster:
         first = cluster.nodes[0]
         is_well(doctor.at("--url", url(first)), set())
         assert "node_health" in str(doctor.report()["not_looked_at"])

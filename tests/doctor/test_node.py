@@ -25,8 +25,8 @@ from tests.doctor.practice import (
     shell,
     url,
 )
-from tests.e2e.cluster_process import http, query
-from tests.e2e.node_process import NODEDB, NodeProcess, running
+from tests.lib.cluster_process import http, query
+from tests.lib.node_process import NODEDB, NodeProcess, running
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

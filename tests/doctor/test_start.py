@@ -25,9 +25,9 @@ from tests.doctor.practice import (
     shell,
     url,
 )
-from tests.e2e.cluster_process import query
-from tests.e2e.node_process import NODEDB, NodeFailed, NodeProcess, running
 from tests.lib.accounts import ACCOUNT, as_account
+from tests.lib.cluster_process import query
+from tests.lib.node_process import NODEDB, NodeFailed, NodeProcess, running
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -1,4 +1,4 @@
-"""One node for the session, a clean schema for each test, and the node's log when a test fails."""
+"""One server for the session, and a clean schema for each test."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -6,7 +6,8 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from tests.e2e.node_process import PSQL, NodeProcess, running
+from tests.lib.node_process import NodeProcess, SqlServer, running
+from tests.lib.servers import Serve
 
 USERS_SCHEMAS = (
     "SELECT quote_ident(nspname) FROM pg_namespace"
@@ -15,13 +16,13 @@ USERS_SCHEMAS = (
 
 
 @pytest.fixture(scope="session")
-def shared_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
-    with running(tmp_path_factory.mktemp("node") / "store", "--set", "autovacuum=off") as node:
+def shared_node(serve: Serve, tmp_path_factory: pytest.TempPathFactory) -> Iterator[SqlServer]:
+    with serve(tmp_path_factory.mktemp("node"), "--set", "autovacuum=off") as node:
         yield node
 
 
 @pytest.fixture
-def node(shared_node: NodeProcess) -> Iterator[NodeProcess]:
+def node(shared_node: SqlServer) -> Iterator[SqlServer]:
     """The session's node with no schema but an empty public; its connections are closed after."""
     with shared_node.connect() as connection:
         for (name,) in connection.execute(USERS_SCHEMAS).fetchall():
@@ -32,27 +33,14 @@ def node(shared_node: NodeProcess) -> Iterator[NodeProcess]:
 
 
 @pytest.fixture
-def connection(node: NodeProcess) -> Iterator[psycopg.Connection]:
+def connection(node: SqlServer) -> Iterator[psycopg.Connection]:
     with node.connect() as connection:
         yield connection
 
 
 @pytest.fixture
-def store(tmp_path: Path) -> Path:
-    """A path for the store of a node that a test starts itself."""
-    return tmp_path / "store"
-
-
-@pytest.fixture
-def needs_psql() -> None:
-    if PSQL is None:
-        pytest.skip("psql is not installed")
-
-
-@pytest.hookimpl(wrapper=True)
-def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) -> Iterator[None]:
-    report = yield
-    shared = getattr(item, "funcargs", {}).get("shared_node")
-    if report.when == "call" and report.failed and shared is not None:
-        report.sections.append(("log of the shared node", shared.log()))
-    return report
+def standalone(store: Path) -> Iterator[NodeProcess]:
+    """A node of the test's own, for what a cluster does otherwise."""
+    with running(store) as node:
+        yield node
+        node.close_connections()

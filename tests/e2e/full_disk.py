@@ -12,7 +12,7 @@ from pathlib import Path
 
 import psycopg
 
-from tests.e2e.node_process import NodeProcess, running
+from tests.lib.node_process import NodeProcess, running
 
 MIB = 1 << 20
 FLAGS = ("--wal-segment-bytes", str(4 * MIB), "--map-bytes", str(256 * MIB))

@@ -18,7 +18,7 @@ import sys
 from pathlib import Path
 from typing import Any, Final
 
-from tests.e2e.raw_client import SYNC, RawClient, describe, execute, message, parse, query
+from tests.lib.raw_client import SYNC, RawClient, describe, execute, message, parse, query
 
 RECORDED: Final = Path(__file__).parent / "recorded" / "portals.json"
 RANDOM_COUNT: Final = 80

@@ -15,8 +15,8 @@ from urllib.parse import quote
 import pytest
 
 from nodedb.cli.main import main
-from tests.e2e.node_process import NodeProcess, run_to_end, running
 from tests.e2e.test_health import ask
+from tests.lib.node_process import NodeProcess, run_to_end, running
 
 TOKEN = "let me in"
 PASSWORD = "correct horse"

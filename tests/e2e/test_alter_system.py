@@ -5,9 +5,9 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from tests.e2e.cluster_process import query, running_cluster, wait_for
-from tests.e2e.node_process import NodeProcess, running
 from tests.e2e.test_security import make_certificates
+from tests.lib.cluster_process import query, running_cluster, wait_for
+from tests.lib.node_process import NodeProcess, running
 
 
 def shown(connection: psycopg.Connection, name: str = "work_mem") -> str:

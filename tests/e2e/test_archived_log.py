@@ -27,15 +27,15 @@ from nodedb.catalog.saved import decode_saved
 from nodedb.cli.main import main
 from nodedb.cli.restore_staged import Restore
 from nodedb.cli.sql_client import SqlFailed
-from tests.e2e.archived import Archived, url_of
-from tests.e2e.cluster_process import PATIENT, query, running_cluster, wait_for
-from tests.e2e.node_process import NODEDB, running
+from tests.lib.archived import Archived, url_of
+from tests.lib.cluster_process import PATIENT, query, running_cluster, wait_for
+from tests.lib.node_process import NODEDB, running
 from tests.lib.small_disk import fill_to_the_last_byte, small_disk
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 MIB = 1 << 20
 SLOTS = "SELECT slot_name, wal_status FROM pg_replication_slots"

@@ -9,13 +9,13 @@ import psycopg
 import pytest
 from psycopg import errors
 
-from tests.e2e.cluster_process import wait_for
-from tests.e2e.node_process import running
+from tests.lib.cluster_process import wait_for
+from tests.lib.node_process import running
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 
 @pytest.fixture

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.e2e.cluster_process import running_cluster
-from tests.e2e.node_process import running
+from tests.lib.cluster_process import running_cluster
+from tests.lib.node_process import running
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

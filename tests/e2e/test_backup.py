@@ -16,13 +16,15 @@ import pytest
 from nodedb.cli.backup_files import BackupReader
 from nodedb.cli.restore_staged import Restore
 from nodedb.copy.backup_message import row_ends
-from tests.e2e.cluster_process import query, running_cluster, wait_for
-from tests.e2e.node_process import NODEDB, NodeProcess, run_to_end, running
 from tests.e2e.test_ddl_dump import dump
+from tests.lib.cluster_process import query, running_cluster, wait_for
+from tests.lib.node_process import NODEDB, NodeProcess, run_to_end, running
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
+
+    from tests.lib.servers import Serve
 
 needs_pg_dump = pytest.mark.skipif(
     shutil.which("pg_dump") is None, reason="pg_dump is not installed"
@@ -155,9 +157,9 @@ def patient_dump(node: NodeProcess, database: str) -> str:
 
 
 @pytest.fixture(scope="module")
-def source(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
+def source(serve: Serve, tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
     """A node with objects of every kind in its database shop."""
-    with running(tmp_path_factory.mktemp("source") / "store") as node:
+    with serve(tmp_path_factory.mktemp("source")) as node:
         with node.connect() as connection:
             for statement in ROLES.strip().split(";\n"):
                 connection.execute(statement)
@@ -174,9 +176,9 @@ def backup(source: NodeProcess, tmp_path_factory: pytest.TempPathFactory) -> Pat
     return directory
 
 
+@pytest.mark.slow
 @needs_pg_dump
 @pytest.mark.parametrize("groups", ["3", pytest.param("1", marks=pytest.mark.slow)])
-@pytest.mark.heavy
 def test_one_node_to_three_and_back_under_load(
     source: NodeProcess, backup: Path, tmp_path: Path, groups: str
 ) -> None:

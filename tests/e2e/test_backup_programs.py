@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from tests.e2e.node_process import running
 from tests.e2e.test_backup import back_up, needs_pg_dump, restore
 from tests.e2e.test_ddl_dump import dump
+from tests.lib.node_process import running
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -50,6 +50,7 @@ ALTER TABLE log ADD CHECK (pg_temp.one() > 0);
 """
 
 
+@pytest.mark.slow
 @needs_pg_dump
 def test_programs_are_restored_beside_their_originals(tmp_path: Path) -> None:
     with running(tmp_path / "store") as node:
@@ -95,6 +96,7 @@ ALTER FOREIGN TABLE old ALTER year OPTIONS (name 'Year');
 """
 
 
+@pytest.mark.slow
 @needs_pg_dump
 def test_foreign_data_is_restored_and_copied(tmp_path: Path) -> None:
     with running(tmp_path / "store") as node, node.connect() as connection:

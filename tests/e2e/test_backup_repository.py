@@ -15,9 +15,9 @@ from nodedb.backup.lease import reading
 from nodedb.backup.repository import Repository
 from nodedb.backup.taking import cluster_of, take_backup
 from nodedb.cli.backup import connect
-from tests.e2e.cluster_process import ClusterProcess, query, running_cluster, wait_for
-from tests.e2e.node_process import NODEDB, NodeProcess, run_to_end, running
 from tests.e2e.test_backup import url_of
+from tests.lib.cluster_process import ClusterProcess, query, running_cluster, wait_for
+from tests.lib.node_process import NODEDB, NodeProcess, run_to_end, running
 from tests.lib.object_store import ENVIRONMENT, FaultyProxy, S3Server, running_s3
 
 if TYPE_CHECKING:
@@ -68,7 +68,7 @@ def contents(node: NodeProcess, database: str = "nodedb") -> dict[str, list[Any]
         }
 
 
-@pytest.mark.heavy
+@pytest.mark.slow
 def test_an_encrypted_incremental_backup_in_an_object_store_is_restored(
     s3: S3Server, node: NodeProcess, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

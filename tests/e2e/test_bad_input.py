@@ -10,11 +10,11 @@ from random import Random
 import psycopg
 import pytest
 
-from tests.e2e.node_process import NodeProcess
 from tests.fuzz.messages import MessageGenerator
 from tests.fuzz.stream_bytes import BytesGenerator
 from tests.fuzz.target import Target
 from tests.fuzz.wire import exchange, fields, frame, frames, query, sqlstates, startup
+from tests.lib.node_process import NodeProcess
 
 SEED = 20240131
 

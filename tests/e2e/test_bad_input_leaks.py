@@ -9,9 +9,9 @@ from collections.abc import Callable, Iterator
 import psycopg
 import pytest
 
-from tests.e2e.node_process import NodeProcess, running
 from tests.fuzz.target import Target
 from tests.fuzz.wire import exchange, frame, frames, query, sqlstates, startup
+from tests.lib.node_process import NodeProcess, running
 
 MIB = 1 << 20
 # Caches of plans, parsed texts and statistics fill up to their bounds; a leak goes on.
@@ -67,8 +67,8 @@ def _reset(target: Target, pieces: list[bytes]) -> None:
     client.close()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("factor", COUNTS)
-@pytest.mark.heavy
 def test_statements(target: Target, factor: int) -> None:
     """100,000 statements in the long run, half of them with a text never seen before."""
     per_connection = 500

@@ -15,7 +15,7 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from tests.e2e.node_process import NodeProcess, run_to_end, running
+from tests.lib.node_process import NodeProcess, run_to_end, running
 
 ROWS = 200
 MIB = 1 << 20
@@ -208,8 +208,8 @@ exec "$2" -c 'import tests.e2e.full_disk as f; f.main()' "$1" "$3"
 """
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("kind", ["reserve", "no reserve"])
-@pytest.mark.heavy
 def test_a_full_disk(tmp_path: Path, kind: str) -> None:
     """A file system of 60 MB in a mount namespace of its own; see full_disk."""
     if os.geteuid() != 0 or shutil.which("unshare") is None:

@@ -9,15 +9,15 @@ import psycopg
 import pytest
 from cryptography.hazmat.primitives import hashes
 
-from tests.e2e.cluster_process import ClusterProcess, wait_for
-from tests.e2e.node_process import run_to_end, running
-from tests.e2e.tls_clients import Logins, reload, strict
 from tests.lib.authority import Authority
+from tests.lib.cluster_process import ClusterProcess, wait_for
+from tests.lib.node_process import run_to_end, running
+from tests.lib.tls_clients import Logins, reload, strict
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 
 @pytest.fixture

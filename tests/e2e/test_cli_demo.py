@@ -12,7 +12,7 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from tests.e2e.node_process import NODEDB, NodeProcess, run_to_end, running
+from tests.lib.node_process import NODEDB, NodeProcess, run_to_end, running
 
 READY_SECONDS = 90.0
 
@@ -105,8 +105,8 @@ def test_a_kept_demo_goes_on_with_its_data(tmp_path: Path) -> None:
         assert path.stat().st_mode & 0o077 == 0, path
 
 
-def test_node_status_and_info(node: NodeProcess) -> None:
-    sql_url = f"postgresql://nodedb@{node.host}:{node.port}/nodedb"
+def test_node_status_and_info(standalone: NodeProcess) -> None:
+    sql_url = f"postgresql://nodedb@{standalone.host}:{standalone.port}/nodedb"
     done = run_to_end(["node", "status", "--format", "json", "--url", sql_url])
     assert done.returncode == 0, done.stderr
     status = json.loads(done.stdout)
@@ -116,10 +116,10 @@ def test_node_status_and_info(node: NodeProcess) -> None:
     table = run_to_end(["node", "status", "--url", sql_url])
     assert table.returncode == 0
     assert " node_id |" in table.stdout
-    by_http = run_to_end(["node", "info", "--format", "json", "--url", node.http_url])
+    by_http = run_to_end(["node", "info", "--format", "json", "--url", standalone.http_url])
     info = json.loads(by_http.stdout)
     assert info["node_id"] == 1
-    by_store = run_to_end(["node", "info", "--format", "json", "--store", str(node.store)])
+    by_store = run_to_end(["node", "info", "--format", "json", "--store", str(standalone.store)])
     assert json.loads(by_store.stdout)["cluster_id"] == info["cluster_id"]
 
 

@@ -13,8 +13,8 @@ from urllib.parse import quote
 
 import pytest
 
-from tests.e2e.node_process import NODEDB, PSQL, NodeProcess, running
 from tests.e2e.test_process import wait_until
+from tests.lib.node_process import NODEDB, PSQL, NodeProcess, running
 
 SETUP = """
 CREATE TABLE account (id int PRIMARY KEY, name text NOT NULL DEFAULT 'x', balance numeric(10,2));
@@ -48,6 +48,7 @@ def accounts(node: NodeProcess) -> NodeProcess:
     return node
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     "statement",
     [
@@ -63,7 +64,6 @@ def accounts(node: NodeProcess) -> NodeProcess:
         "COPY account TO STDOUT",
     ],
 )
-@pytest.mark.heavy
 def test_it_prints_what_psql_prints(
     accounts: NodeProcess, needs_psql: None, statement: str
 ) -> None:
@@ -188,7 +188,7 @@ def test_formats(accounts: NodeProcess) -> None:
     assert csv == "id,name,balance\n1,alice,10.50\n30,日本,\n"
 
 
-@pytest.mark.heavy
+@pytest.mark.slow
 def test_lists(accounts: NodeProcess) -> None:
     run_sql(accounts, "-c", "CREATE VIEW rich AS SELECT * FROM account WHERE balance > 100")
     tables = run_sql(accounts, script="\\dt").stdout
@@ -259,6 +259,7 @@ def test_passwords(store: Path) -> None:
         assert run_sql(node, "-c", "SELECT 1", url=right).returncode == 0
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     "password", ["tab\there", "\u05d0b", "\u00adsoft", "zero\u200bwidth", "\u2460"]
 )

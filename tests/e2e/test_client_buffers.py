@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.e2e.cluster_process import wait_for
-from tests.e2e.node_process import NodeProcess
-from tests.e2e.raw_client import SYNC, RawClient, bind, execute, parse, query
+from tests.lib.cluster_process import wait_for
+from tests.lib.node_process import NodeProcess
+from tests.lib.raw_client import SYNC, RawClient, bind, execute, parse, query
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -85,8 +85,8 @@ LONG = {
 }
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("messages", LONG.values(), ids=LONG.keys())
-@pytest.mark.heavy
 def test_unread_answers_have_a_limit(
     small_node: NodeProcess, clients: list[RawClient], messages: list[bytes]
 ) -> None:

@@ -12,9 +12,8 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from tests.e2e.cluster_process import ClusterProcess, query, wait_for
-from tests.e2e.node_process import NodeProcess, running
-from tests.e2e.test_placement import is_balanced
+from tests.lib.cluster_process import ClusterProcess, is_balanced, query, wait_for
+from tests.lib.node_process import NodeProcess, running
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

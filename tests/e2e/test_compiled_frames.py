@@ -11,8 +11,8 @@ import psycopg
 import pytest
 
 from nodedb.version import is_compiled
-from tests.e2e.node_process import running
 from tests.lib.compiled_files import COMPILED
+from tests.lib.node_process import running
 
 pytestmark = pytest.mark.skipif(is_compiled(), reason="the frames that it looks at are gone")
 
@@ -43,6 +43,7 @@ STATEMENTS = (
 )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("groups", ["", "3"])
 def test_compiled_code_neither_calls_nor_is_called_by_sql(tmp_path: Path, groups: str) -> None:
     with running(tmp_path / "store", program=PROGRAM, groups=groups) as node:

@@ -11,13 +11,13 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from tests.e2e.cluster_process import READY_SECONDS, ClusterProcess, wait_for
-from tests.e2e.limited_node import LimitedNode
+from tests.lib.cluster_process import READY_SECONDS, ClusterProcess, wait_for
+from tests.lib.limited_node import LimitedNode
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 DESCRIPTORS = 1024
 CONNECTIONS = 3000

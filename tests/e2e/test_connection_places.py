@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from tests.e2e.limited_node import LimitedNode
-from tests.e2e.node_process import running
+from tests.lib.limited_node import LimitedNode
+from tests.lib.node_process import running
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 
 @contextlib.contextmanager
@@ -104,6 +104,7 @@ def test_the_last_places_are_for_superusers(store: Path) -> None:
         silent.close()
 
 
+@pytest.mark.one_node
 def test_connection_limits_of_roles_and_databases(node: NodeProcess) -> None:
     superuser = node.connect()
     superuser.execute("CREATE ROLE bert LOGIN CONNECTION LIMIT 1")

@@ -18,8 +18,8 @@ from scramp import ScramClient
 from nodedb.console.console import STREAMS_MAX
 from nodedb.console.sections import SECTIONS
 from nodedb.console.sign_in import ATTEMPTS_MAX
-from tests.e2e.cluster_process import wait_for
-from tests.e2e.node_process import NodeProcess, running
+from tests.lib.cluster_process import wait_for
+from tests.lib.node_process import NodeProcess, running
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

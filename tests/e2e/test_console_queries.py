@@ -12,13 +12,13 @@ import pytest
 from nodedb.console.client import SHOWN_BYTES_MAX, VALUE_BYTES_MAX
 from nodedb.console.console import SESSIONS_MAX
 from nodedb.console.queries import APPLICATION_NAME, QUERY_ROWS_MAX, STATEMENTS_MAX
-from tests.e2e.cluster_process import query, wait_for
 from tests.e2e.test_console import Browser
+from tests.lib.cluster_process import query, wait_for
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 RUNNING = f"SELECT pid FROM pg_stat_activity WHERE application_name = '{APPLICATION_NAME}'"
 

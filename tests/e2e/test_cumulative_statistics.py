@@ -8,14 +8,16 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from tests.e2e.cluster_process import query, running_cluster, wait_for
-from tests.e2e.node_process import NodeProcess, running
+from tests.lib.cluster_process import query, running_cluster, wait_for
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
     import psycopg
+
+    from tests.lib.node_process import NodeProcess
+    from tests.lib.servers import Serve
 
 SECONDS = 40
 TABLE = "CREATE TABLE t (id int PRIMARY KEY, v text) WITH (autovacuum_enabled = off)"
@@ -26,8 +28,8 @@ COUNTS = (
 
 
 @pytest.fixture(scope="module")
-def own_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
-    with running(tmp_path_factory.mktemp("counts") / "store") as node:
+def own_node(serve: Serve, tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
+    with serve(tmp_path_factory.mktemp("counts")) as node:
         yield node
 
 

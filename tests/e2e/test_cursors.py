@@ -6,8 +6,8 @@ import psycopg
 import pytest
 from psycopg import errors
 
-from tests.e2e.node_process import running
 from tests.fuzz.target import resident_bytes
+from tests.lib.node_process import running
 
 pytestmark = pytest.mark.timeout(60)
 

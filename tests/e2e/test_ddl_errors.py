@@ -3,7 +3,7 @@
 import psycopg
 import pytest
 
-from tests.e2e.node_process import NodeProcess
+from tests.lib.node_process import NodeProcess
 
 pytestmark = pytest.mark.timeout(60)
 

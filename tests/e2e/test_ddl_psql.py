@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.e2e.node_process import NodeProcess
+from tests.lib.node_process import NodeProcess
 
 pytestmark = pytest.mark.usefixtures("needs_psql")
 
@@ -53,6 +53,7 @@ def test_a_table_with_everything(described: NodeProcess) -> None:
     assert [line.rstrip() for line in lines[3:]] == DESCRIPTION.splitlines()
 
 
+@pytest.mark.sample(6)
 @pytest.mark.parametrize(
     "command",
     [
@@ -64,7 +65,6 @@ def test_a_table_with_everything(described: NodeProcess) -> None:
         r"\d pg_class", r"\d pg_stat_statements",
     ],
 )  # fmt: skip
-@pytest.mark.heavy
 def test_every_description_works(described: NodeProcess, command: str) -> None:
     done = described.psql("-c", command, check=False)
     assert "ERROR" not in done.stderr, done.stderr

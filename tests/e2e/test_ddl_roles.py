@@ -6,7 +6,7 @@ import psycopg
 import pytest
 from psycopg import errors
 
-from tests.e2e.node_process import NodeProcess
+from tests.lib.node_process import NodeProcess
 
 
 @pytest.fixture

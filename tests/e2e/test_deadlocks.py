@@ -8,8 +8,8 @@ from dataclasses import dataclass, field
 import psycopg
 import pytest
 
-from tests.e2e.actors import Actor, Stage, play
-from tests.e2e.node_process import NodeProcess
+from tests.lib.actors import Actor, Stage, play
+from tests.lib.node_process import NodeProcess
 
 pytestmark = pytest.mark.timeout(180)
 

@@ -11,7 +11,10 @@ import pytest
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from tests.lib.node_process import NodeProcess
+
 pytestmark = pytest.mark.timeout(120)
+TABLE = "CREATE TABLE t (a int, b int, c text); INSERT INTO t VALUES (2, -1, 'x')"
 
 Rows = list[tuple[object, ...]]
 
@@ -81,13 +84,12 @@ STATEMENTS: dict[str, tuple[str, Rows]] = {
 
 @pytest.fixture
 def table(connection: psycopg.Connection) -> psycopg.Connection:
-    connection.execute("CREATE TABLE t (a int, b int, c text)")
-    connection.execute("INSERT INTO t VALUES (2, -1, 'x')")
+    connection.execute(TABLE)
     return connection
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("what", STATEMENTS)
-@pytest.mark.heavy
 def test_a_long_or_deep_statement(table: psycopg.Connection, what: str) -> None:
     statement, rows = STATEMENTS[what]
     assert table.execute(statement).fetchall() == rows
@@ -95,8 +97,8 @@ def test_a_long_or_deep_statement(table: psycopg.Connection, what: str) -> None:
     assert table.execute(f"EXPLAIN (VERBOSE) {statement}").fetchall()
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("what", STATEMENTS)
-@pytest.mark.heavy
 def test_a_view_of_it(table: psycopg.Connection, what: str) -> None:
     """What ``pg_get_viewdef`` shows is read again, too."""
     statement, rows = STATEMENTS[what]
@@ -108,8 +110,11 @@ def test_a_view_of_it(table: psycopg.Connection, what: str) -> None:
         assert table.execute(shown[0]).fetchall() == rows
 
 
-@pytest.mark.heavy
-def test_65535_parameters(table: psycopg.Connection) -> None:
+@pytest.mark.slow
+def test_65535_parameters(standalone: NodeProcess) -> None:
+    """On a busy machine this stalls a node for so long that a cluster would take it for hung."""
+    table = standalone.connect()
+    table.execute(TABLE)
     values = [2] * 65_535
     places = ["%s"] * len(values)
     found = table.execute(f"SELECT a FROM t WHERE a IN ({', '.join(places)})", values)

@@ -5,7 +5,7 @@ import socket
 import psycopg
 import pytest
 
-from tests.e2e.node_process import NodeProcess
+from tests.lib.node_process import NodeProcess
 
 
 def notices_of(connection: psycopg.Connection, text: str) -> list[str | None]:

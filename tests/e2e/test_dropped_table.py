@@ -16,16 +16,16 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from tests.e2e.cluster_process import query, running_cluster, wait_for
-from tests.e2e.node_process import run_to_end, running
 from tests.e2e.test_backup import url_of
 from tests.e2e.test_scheduled_backups import set_up, wait_until_archived
+from tests.lib.cluster_process import query, running_cluster, wait_for
+from tests.lib.node_process import run_to_end, running
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 WRITE_SECONDS = float(os.environ.get("NODEDB_WRITE_SECONDS", "3"))
 PATIENCE_SECONDS = 120 + WRITE_SECONDS
@@ -91,6 +91,7 @@ def nodes_of(folder: Path, size: int, *flags: str) -> Iterator[list[NodeProcess]
             yield cluster.nodes
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(3 * PATIENCE_SECONDS)
 @pytest.mark.parametrize("size", [1, pytest.param(3, marks=pytest.mark.slow)], ids=["alone", "three"])
 def test_a_dropped_table_is_back_as_of_the_second_before(tmp_path: Path, size: int) -> None:

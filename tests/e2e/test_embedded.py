@@ -17,7 +17,7 @@ import pytest
 import nodedb
 from nodedb.embedded import NodeNotStarted
 from nodedb.testing import Databases
-from tests.e2e.cluster_process import wait_for
+from tests.lib.cluster_process import wait_for
 
 ROOT = Path(__file__).parents[2]
 PAGE = (ROOT / "docs/tools/testing.md").read_text(encoding="utf-8")
@@ -51,8 +51,8 @@ def test_the_page_has_no_example_that_is_not_run() -> None:
     assert len(EXAMPLES) == PAGE.count("```python") == 4
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("name", EXAMPLES)
-@pytest.mark.heavy
 def test_an_example_of_the_page(tmp_path: Path, name: str) -> None:
     (tmp_path / name).write_text(EXAMPLES[name])
     if name.startswith("test_"):

@@ -13,7 +13,8 @@ import pytest
 from psycopg import errors
 
 from sql.types.encoding import encoding_named
-from tests.e2e.node_process import NodeProcess, running
+from tests.lib.node_process import NodeProcess
+from tests.lib.servers import Serve
 
 SAMPLES = {
     "LATIN1": "Grüße, niño", "LATIN2": "Zażółć gęślą jaźń", "LATIN3": "Ĉu ĝi", "LATIN4": "Ģērbtuve",
@@ -40,8 +41,8 @@ DRIVERS_KNOW = [
 
 
 @pytest.fixture(scope="module")
-def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
-    with running(tmp_path_factory.mktemp("encodings") / "store") as node:
+def node(serve: Serve, tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
+    with serve(tmp_path_factory.mktemp("encodings")) as node:
         with psycopg.connect(node.dsn(), autocommit=True) as connection:
             connection.execute("CREATE TABLE texts (encoding text PRIMARY KEY, t text)")
         yield node
@@ -65,6 +66,7 @@ def psql(node: NodeProcess, name: str, *arguments: str, script: str) -> tuple[by
     return done.stdout, done.stderr
 
 
+@pytest.mark.sample(5)
 @pytest.mark.parametrize("name", SAMPLES)
 def test_psql_in_each_encoding(node: NodeProcess, name: str) -> None:
     text = SAMPLES[name]

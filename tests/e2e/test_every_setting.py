@@ -18,7 +18,7 @@ from nodedb.variables.variable_table import VARIABLES, WITHOUT_EFFECT
 if TYPE_CHECKING:
     import psycopg
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 TESTS: Final = Path(__file__).parent
 
@@ -200,7 +200,7 @@ ELSEWHERE: Final = {
     "transaction_deferrable": "../oracle/corpus/64_settings_that_act.sql",
     "nodedb.read_consistency": "../fault/test_cluster_partition.py",
     "transaction_isolation": "../oracle/corpus/54_transactions.sql",
-    "transaction_read_only": "test_cluster_operator.py",
+    "transaction_read_only": "../cluster/test_operator.py",
     "authentication_timeout": "test_connection_places.py",
     **dict.fromkeys(
         (

@@ -8,9 +8,9 @@ import psycopg
 import pytest
 from psycopg import errors
 
-from tests.e2e.cluster_process import READY_SECONDS, running_cluster, wait_for
-from tests.e2e.machine_process import one_in_each
-from tests.e2e.node_process import running
+from tests.lib.cluster_process import READY_SECONDS, running_cluster, wait_for
+from tests.lib.machine_process import one_in_each
+from tests.lib.node_process import running
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

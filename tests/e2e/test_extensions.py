@@ -12,9 +12,9 @@ import pytest
 from psycopg.types import TypeInfo
 from psycopg.types.hstore import register_hstore
 
-from tests.e2e.node_process import NodeProcess, running
 from tests.e2e.test_backup import back_up, needs_pg_dump, restore
 from tests.e2e.test_ddl_dump import dump
+from tests.lib.node_process import NodeProcess, running
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -63,6 +63,7 @@ def check_objects(connection: psycopg.Connection) -> None:
         assert raised.value.sqlstate == sqlstate
 
 
+@pytest.mark.slow
 @needs_pg_dump
 def test_dump_backup_and_restart(tmp_path: Path) -> None:
     with running(tmp_path / "store") as node:

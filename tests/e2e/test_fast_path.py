@@ -12,7 +12,7 @@ import pytest
 from psycopg import errors
 from psycopg.pq import ExecStatus, PGconn
 
-from tests.e2e.node_process import NodeProcess
+from tests.lib.node_process import NodeProcess
 
 pytestmark = pytest.mark.timeout(120)
 
@@ -107,6 +107,7 @@ def meddle(meddler: psycopg.Connection, random_: random.Random) -> None:
         return
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize("seed", range(8))
 def test_both_ways_give_the_same_answers(node: NodeProcess, seed: int) -> None:
     random_ = random.Random(seed)

@@ -12,7 +12,7 @@ import psycopg
 import pytest
 from psycopg.pq import ExecStatus, PGconn
 
-from tests.e2e.node_process import NodeProcess
+from tests.lib.node_process import NodeProcess
 
 pytestmark = pytest.mark.timeout(120)
 

@@ -17,14 +17,14 @@ import pyarrow.parquet as pq
 import pytest
 from psycopg import errors
 
-from tests.e2e.cluster_process import query, running_cluster
+from tests.lib.cluster_process import query, running_cluster
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     import psycopg
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 SETUP = "CREATE EXTENSION file_fdw; CREATE SERVER files FOREIGN DATA WRAPPER file_fdw"
 NOON = dt.datetime(2024, 2, 29, 12, 0, 0, 500)

@@ -15,8 +15,8 @@ import psycopg
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
-from tests.e2e.node_process import NodeProcess, running
 from tests.e2e.test_process import wait_until
+from tests.lib.node_process import NodeProcess, running
 
 ADMIN_TOKEN = "let me in"
 

@@ -5,7 +5,7 @@ import urllib.parse
 
 import pytest
 
-from tests.e2e.node_process import NodeProcess
+from tests.lib.node_process import NodeProcess
 
 HEAD = b"HTTP/1.1\r\nHost: 127.0.0.1\r\n"
 # The node gives ten seconds for a head.

@@ -8,13 +8,13 @@ import psycopg
 import pytest
 from psycopg import errors
 
-from tests.e2e.cluster_process import query, running_cluster
+from tests.lib.cluster_process import query, running_cluster
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 WHO = "SELECT current_user::text, session_user::text"
 

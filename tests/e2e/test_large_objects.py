@@ -15,16 +15,17 @@ import psycopg2
 import pytest
 from psycopg import errors
 
-from tests.e2e.cluster_process import query, running_cluster, wait_for
-from tests.e2e.node_process import running
-from tests.e2e.raw_client import RawClient, message
 from tests.e2e.test_backup import back_up, restore
+from tests.lib.cluster_process import query, running_cluster, wait_for
+from tests.lib.node_process import running
+from tests.lib.raw_client import RawClient, message
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
+    from tests.lib.servers import Serve
 
 READ, WRITE = 0x40000, 0x20000
 LISTING = """
@@ -42,9 +43,9 @@ COMMENT ON LARGE OBJECT 7 IS 'a note'
 
 
 @pytest.fixture(scope="module")
-def own(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
+def own(serve: Serve, tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
     """A node that collects old versions at once."""
-    with running(tmp_path_factory.mktemp("objects") / "store", "--gc-ttl-seconds", "0") as node:
+    with serve(tmp_path_factory.mktemp("objects"), "--gc-ttl-seconds", "0") as node:
         yield node
 
 

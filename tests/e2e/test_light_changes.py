@@ -8,7 +8,7 @@ import psycopg
 import pytest
 
 if TYPE_CHECKING:
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 # One after the other on the same table; PostgreSQL 15 keeps the table's file at each of them.
 LIGHT = [

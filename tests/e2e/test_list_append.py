@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.node_process import NodeProcess, running
+from tests.lib.node_process import NodeProcess
+from tests.lib.servers import Serve
 from tests.serializability.checker import LEVELS, Level
 from tests.serializability.history import Shares
 from tests.serializability.list_append import SHAPES, Shape
@@ -27,9 +28,9 @@ CHECKS: dict[str, Level] = {
 
 
 @pytest.fixture(scope="module")
-def fresh_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
+def fresh_node(serve: Serve, tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
     """A node on which nothing was written before."""
-    with running(tmp_path_factory.mktemp("list-append") / "store") as node:
+    with serve(tmp_path_factory.mktemp("list-append")) as node:
         yield node
 
 
@@ -51,16 +52,15 @@ def run_and_judge(
 @pytest.mark.parametrize(
     ("level", "shape"), [(level, shape) for level in LEVELS for shape in SHAPES[level]]
 )
-@pytest.mark.heavy
 def test_level_shows_nothing_it_forbids(
     fresh_node: NodeProcess, level: Level, shape: Shape
 ) -> None:
     run_and_judge(fresh_node, level, 1, SHORT_SECONDS, shape)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.timeout(60)
 @pytest.mark.parametrize(("check", "level"), CHECKS.items())
-@pytest.mark.heavy
 def test_level_without_its_check_is_caught(store: Path, check: str, level: Level) -> None:
     node = NodeProcess(store, "--fault-injection")
     node.environment = {"NODEDB_FAULT_CHECKS_OFF": check}

@@ -14,8 +14,8 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from tests.e2e.actors import Actor, Stage, play
-from tests.e2e.node_process import NodeProcess, running
+from tests.lib.actors import Actor, Stage, play
+from tests.lib.node_process import NodeProcess, running
 
 pytestmark = pytest.mark.timeout(300)
 CROWD = 1000
@@ -51,6 +51,7 @@ def memory_bytes(node: NodeProcess) -> int:
 WAITING = "SELECT count(*) FROM pg_locks WHERE NOT granted"
 
 
+@pytest.mark.slow
 def test_a_thousand_wait_for_one_row_and_are_served_in_order(roomy_node: NodeProcess) -> None:
     async def script(stage: Stage) -> None:
         holder = await stage.actor()
@@ -117,6 +118,7 @@ def test_who_looks_on_is_not_slowed_by_the_crowd(roomy_node: NodeProcess) -> Non
     play(roomy_node, script)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [1])
 def test_a_crowd_on_ten_rows_that_gives_up_at_random(roomy_node: NodeProcess, seed: int) -> None:
     chance = random.Random(seed)

@@ -7,8 +7,8 @@ import time
 import psycopg
 import pytest
 
-from tests.e2e.actors import Actor, Stage, play
-from tests.e2e.node_process import NodeProcess, running
+from tests.lib.actors import Actor, Stage, play
+from tests.lib.node_process import NodeProcess, running
 
 pytestmark = pytest.mark.timeout(120)
 
@@ -113,6 +113,7 @@ def test_who_waits_for_what(
     play(node, script)
 
 
+@pytest.mark.one_node
 def test_the_queue_for_a_row_looks_as_in_postgresql(
     node: NodeProcess, rows: psycopg.Connection
 ) -> None:

@@ -22,10 +22,10 @@ from nodedb.backup.manifest import moment_of
 from nodedb.backup.repository import Repository
 from nodedb.cli.main import main
 from nodedb.cli.sql_client import ConnectionFailed, SqlFailed
-from tests.e2e.archived import Archived, assert_sequences_ahead, url_of
-from tests.e2e.cluster_process import PATIENT, query, running_cluster, wait_for
 from tests.e2e.log_workload import KINDS, LogWorkload, set_up
-from tests.e2e.node_process import running
+from tests.lib.archived import Archived, assert_sequences_ahead, url_of
+from tests.lib.cluster_process import PATIENT, query, running_cluster, wait_for
+from tests.lib.node_process import running
 from tests.lib.object_store import ENVIRONMENT, FaultyProxy, running_s3
 
 if TYPE_CHECKING:
@@ -33,8 +33,8 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from nodedb.backup.log.archiver import ArchiveStatus
-    from tests.e2e.cluster_process import ClusterProcess
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.cluster_process import ClusterProcess
+    from tests.lib.node_process import NodeProcess
 
 SECONDS = 180.0
 MARKS = 16
@@ -47,7 +47,6 @@ def seed() -> int:
     return chosen
 
 
-@pytest.mark.heavy
 def test_each_moment_of_a_node_by_itself_is_what_a_backup_had(tmp_path: Path, seed: int) -> None:
     random = Random(seed)
     with running(tmp_path / "store") as node:

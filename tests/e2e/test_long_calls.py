@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any
 import psycopg
 import pytest
 
-from tests.e2e.cluster_process import wait_for
-from tests.e2e.node_process import NodeProcess, running
+from tests.lib.cluster_process import wait_for
+from tests.lib.node_process import NodeProcess, running
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -82,6 +82,7 @@ def test_the_time_limit_ends_it(tables: psycopg.Connection, place: str) -> None:
                 copy.read()
         cursor.execute(WITHIN[place])
     assert caught.value.diag.message_primary == "canceling statement due to statement timeout"
+    tables.execute("RESET statement_timeout")
     assert tables.execute("SELECT count(*) FROM long").fetchone() == (3,)
 
 

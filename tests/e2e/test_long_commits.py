@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 import psycopg
 import pytest
 
-from tests.e2e.node_process import running
+from tests.lib.node_process import running
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -36,6 +36,7 @@ def updates_seen(connection: psycopg.Connection[Any]) -> int:
     return int(count)
 
 
+@pytest.mark.slow
 def test_cancelled_or_killed_anywhere(tmp_path: Path) -> None:
     with running(tmp_path / "store") as node, node.connect() as writer, node.connect() as reader:
         writer.execute("CREATE TABLE t (id int PRIMARY KEY, n int); CREATE INDEX ON t (n)")

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from tests.e2e.node_process import NodeProcess, running
+from tests.lib.node_process import NodeProcess, running
 
 if TYPE_CHECKING:
     from pathlib import Path

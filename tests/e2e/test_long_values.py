@@ -10,10 +10,10 @@ import psycopg
 import pytest
 
 from sql.functions.long_text import AT_ONCE_LENGTH
-from tests.e2e.cluster_process import ClusterProcess, query, running_cluster, wait_for
-from tests.e2e.node_process import NodeProcess, running
 from tests.e2e.test_backup import back_up, restore
+from tests.lib.cluster_process import ClusterProcess, query, running_cluster, wait_for
 from tests.lib.long_values_script import SCRIPT
+from tests.lib.node_process import NodeProcess, running
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -41,7 +41,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterProcess
         yield cluster
 
 
-@pytest.mark.heavy
+@pytest.mark.slow
 def test_a_cluster_answers_as_one_node_and_both_keep_the_values(
     cluster: ClusterProcess, tmp_path: Path
 ) -> None:

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.e2e.node_process import NodeProcess
-from tests.e2e.raw_client import RawClient, query
+from tests.lib.node_process import NodeProcess
+from tests.lib.raw_client import RawClient, query
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -9,14 +9,14 @@ import psycopg
 import pytest
 from psycopg import IsolationLevel, errors
 
-from tests.e2e.cluster_process import query, running_cluster
-from tests.e2e.node_process import running
+from tests.lib.cluster_process import query, running_cluster
+from tests.lib.node_process import running
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
     from pathlib import Path
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 ROW_COUNT = 2000
 REFRESHES = ("REFRESH MATERIALIZED VIEW seen", "REFRESH MATERIALIZED VIEW CONCURRENTLY seen")

@@ -17,9 +17,9 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from tests.e2e.node_process import NodeProcess, running
 from tests.fuzz.target import resident_bytes
 from tests.fuzz.wire import exchange, frame, query, sqlstates, startup
+from tests.lib.node_process import NodeProcess, running
 
 MIB = 1 << 20
 LIMIT_BYTES = 32 * MIB
@@ -147,14 +147,14 @@ def check_peak(peak: int, baseline: int) -> None:
     )
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("name", STATEMENTS)
-@pytest.mark.heavy
 def test_a_statement_of_four_times_the_limit(node: NodeProcess, baseline: int, name: str) -> None:
     check_statement(node, baseline, name)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ANSWERED)
-@pytest.mark.heavy
 def test_a_statement_that_goes_on_in_files(node: NodeProcess, baseline: int, name: str) -> None:
     text, answer = ANSWERED[name]
     with node.connect() as connection:

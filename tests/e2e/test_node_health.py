@@ -19,18 +19,18 @@ from psycopg import errors
 from nodedb.catalog.virtual.cluster_views import INTERNAL_VIEWS
 from nodedb.version import release_number
 from sql.ast.utility import SHOW_SOURCES
-from tests.e2e.cluster_process import http, query, wait_for
-from tests.e2e.machine_process import one_in_each, pids, stopped
-from tests.e2e.node_process import running
-from tests.e2e.tls_clients import reload
-from tests.e2e.watching import SECONDS, alerted, events, fresh_table, metric, shown, waiting
 from tests.lib.authority import Authority
+from tests.lib.cluster_process import http, query, wait_for
+from tests.lib.machine_process import one_in_each, pids, stopped
+from tests.lib.node_process import running
+from tests.lib.tls_clients import reload
+from tests.lib.watching import SECONDS, alerted, events, fresh_table, metric, shown, waiting
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 MIB = 1 << 20
 

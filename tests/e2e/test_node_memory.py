@@ -8,7 +8,7 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from tests.e2e.node_process import NodeProcess, running
+from tests.lib.node_process import NodeProcess, running
 
 KIB = 1 << 10
 MIB = 1 << 20
@@ -114,8 +114,8 @@ LONG_TEXTS = {
 """What takes the memory by many small objects, up to the last byte if nobody stops it."""
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("name", LONG_TEXTS)
-@pytest.mark.heavy
 def test_a_text_that_cannot_be_held_is_refused(tmp_path: Path, name: str) -> None:
     text = LONG_TEXTS[name].format(", ".join(map(str, range(1_000_000))))
     with limited_node(tmp_path, DATA_BYTES) as node, node.connect() as connection:

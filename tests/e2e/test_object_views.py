@@ -7,8 +7,8 @@ import psycopg
 import pytest
 
 from nodedb.catalog.virtual.cluster_views import INTERNAL_VIEWS
-from tests.e2e.cluster_process import wait_for
-from tests.e2e.node_process import running
+from tests.lib.cluster_process import wait_for
+from tests.lib.node_process import running
 
 
 def test_a_role_sees_its_own(tmp_path: Path) -> None:

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from tests.e2e.node_process import running
-from tests.e2e.online_load import (
+from tests.lib.node_process import running
+from tests.lib.online_load import (
     WAIT_SECONDS,
     Load,
     Statement,
@@ -24,7 +24,7 @@ from tests.e2e.online_load import (
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 LONG_SECONDS = 900.0
 VALID = "SELECT indisvalid FROM pg_index WHERE indexrelid = 't_v'::regclass"

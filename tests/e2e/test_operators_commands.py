@@ -12,8 +12,8 @@ import pytest
 
 from nodedb.cli.free_ports import free_ports
 from nodedb.cli.main import main
-from tests.e2e.cluster_process import http, query, running_cluster, wait_for
-from tests.e2e.node_process import NODEDB, NodeProcess, running
+from tests.lib.cluster_process import http, query, running_cluster, wait_for
+from tests.lib.node_process import NODEDB, NodeProcess, running
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

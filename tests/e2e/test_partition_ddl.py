@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from tests.e2e.actors import Stage, play
-from tests.e2e.node_process import NodeProcess, running
 from tests.e2e.test_backup import back_up, needs_pg_dump, restore
 from tests.e2e.test_ddl_dump import dump
+from tests.lib.actors import Stage, play
+from tests.lib.node_process import NodeProcess, running
 
 if TYPE_CHECKING:
     from pathlib import Path

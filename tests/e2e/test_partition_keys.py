@@ -13,17 +13,17 @@ import psycopg
 import pytest
 from psycopg import errors
 
-from tests.e2e.actors import Stage, play
-from tests.e2e.cluster_process import running_cluster
-from tests.e2e.node_process import running
 from tests.e2e.test_backup import back_up, restore
 from tests.e2e.test_ddl_dump import PG_DUMP, dump
+from tests.lib.actors import Stage, play
+from tests.lib.cluster_process import running_cluster
+from tests.lib.node_process import running
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
     from pathlib import Path
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 SCHEMA = """
 CREATE TABLE shop (id int PRIMARY KEY, name text) PARTITION BY RANGE (id);

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from tests.e2e import test_exclusion
+from tests.cluster import test_exclusion
 
 if TYPE_CHECKING:
-    from tests.e2e.cluster_process import ClusterProcess
+    from tests.lib.cluster_process import ClusterProcess
 
 alone = test_exclusion.alone
 

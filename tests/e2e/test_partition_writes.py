@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Any, Final
 import psycopg
 import pytest
 
-from tests.e2e.actors import Stage, play
-from tests.e2e.cluster_process import running_cluster, wait_for
-from tests.e2e.node_process import NodeProcess, running
+from tests.lib.actors import Stage, play
+from tests.lib.cluster_process import running_cluster, wait_for
+from tests.lib.node_process import NodeProcess, running
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

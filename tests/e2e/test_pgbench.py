@@ -8,7 +8,7 @@ import subprocess
 import psycopg
 import pytest
 
-from tests.e2e.node_process import NodeProcess
+from tests.lib.node_process import NodeProcess
 
 PGBENCH = shutil.which("pgbench")
 CLIENTS = 4

@@ -20,11 +20,13 @@ from cryptography.hazmat.primitives.asymmetric import rsa
 from sql.extensions.pgcrypto import packets
 from sql.extensions.pgcrypto.algorithms import StringToKey, cipher_of
 from sql.extensions.pgcrypto.packets import long_number, packet
-from tests.e2e.cluster_process import wait_for
-from tests.e2e.node_process import NodeProcess, running
+from tests.lib.cluster_process import wait_for
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
+
+    from tests.lib.node_process import NodeProcess
+    from tests.lib.servers import Serve
 
 ENDLESS = "'$2a$31$......................'"
 TEXT = "Grüße\n" * 20_000
@@ -73,8 +75,8 @@ def pair(request: pytest.FixtureRequest) -> KeyPair:
 
 
 @pytest.fixture(scope="module")
-def own_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
-    with running(tmp_path_factory.mktemp("pgcrypto") / "store") as node:
+def own_node(serve: Serve, tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
+    with serve(tmp_path_factory.mktemp("pgcrypto")) as node:
         node.connect().execute("CREATE EXTENSION pgcrypto")
         yield node
 
@@ -196,6 +198,7 @@ def computing_processes(node: NodeProcess) -> set[int]:
     return found
 
 
+@pytest.mark.one_node
 def test_a_costly_hash_lets_others_run_and_can_be_cancelled(
     own_node: NodeProcess, ours: psycopg.Connection
 ) -> None:

@@ -10,8 +10,9 @@ import psycopg
 import pytest
 
 if TYPE_CHECKING:
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
+pytestmark = pytest.mark.one_node
 _EVENT = re.compile(r"^\S+ \S+ \w+ nodedb\.statements: duration: [0-9.]+ ms  plan:\\n(.*)$", re.M)
 _COSTS = re.compile(r"  \(cost=\S+ rows=\d+ width=\d+\)")
 ON = {"log_min_duration": "0"}

@@ -6,8 +6,8 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from tests.e2e.node_process import NodeProcess, running
 from tests.fuzz.target import resident_bytes
+from tests.lib.node_process import NodeProcess, running
 
 MIB = 1 << 20
 # Beyond the plans that the cache holds.
@@ -35,7 +35,7 @@ def run(connection: psycopg.Connection, numbers: range) -> None:
         connection.execute(texts[number % 4], prepare=False)
 
 
-@pytest.mark.heavy
+@pytest.mark.slow
 def test_distinct_texts(node: NodeProcess) -> None:
     with node.connect() as connection:
         connection.execute("CREATE TABLE t (id int PRIMARY KEY, v text CHECK (v <> 'bad'))")

@@ -11,8 +11,8 @@ import psycopg
 import pytest
 from psycopg import Connection, errors
 
-from tests.e2e.cluster_process import query, wait_for
-from tests.e2e.node_process import NodeProcess, running
+from tests.lib.cluster_process import query, wait_for
+from tests.lib.node_process import NodeProcess, running
 
 SECONDS = 20
 

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from tests.e2e import portals
-from tests.e2e.node_process import NodeProcess
+from tests.lib.node_process import NodeProcess
 
 pytestmark = pytest.mark.timeout(120)
 

@@ -12,11 +12,13 @@ import pytest
 
 from bench import servers
 from nodedb.cli.free_ports import free_ports
-from tests.e2e.cluster_process import running_cluster, wait_for
-from tests.e2e.node_process import NodeProcess, running
+from tests.lib.cluster_process import running_cluster, wait_for
+from tests.lib.node_process import NodeProcess, running
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
+
+    from tests.lib.servers import Serve
 
     Connection = psycopg.Connection[Any]
 
@@ -69,8 +71,8 @@ def postgresql() -> Iterator[servers.Server]:
 
 
 @pytest.fixture(scope="module")
-def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
-    with running(tmp_path_factory.mktemp("fdw") / "store") as node:
+def node(serve: Serve, tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
+    with serve(tmp_path_factory.mktemp("fdw")) as node:
         yield node
 
 

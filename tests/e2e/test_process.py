@@ -14,7 +14,7 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from tests.e2e.node_process import NodeProcess, run_to_end, running
+from tests.lib.node_process import NodeProcess, run_to_end, running
 
 pytestmark = pytest.mark.usefixtures("unforked")
 

@@ -8,10 +8,10 @@ import psycopg
 import pytest
 from psycopg import errors
 
-from tests.e2e.actors import Stage, play
+from tests.lib.actors import Stage, play
 
 if TYPE_CHECKING:
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 ACCOUNTS = """
 CREATE TABLE accounts (id int PRIMARY KEY, balance int);

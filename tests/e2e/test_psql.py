@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.node_process import NodeProcess
+from tests.lib.node_process import NodeProcess
 
 pytestmark = pytest.mark.usefixtures("needs_psql")
 

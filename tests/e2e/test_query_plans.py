@@ -52,6 +52,7 @@ def test_plan_cache_mode(rows: psycopg.Connection) -> None:
     assert plan(rows, "EXECUTE p (100, 160)") != plan(rows, "EXECUTE p (100, 19000)")
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize(
     ("method", "query", "usual", "other"),
     [

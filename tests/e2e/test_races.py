@@ -13,7 +13,7 @@ from collections.abc import AsyncIterator
 import asyncpg
 import pytest
 
-from tests.e2e.node_process import NodeProcess
+from tests.lib.node_process import NodeProcess
 from tests.serializability.checker import LEVELS, Level
 
 pytestmark = pytest.mark.timeout(120)

@@ -10,13 +10,13 @@ import psycopg2
 import pytest
 
 from bench import servers
-from tests.e2e.cluster_process import wait_for
-from tests.e2e.subscribers import WAIT_SECONDS, next_messages, replication_cursor
+from tests.lib.cluster_process import wait_for
+from tests.lib.subscribers import WAIT_SECONDS, next_messages, replication_cursor
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 PLAIN = {"include-xids": "0"}
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import threading
 import time
-import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any
 
@@ -13,7 +12,7 @@ import pytest
 from psycopg import errors
 
 if TYPE_CHECKING:
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 SNAPSHOT_LEVELS = ("repeatable read", "serializable")
 INCREMENT = "UPDATE counter SET n = n + 1 WHERE id = 1"
@@ -28,11 +27,7 @@ def table(connection: psycopg.Connection) -> None:
 
 
 def restarts(node: NodeProcess) -> float:
-    with urllib.request.urlopen(f"{node.http_url}/metrics") as answer:
-        for line in answer.read().decode().splitlines():
-            if line.startswith("nodedb_statement_restarts_total "):
-                return float(line.split()[1])
-    raise AssertionError("no such metric")
+    return node.metric("nodedb_statement_restarts_total")
 
 
 def at_level(node: NodeProcess, level: str) -> psycopg.Connection:

@@ -11,16 +11,17 @@ import pytest
 from nodedb.cli import restore_tables
 from nodedb.cli.main import main
 from nodedb.cli.restore_staged import StagedRestore
-from tests.e2e.cluster_process import query, running_cluster, wait_for
-from tests.e2e.node_process import running
 from tests.e2e.test_backup import OBJECTS, TYPES, begun, needs_pg_dump, url_of
 from tests.e2e.test_ddl_dump import dump
+from tests.lib.cluster_process import query, running_cluster, wait_for
+from tests.lib.node_process import running
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
+    from tests.lib.servers import Serve
 
 SHOP = """
 CREATE SCHEMA s;
@@ -164,9 +165,11 @@ def fill(node: NodeProcess, backup: Path) -> None:
 
 
 @pytest.fixture(scope="module")
-def filled(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[NodeProcess, Path]]:
+def filled(
+    serve: Serve, tmp_path_factory: pytest.TempPathFactory
+) -> Iterator[tuple[NodeProcess, Path]]:
     folder = tmp_path_factory.mktemp("tables")
-    with running(folder / "store", "--set", "autovacuum=off") as node:
+    with serve(folder, "--set", "autovacuum=off") as node:
         fill(node, folder / "backup")
         yield node, folder / "backup"
 
@@ -196,9 +199,9 @@ DROPS = [
 ]
 
 
+@pytest.mark.sample(1)
 @needs_pg_dump
 @pytest.mark.parametrize(("database", "drop", "tables"), DROPS)
-@pytest.mark.heavy
 def test_what_was_dropped_is_back(
     scene: Scene, database: str, drop: str, tables: list[str]
 ) -> None:

@@ -8,16 +8,16 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from tests.e2e.node_process import running
+from tests.cluster.test_exclusion import behind
 from tests.e2e.test_backup import back_up, restore
 from tests.e2e.test_ddl_dump import PG_DUMP, dump
-from tests.e2e.test_exclusion import behind
+from tests.lib.node_process import running
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
     Connections = list[psycopg.Connection]
 

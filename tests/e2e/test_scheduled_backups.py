@@ -18,10 +18,10 @@ from nodedb.cli.backup import connect
 from nodedb.cli.backup_files import BackupReader
 from nodedb.cli.main import main
 from nodedb.cli.restore_staged import Restore
-from tests.e2e.cluster_process import query, running_cluster, wait_for
-from tests.e2e.machine_process import eventually, is_running
-from tests.e2e.node_process import NodeProcess, running
 from tests.e2e.test_backup import url_of
+from tests.lib.cluster_process import query, running_cluster, wait_for
+from tests.lib.machine_process import eventually, is_running
+from tests.lib.node_process import NodeProcess, running
 from tests.lib.object_store import ENVIRONMENT, running_s3
 
 if TYPE_CHECKING:

@@ -1,7 +1,6 @@
 """Schedules, pg_cron and collections on real processes, alone and in a cluster."""
 
 import itertools
-import urllib.request
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -9,8 +8,8 @@ import psycopg
 import pytest
 from psycopg import errors
 
-from tests.e2e.cluster_process import query, running_cluster, wait_for
-from tests.e2e.node_process import NodeProcess
+from tests.lib.cluster_process import query, running_cluster, wait_for
+from tests.lib.node_process import NodeProcess
 
 SECONDS = 30
 OBJECTS = """
@@ -32,7 +31,6 @@ END
 
 
 @pytest.mark.parametrize("groups", ["1", "3"])
-@pytest.mark.heavy
 def test_objects_come_and_go_on_all_nodes_and_runs_outlive_the_leader(
     tmp_path: Path, groups: str
 ) -> None:
@@ -114,9 +112,7 @@ def test_a_job_of_pg_cron(node: NodeProcess, cron: psycopg.Connection) -> None:
     assert jobs == [(job, "job", "0 3 * * *", False)]
     for count in (1, 0):
         assert run("DELETE FROM cron.job_run_details WHERE runid = %s", (run_id,)).rowcount == count
-    with urllib.request.urlopen(f"{node.http_url}/metrics") as response:
-        counted = response.read().decode().split('schedule_runs_total{status="succeeded"} ')[1]
-    assert float(counted.split()[0]) >= 1
+    assert node.metric('nodedb_schedule_runs_total{status="succeeded"}') >= 1
     assert run("SELECT cron.unschedule('job')").fetchone() == (True,)
 
 

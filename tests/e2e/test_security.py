@@ -13,8 +13,8 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
-from tests.e2e.node_process import run_to_end, running
-from tests.e2e.tls_clients import reload
+from tests.lib.node_process import run_to_end, running
+from tests.lib.tls_clients import reload
 
 
 def test_the_first_password_lets_the_superuser_in(store: Path) -> None:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.node_process import NodeProcess, run_to_end
+from tests.lib.node_process import NodeProcess, run_to_end
 
 pytestmark = pytest.mark.timeout(60)
 
@@ -24,6 +24,7 @@ def start(store: Path, *more: str) -> tuple[int, str]:
     return done.returncode, done.stderr.splitlines()[-1]
 
 
+@pytest.mark.one_node
 def test_a_port_in_use(shared_node: NodeProcess, store: Path) -> None:
     status, line = start(store, "--sql-addr", f"127.0.0.1:{shared_node.port}")
     assert status == 1
@@ -45,7 +46,7 @@ def test_a_store_in_use(shared_node: NodeProcess) -> None:
 
 def test_a_fault_plan_must_make_sense(store: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
-        "tests.e2e.node_process._environment",
+        "tests.lib.node_process._environment",
         lambda: {"NODEDB_FAULT_KILL": "nowhere:1", "PATH": "/usr/bin:/bin"},
     )
     status, line = start(store, "--fault-injection")

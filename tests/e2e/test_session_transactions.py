@@ -6,8 +6,8 @@ import psycopg
 import pytest
 from psycopg import errors
 
-from tests.e2e.node_process import NodeProcess
-from tests.e2e.raw_client import RawClient, bind, describe, execute, parse, query, run
+from tests.lib.node_process import NodeProcess
+from tests.lib.raw_client import RawClient, bind, describe, execute, parse, query, run
 
 pytestmark = pytest.mark.timeout(60)
 

@@ -8,7 +8,8 @@ import pytest
 from psycopg import IsolationLevel, errors
 
 from nodedb.copy.backup_message import End, Header, TableRows, decode_backup, split_rows
-from tests.e2e.node_process import NodeProcess, running
+from tests.lib.node_process import NodeProcess, running
+from tests.lib.servers import Serve
 
 pytestmark = [pytest.mark.timeout(120)]
 ROWS = 5000
@@ -17,16 +18,19 @@ TOO_OLD = "snapshot too old"
 
 @pytest.fixture(scope="module")
 def hasty(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
-    """A node that collects old versions at once and keeps snapshots for half a second."""
+    """A node that collects old versions at once and keeps snapshots for half a second.
+
+    It is standalone, because a cluster keeps old versions for ten seconds at least.
+    """
     store = tmp_path_factory.mktemp("hasty") / "store"
     with running(store, "--gc-ttl-seconds", "0", "--set", "max_snapshot_age=500ms") as node:
         yield node
 
 
 @pytest.fixture(scope="module")
-def patient(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
+def patient(serve: Serve, tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
     """A node that collects old versions at once, but keeps snapshots."""
-    with running(tmp_path_factory.mktemp("patient") / "store", "--gc-ttl-seconds", "0") as node:
+    with serve(tmp_path_factory.mktemp("patient"), "--gc-ttl-seconds", "0") as node:
         yield node
 
 

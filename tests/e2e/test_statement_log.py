@@ -9,11 +9,12 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from tests.e2e.node_process import NodeProcess, run_to_end, running
+from tests.lib.node_process import NodeProcess, run_to_end, running
 
 if TYPE_CHECKING:
     from pathlib import Path
 
+pytestmark = pytest.mark.one_node
 _EVENT = re.compile(r"^\S+ \S+ (INFO|ERROR) nodedb\.statements: ", re.MULTILINE)
 _TIME = re.compile(r"duration: [0-9.]+ ms")
 

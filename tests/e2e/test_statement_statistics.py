@@ -7,15 +7,16 @@ from typing import TYPE_CHECKING, Any
 import psycopg
 import pytest
 
-from tests.e2e.node_process import NodeProcess, running
-
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from tests.lib.node_process import NodeProcess
+    from tests.lib.servers import Serve
+
 
 @pytest.fixture(scope="module")
-def own_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
-    with running(tmp_path_factory.mktemp("statements") / "store") as node:
+def own_node(serve: Serve, tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
+    with serve(tmp_path_factory.mktemp("statements")) as node:
         node.connect().execute(
             "CREATE EXTENSION pg_stat_statements; CREATE TABLE t (id int PRIMARY KEY, v text);"
             " INSERT INTO t VALUES (1, 'a'), (2, 'b'); CREATE ROLE plain; GRANT ALL ON t TO plain"

@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from tests.e2e.node_process import running
+from tests.lib.node_process import running
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 DEFINITIONS = "SELECT pg_get_statisticsobjdef(oid) FROM pg_statistic_ext ORDER BY stxname"
 

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Final
 
 import pytest
 
-from tests.e2e.cluster_process import running_cluster, wait_for
-from tests.e2e.subscribers import WAIT_SECONDS, replication_cursor, running_postgresql
+from tests.lib.cluster_process import running_cluster, wait_for
+from tests.lib.subscribers import WAIT_SECONDS, replication_cursor, running_postgresql
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     import psycopg
 
     from bench.servers import Server
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 TABLES: Final = """
 CREATE TYPE mood AS ENUM ('low', 'high');

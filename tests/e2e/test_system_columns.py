@@ -8,12 +8,14 @@ from typing import TYPE_CHECKING, Any
 import psycopg
 import pytest
 
-from tests.e2e.cluster_process import query, running_cluster, wait_for
-from tests.e2e.node_process import NodeProcess, running
+from tests.lib.cluster_process import query, running_cluster, wait_for
+from tests.lib.node_process import NodeProcess
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
     from pathlib import Path
+
+    from tests.lib.servers import Serve
 
 ADD = "UPDATE counter SET n = %s WHERE id = 1 AND xmin = %s::xid RETURNING xmin::text"
 READ = "SELECT n, xmin::text FROM counter WHERE id = 1"
@@ -22,8 +24,8 @@ ROUNDS = 30
 
 
 @pytest.fixture(scope="module")
-def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
-    with running(tmp_path_factory.mktemp("versions")) as node:
+def node(serve: Serve, tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
+    with serve(tmp_path_factory.mktemp("versions")) as node:
         yield node
 
 
@@ -142,12 +144,13 @@ def test_pages_by_ctid_meet_each_row_once_without_a_sort(node: NodeProcess) -> N
             connection.execute("SELECT ctid FROM paged", binary=True)
 
 
-def test_a_snapshot_lists_whose_rows_it_does_not_see(node: NodeProcess) -> None:
+def test_a_snapshot_lists_whose_rows_it_does_not_see(standalone: NodeProcess) -> None:
+    """A cluster refuses ``pg_current_snapshot()`` with 0A000."""
     sees = (
         "SELECT pg_visible_in_snapshot(%s::xid8, pg_current_snapshot()), pg_xact_status(%s::xid8)"
     )
-    make_counter(node)
-    with node.connect() as writer, node.connect() as reader:
+    make_counter(standalone)
+    with standalone.connect() as writer, standalone.connect() as reader:
         writer.execute("BEGIN; UPDATE counter SET n = 1")
         numbers = one(writer, "SELECT txid_current()::text") * 2
         reader.execute("BEGIN ISOLATION LEVEL REPEATABLE READ")

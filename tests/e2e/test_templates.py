@@ -9,11 +9,11 @@ import psycopg
 import pytest
 from psycopg import errors
 
-from tests.e2e.cluster_process import query, running_cluster, wait_for
-from tests.e2e.node_process import NodeProcess, running
 from tests.e2e.test_backup import needs_pg_dump
 from tests.e2e.test_backup_programs import FLEETING, OBJECTS
 from tests.e2e.test_ddl_dump import dump
+from tests.lib.cluster_process import query, running_cluster, wait_for
+from tests.lib.node_process import NodeProcess, running
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -239,4 +239,4 @@ def test_a_dropped_database_gives_its_keys_back(node: NodeProcess) -> None:
     assert key_count() >= before + 2000
     admin.execute("DROP DATABASE roomy")
     admin.execute("DROP DATABASE roomier")
-    assert key_count() <= before
+    wait_for(lambda: key_count() <= before, node.lag_seconds, "keys given back")

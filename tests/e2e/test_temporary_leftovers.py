@@ -7,8 +7,8 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from tests.e2e.cluster_process import running_cluster, wait_for
-from tests.e2e.node_process import NodeProcess, running
+from tests.lib.cluster_process import running_cluster, wait_for
+from tests.lib.node_process import NodeProcess, running
 
 SECONDS = 30
 

@@ -7,14 +7,16 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from tests.e2e.cluster_process import query, running_cluster
-from tests.e2e.node_process import NodeProcess, running
 from tests.e2e.test_backup import back_up, restore
 from tests.e2e.test_ddl_dump import PG_DUMP, dump
+from tests.lib.cluster_process import query, running_cluster
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
+
+    from tests.lib.node_process import NodeProcess
+    from tests.lib.servers import Serve
 
 FILES = {
     "garden.dict": "rose/SZ\nbush/EZ\nplant/SRZ\nberry/Y\nwater/LZ\ncan/Z\nthe\n",
@@ -73,9 +75,9 @@ def flags(tmp_path_factory: pytest.TempPathFactory) -> tuple[str, str]:
 
 @pytest.fixture(scope="module")
 def garden(
-    tmp_path_factory: pytest.TempPathFactory, flags: tuple[str, str]
+    serve: Serve, tmp_path_factory: pytest.TempPathFactory, flags: tuple[str, str]
 ) -> Iterator[NodeProcess]:
-    with running(tmp_path_factory.mktemp("garden") / "store", *flags) as node:
+    with serve(tmp_path_factory.mktemp("garden"), *flags) as node:
         with node.connect() as connection:
             connection.execute(SCHEMA)
         yield node
@@ -213,7 +215,6 @@ def test_a_dump_restores(garden: NodeProcess) -> None:
         query(garden, "DROP DATABASE restored (FORCE)")
 
 
-@pytest.mark.heavy
 def test_a_cluster_takes_a_backup_and_follows_changes(
     garden: NodeProcess, flags: tuple[str, str], tmp_path: Path
 ) -> None:

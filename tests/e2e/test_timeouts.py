@@ -6,8 +6,8 @@ import psycopg
 import pytest
 from psycopg import errors
 
-from tests.e2e.actors import Stage, play
-from tests.e2e.node_process import NodeProcess
+from tests.lib.actors import Stage, play
+from tests.lib.node_process import NodeProcess
 
 pytestmark = pytest.mark.timeout(120)
 

@@ -12,8 +12,8 @@ import psycopg
 import pytest
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
 
-from tests.e2e.cluster_process import running_cluster, wait_for
-from tests.e2e.node_process import NodeProcess
+from tests.lib.cluster_process import running_cluster, wait_for
+from tests.lib.node_process import NodeProcess
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -15,8 +15,8 @@ import psycopg
 import pytest
 from psycopg import errors
 
-from tests.e2e.node_process import NodeProcess, running
 from tests.fault.writers import SEGMENT_BYTES, recovered, require_no_orphans
+from tests.lib.node_process import NodeProcess, running
 
 pytestmark = pytest.mark.timeout(120)
 
@@ -513,6 +513,7 @@ class Mixer(threading.Thread):
         connection.execute(f"CREATE SEQUENCE IF NOT EXISTS seq_{self._number}")
 
 
+@pytest.mark.slow
 def test_fifty_sessions_never_mix(node: NodeProcess) -> None:
     seed = int(os.environ.get("DDL_SEED", "0")) or random.SystemRandom().randrange(1, 1 << 32)
     print(f"DDL_SEED={seed}")

@@ -5,8 +5,8 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from tests.e2e.node_process import NodeProcess
 from tests.e2e.test_ddl_dump import PG_DUMP, dump
+from tests.lib.node_process import NodeProcess
 
 SCHEMA = """
 CREATE EXTENSION ltree; CREATE EXTENSION intarray; CREATE EXTENSION pg_trgm;

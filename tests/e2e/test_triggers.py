@@ -6,9 +6,9 @@ import psycopg
 import pytest
 from psycopg import errors
 
-from tests.e2e.actors import Stage, play
-from tests.e2e.cluster_process import query, running_cluster
-from tests.e2e.node_process import NodeProcess, running
+from tests.lib.actors import Stage, play
+from tests.lib.cluster_process import query, running_cluster
+from tests.lib.node_process import NodeProcess, running
 
 pytestmark = pytest.mark.timeout(90)
 

@@ -13,15 +13,15 @@ from psycopg import errors
 from psycopg.types.composite import CompositeInfo, register_composite
 from psycopg.types.range import Range, RangeInfo, register_range
 
-from tests.e2e.actors import Stage, play
-from tests.e2e.cluster_process import query, running_cluster
-from tests.e2e.node_process import running
 from tests.e2e.test_backup import back_up, restore
+from tests.lib.actors import Stage, play
+from tests.lib.cluster_process import query, running_cluster
+from tests.lib.node_process import running
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 SCHEMA = """
 CREATE DOMAIN number AS int NOT NULL CHECK (VALUE > 0);

@@ -19,10 +19,9 @@ import sqlalchemy as sa
 from pgvector import HalfVector, SparseVector, Vector
 from pgvector.sqlalchemy import VECTOR
 
-from tests.e2e.cluster_process import ClusterProcess, wait_for
-from tests.e2e.node_process import NodeProcess, running
 from tests.e2e.test_columns import is_running, workers_of
-from tests.e2e.test_placement import is_balanced
+from tests.lib.cluster_process import ClusterProcess, is_balanced, wait_for
+from tests.lib.node_process import NodeProcess, running
 from tests.unit.nodedb.vectors import recording
 
 if TYPE_CHECKING:

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from tests.e2e.node_process import NODEDB, NodeProcess, run_to_end, running
 from tests.e2e.test_process import wait_until
 from tests.e2e.test_security import make_certificates
+from tests.lib.node_process import NODEDB, NodeProcess, run_to_end, running
 
 RUN_SECONDS = 120.0
 """Upper bound of a run of one or two seconds and its check."""

@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING, Any
 import psycopg
 import pytest
 
-from tests.e2e.node_process import running
-
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
+
+    from tests.lib.servers import Serve
 
 USES = (
     "SELECT %s::text::xml::text",
@@ -23,8 +23,10 @@ USES = (
 
 
 @pytest.fixture(scope="module")
-def connection(tmp_path_factory: pytest.TempPathFactory) -> Iterator[psycopg.Connection[Any]]:
-    with running(tmp_path_factory.mktemp("xml")) as node, node.connect() as connection:
+def connection(
+    serve: Serve, tmp_path_factory: pytest.TempPathFactory
+) -> Iterator[psycopg.Connection[Any]]:
+    with serve(tmp_path_factory.mktemp("xml")) as node, node.connect() as connection:
         yield connection
 
 

@@ -12,14 +12,14 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.e2e.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
-from tests.fault.cluster_load import Load
 from tests.fault.test_cluster_kill import check
+from tests.lib.cluster_load import Load
+from tests.lib.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 ROUNDS = 3

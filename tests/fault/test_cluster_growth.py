@@ -17,14 +17,14 @@ import psycopg
 import pytest
 
 from nodedb.cli.free_ports import free_ports
-from tests.e2e.cluster_process import ClusterProcess, query, wait_for
-from tests.e2e.node_process import NODEDB, run_to_end
+from tests.lib.cluster_process import ClusterProcess, query, wait_for
+from tests.lib.node_process import NODEDB, run_to_end
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 NODES_MAX = 6

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from tests.e2e.cluster_process import ClusterProcess, query, running_cluster, wait_for
-from tests.fault.cluster_load import ALLOWED_IN_BLOCKS, Load
+from tests.lib.cluster_load import ALLOWED_IN_BLOCKS, Load
+from tests.lib.cluster_process import ClusterProcess, query, running_cluster, wait_for
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -95,7 +95,6 @@ def test_fifty_killed_leaders(tmp_path: Path) -> None:
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.heavy
 def test_a_leader_killed_amid_two_hundred_ddl_blocks(tmp_path: Path) -> None:
     """Every acknowledged block is on all nodes, and no half one anywhere."""
     outcomes: dict[int, str] = {}

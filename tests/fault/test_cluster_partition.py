@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from tests.e2e.cluster_process import (
+from tests.lib.cluster_process import (
     ClusterProcess,
     has_closed_all,
     http,
@@ -55,7 +55,6 @@ def heal(cluster: ClusterProcess) -> None:
 
 
 @pytest.mark.timeout(300)
-@pytest.mark.heavy
 def test_a_minority_refuses_writes_and_serves_the_rest(cluster: ClusterProcess) -> None:
     victim = cluster.leader(1)
     others = [node for node in cluster.nodes if node is not victim]

@@ -11,12 +11,12 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from tests.e2e.cluster_process import ClusterProcess, query, running_cluster, wait_for
+from tests.lib.cluster_process import ClusterProcess, query, running_cluster, wait_for
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 
 def snapshots_of(node: NodeProcess) -> int:

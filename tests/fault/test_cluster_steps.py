@@ -15,16 +15,16 @@ from typing import TYPE_CHECKING, Any
 import psycopg
 import pytest
 
-from tests.e2e.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
-from tests.e2e.node_process import NodeFailed
 from tests.fault.test_cluster_change import begin, describe, go_on
 from tests.fault.test_cluster_kill import check
+from tests.lib.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
+from tests.lib.node_process import NodeFailed
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 OPERATION_SECONDS = 60

@@ -10,16 +10,16 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from tests.e2e.cluster_process import query, running_cluster, wait_for
-from tests.e2e.node_process import running
 from tests.fault.test_cluster_change import begin, describe, go_on
 from tests.fault.test_cluster_kill import check
+from tests.lib.cluster_process import query, running_cluster, wait_for
+from tests.lib.node_process import running
 from tests.lib.small_disk import fill_to_the_last_byte, small_disk
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 MIB = 1 << 20
 FLAGS = ("--disk-reserve-bytes", str(32 * MIB), "--wal-segment-bytes", str(4 * MIB))

@@ -13,8 +13,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.node_process import running
 from tests.fault.writers import FLAGS, Load, join, recount, seeded, until_one_has_committed
+from tests.lib.node_process import running
 
 ROUNDS = 3
 ROUNDS_SLOW = 20

@@ -17,7 +17,6 @@ import psycopg
 import pytest
 
 from nodedb.kv.fault_points import VARIABLE, Place
-from tests.e2e.node_process import NodeProcess, running
 from tests.fault.writers import (
     FLAGS,
     Journal,
@@ -25,6 +24,7 @@ from tests.fault.writers import (
     require_no_orphans,
     seeded,
 )
+from tests.lib.node_process import NodeProcess, running
 
 WRITERS = 3
 ROWS = 5

@@ -2,8 +2,8 @@
 
 from pathlib import Path
 
-from tests.e2e.node_process import running
-from tests.fault.transfers import check_transfers, kill_amid_transfers, open_accounts
+from tests.lib.node_process import running
+from tests.lib.transfers import check_transfers, kill_amid_transfers, open_accounts
 
 
 def test_no_kill_leaves_half_a_transfer(tmp_path: Path) -> None:

@@ -19,8 +19,8 @@ from typing import NamedTuple
 import pytest
 
 from nodedb.kv.fault_points import PHASES, VARIABLE, Place
-from tests.e2e.node_process import NodeFailed, NodeProcess, running
 from tests.fault.writers import FLAGS, Load, join, recount, seeded, until_one_has_committed
+from tests.lib.node_process import NodeFailed, NodeProcess, running
 
 ROUNDS = 3
 ROUNDS_SLOW = 20

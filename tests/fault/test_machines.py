@@ -13,7 +13,7 @@ import psycopg
 import pytest
 
 from nodedb.machine.layout import further_numbers
-from tests.e2e.cluster_process import (
+from tests.lib.cluster_process import (
     READY_SECONDS,
     ClusterProcess,
     http,
@@ -21,9 +21,9 @@ from tests.e2e.cluster_process import (
     running_cluster,
     wait_for,
 )
-from tests.e2e.machine_process import eventually, is_running, one_in_each, pids, rpc_addresses
-from tests.e2e.node_process import NodeProcess, run_to_end, running
-from tests.e2e.tls_clients import reload, strict
+from tests.lib.machine_process import eventually, is_running, one_in_each, pids, rpc_addresses
+from tests.lib.node_process import NodeProcess, run_to_end, running
+from tests.lib.tls_clients import reload, strict
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -45,7 +45,6 @@ def is_settled(node: NodeProcess) -> bool:
     )
 
 
-@pytest.mark.heavy
 def test_a_store_opens_with_more_and_with_fewer_processes(tmp_path: Path) -> None:
     store = tmp_path / "store"
     with running(store) as node:

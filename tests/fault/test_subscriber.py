@@ -19,14 +19,14 @@ import pytest
 
 from nodedb.cli.free_ports import free_ports
 from nodedb.gateway.process_ids import node_of
-from tests.e2e.cluster_process import ClusterProcess, query, wait_for
-from tests.e2e.subscribers import running_postgresql
+from tests.lib.cluster_process import ClusterProcess, query, wait_for
+from tests.lib.subscribers import running_postgresql
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 SECONDS: Final = float(os.environ.get("NODEDB_SUBSCRIBER_SECONDS", "40"))
 GROUPS: Final = int(os.environ.get("NODEDB_SUBSCRIBER_GROUPS", "3"))

@@ -26,7 +26,7 @@ from nodedb.storage.store import StoreDirectory
 from nodedb.storage.wal import Wal
 from nodedb.txn.sequences import sequence_key
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Sequence, Table
-from tests.e2e.node_process import NodeProcess
+from tests.lib.node_process import NodeProcess
 from tests.unit.nodedb.txn.simulation import SimulatedSchedule
 
 WRITERS = 8

@@ -23,10 +23,10 @@ from typing import Final
 import psycopg
 from psycopg import pq
 
-from tests.e2e.node_process import running
 from tests.fuzz.edge_value_table import RANGES, STAND_INS, VALUES, has_values, literal
 from tests.fuzz.sql_servers import postgres_server, why_no_postgres
 from tests.fuzz.wire_run import Limits, case_random
+from tests.lib.node_process import running
 
 SETTINGS: Final = (
     "set client_min_messages = error",

@@ -19,10 +19,10 @@ from typing import Final
 
 import psycopg
 
-from tests.e2e.node_process import running
 from tests.fuzz.policy_worlds import MAKE_ROLES, ROLES, TABLES, Query, World
 from tests.fuzz.sql_servers import postgres_server
 from tests.lib.forced_plans import FORCES, flags, program
+from tests.lib.node_process import running
 
 QUERIES_OF_A_WORLD: Final = 200
 _QUERIES_OF_A_SESSION: Final = 5

@@ -16,13 +16,13 @@ import tempfile
 import time
 from pathlib import Path
 
-from tests.e2e.node_process import NodeProcess, running
 from tests.fuzz.sql_grammar import SUBJECTS, case_of
 from tests.fuzz.sql_run import run_sql
 from tests.fuzz.sql_servers import postgres_server, why_no_postgres
 from tests.fuzz.target import Target
 from tests.fuzz.wire_run import Limits, run_bytes, run_decoders, run_messages
 from tests.lib.forced_plans import FORCES, flags, program
+from tests.lib.node_process import NodeProcess, running
 
 DECODER_SHARE = 0.2
 

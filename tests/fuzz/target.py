@@ -6,7 +6,7 @@ from pathlib import Path
 
 import psycopg
 
-from tests.e2e.node_process import NodeProcess
+from tests.lib.node_process import NodeProcess
 
 SETTLE_SECONDS = 20.0
 # A fuzz run warms caches of plans and shapes, which are bounded; a leak grows beyond this.

@@ -9,7 +9,6 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.node_process import NodeProcess, running
 from tests.fuzz.reduce import reduce_text
 from tests.fuzz.sql_known import EXPECTED, OPEN
 from tests.fuzz.sql_run import run_sql
@@ -17,6 +16,7 @@ from tests.fuzz.sql_servers import postgres_server, servers, why_no_postgres
 from tests.fuzz.target import Target
 from tests.fuzz.wire_run import Limits, run_bytes, run_decoders, run_messages
 from tests.lib.forced_plans import FORCES, flags, program
+from tests.lib.node_process import NodeProcess, running
 
 SEED = int(os.environ.get("NODEDB_FUZZ_SEED", "1"))
 SHORT_SECONDS = 3.0

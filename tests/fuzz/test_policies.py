@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.node_process import running
 from tests.fuzz.policies import run_policies
 from tests.fuzz.sql_servers import postgres_server, why_no_postgres
+from tests.lib.node_process import running
 
 SEED = int(os.environ.get("NODEDB_FUZZ_SEED", "1"))
 

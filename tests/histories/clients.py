@@ -24,7 +24,7 @@ from tests.serializability.history import Outcome
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from tests.e2e.cluster_process import ClusterProcess
+    from tests.lib.cluster_process import ClusterProcess
     from tests.serializability.checker import Level
 
 LOST: Final = "lost"

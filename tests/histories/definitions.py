@@ -13,7 +13,7 @@ from tests.histories.clients import ALWAYS_ALLOWED, ANSWER_SECONDS_MAX, LOST
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 CHANGES: Final = (
     ("DROP INDEX IF EXISTS {table}_extra", "CREATE INDEX {name}_extra ON {table} ({column})"),

@@ -30,15 +30,15 @@ from typing import TYPE_CHECKING, Final, Literal
 import psycopg
 
 from cluster.ids import VSHARD_COUNT
-from tests.e2e.cluster_process import ClusterProcess, http, query, wait_for
-from tests.e2e.machine_process import is_running, pids, stopped
-from tests.e2e.node_process import NodeFailed
 from tests.histories.definitions import change_definitions
+from tests.lib.cluster_process import ClusterProcess, http, query, wait_for
+from tests.lib.machine_process import is_running, pids, stopped
+from tests.lib.node_process import NodeFailed
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from tests.e2e.node_process import NodeProcess
+    from tests.lib.node_process import NodeProcess
 
 Kind = Literal["kill", "pause", "partition", "transfer", "move", "resize", "ddl"]
 KINDS: Final[tuple[Kind, ...]] = ("kill", "pause", "partition", "transfer")

@@ -26,8 +26,6 @@ from typing import TYPE_CHECKING, Final, cast, get_args
 import psycopg
 
 from nodedb.cli.free_ports import free_ports
-from tests.e2e.cluster_process import ClusterProcess, query, wait_for
-from tests.e2e.machine_process import rpc_addresses
 from tests.histories.bank import Bank
 from tests.histories.clients import Client, Record
 from tests.histories.definitions import wrong_indexes
@@ -38,6 +36,8 @@ from tests.histories.register import Register
 from tests.histories.stalls import describe, stalls
 from tests.histories.unique_race import UniqueRace
 from tests.histories.workload import Workload
+from tests.lib.cluster_process import ClusterProcess, query, wait_for
+from tests.lib.machine_process import rpc_addresses
 from tests.serializability.checker import LEVELS, Level
 
 if TYPE_CHECKING:

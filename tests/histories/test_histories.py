@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, get_args
 
 import pytest
 
-from tests.e2e.cluster_process import ClusterProcess, wait_for
 from tests.histories.nemesis import Kind, Strike
 from tests.histories.run import READY_SECONDS, WORKLOADS, Plan, keep, make_cluster, run, run_alone
+from tests.lib.cluster_process import ClusterProcess, wait_for
 from tests.serializability.checker import FORBIDDEN
 
 if TYPE_CHECKING:

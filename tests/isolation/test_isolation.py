@@ -8,24 +8,28 @@ from typing import Any
 
 import pytest
 
-from tests.e2e.node_process import NodeProcess, running
 from tests.isolation.runner import Runner
 from tests.isolation.script import RECORDED, Script, all_scripts
 from tests.isolation.session import Protocol
 from tests.isolation.transcripts import check_script, path_of, recorded
+from tests.lib.node_process import NodeProcess, SqlServer, running
+from tests.lib.servers import Serve
 
 SCRIPTS = all_scripts()
 CASES_FAST_MAX = 12
+FLAGS = "--set", "autovacuum=off"
 pytestmark = pytest.mark.timeout(120)
 
 
-@pytest.fixture(scope="module", params=["1", "3"], ids=["one group", "three groups"])
-def node(
-    request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
-) -> Iterator[NodeProcess]:
-    groups = "" if request.param == "1" else request.param
-    store = tmp_path_factory.mktemp("isolation") / "store"
-    with running(store, "--set", "autovacuum=off", groups=groups) as started:
+@pytest.fixture(scope="module")
+def server(serve: Serve, tmp_path_factory: pytest.TempPathFactory) -> Iterator[SqlServer]:
+    with serve(tmp_path_factory.mktemp("isolation"), *FLAGS) as started:
+        yield started
+
+
+@pytest.fixture(scope="module")
+def three_groups(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
+    with running(tmp_path_factory.mktemp("groups") / "store", *FLAGS, groups="3") as started:
         yield started
 
 
@@ -39,8 +43,18 @@ def _runs() -> Iterator[Any]:
 
 
 @pytest.mark.parametrize(("script", "protocol"), list(_runs()))
-def test_transcript_is_postgresqls(script: Script, protocol: Protocol, node: NodeProcess) -> None:
-    check_script(Runner(node.dsn(), protocol), script)
+def test_transcript_is_postgresqls(script: Script, protocol: Protocol, server: SqlServer) -> None:
+    first = server.dsn()
+    others = [dsn for dsn in (server.dsn(), server.dsn()) if dsn != first]
+    check_script(Runner(first, protocol, others), script)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("script", "protocol"), list(_runs()))
+def test_transcript_is_the_same_with_three_groups(
+    script: Script, protocol: Protocol, three_groups: NodeProcess
+) -> None:
+    check_script(Runner(three_groups.dsn(), protocol), script)
 
 
 def test_recordings_belong_to_the_scripts() -> None:

@@ -4,11 +4,11 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.node_process import NodeProcess
 from tests.isolation import transcripts
 from tests.isolation.runner import Outcome, RunFailed, Runner
 from tests.isolation.script import Script, ScriptError, all_scripts, parse_script
 from tests.isolation.session import Answer
+from tests.lib.node_process import NodeProcess
 
 SCRIPT = """\
 # Two variables, one of them with labels.
@@ -94,6 +94,7 @@ def store(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return tmp_path_factory.mktemp("tester") / "store"
 
 
+@pytest.mark.sample(1)
 @pytest.mark.timeout(120)
 @pytest.mark.parametrize(
     ("check", "name"),

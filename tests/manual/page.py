@@ -3,8 +3,9 @@
 The first word after the fence is the kind:
 
 ``sh``       commands, run one after the other by the page's bash; each must succeed. One that ends
-             with ``&``, and any ``nodedb start``, runs on in the background; the next command
-             waits for the ready lines of the nodes. A last ``&`` sets ``$!`` as it would.
+             with ``&``, and any ``nodedb start``, runs on in the background. The block's next
+             command follows at once, as when the lines are pasted; the next block waits for the
+             ready lines of the nodes. A last ``&`` sets ``$!`` as it would.
 ``console``  ``$ command`` and what it prints. ``...`` stands for anything, blanks for any blanks.
 ``sql``      statements, run by one psql. None may fail, but for those that are followed by a
              comment ``-- ERROR: part of the message``.

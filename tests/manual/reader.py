@@ -124,7 +124,6 @@ class Reader:
         prelude = prelude_of(page)
         if not any("nodedb start" in text for text in (prelude, *(b.text for b in blocks))):
             self.type(f"nodedb start --store {self._notes}/store --insecure")
-        self._await_nodes()
         self.type(prelude, may_start=False)
         for block in blocks:
             self.do(block)
@@ -136,6 +135,7 @@ class Reader:
                 raise NotAsWritten(f"names other hosts than this one: {sorted(others)}")
             if "before" in block.marks:
                 self.type(block.marks["before"])
+                self._await_nodes()
             if "file" in block.marks:
                 self.type(f"cp {self._note(block.text)} {block.marks['file']}")
                 return
@@ -174,6 +174,7 @@ class Reader:
 
     def type(self, command: str, *, may_start: bool = True) -> str:
         """Run a command that must succeed; returns what it has printed."""
+        self._await_nodes()
         status, printed = self._run(command) if may_start else self._source(command)
         if status:
             raise NotAsWritten(f"{command}\nended with status {status}:\n{printed}")
@@ -182,7 +183,6 @@ class Reader:
     def _run(self, command: str) -> tuple[int, str]:
         is_node = STARTS_NODE.match(command) is not None
         if not is_node and not command.endswith("&"):
-            self._await_nodes()
             return self._source(command)
         log = self._note("")
         self._logs.append((command, log))

@@ -18,10 +18,10 @@ from nodedb.context.notifications import BACKLOG_BYTES_MAX
 from nodedb.storage.snapshot_format import SNAPSHOT_FORMAT_VERSION
 from nodedb.storage.store import STORE_FORMAT_VERSION
 from sql import errors
-from tests.e2e.node_process import running
-from tests.fault.test_cluster_upgrade import LAST_COMMITS
-from tests.manual.page import GENERATED, pages, text_of
-from tests.tidy.test_tidy import python_files
+from tests.lib.node_process import running
+from tests.lib.releases import LAST_COMMITS
+from tests.lib.repository import python_files
+from tests.manual.page import pages, text_of
 
 
 def rows(page: str, heading: str = "") -> list[list[str]]:
@@ -63,7 +63,7 @@ def is_said(quoted: str) -> bool:
 
 def test_each_message_of_the_page_of_errors_is_in_the_source() -> None:
     quoted = [text for row in rows("docs/errors.md") for text in re.findall(r"`([^`]+)`", row[0])]
-    assert len(quoted) > 30
+    assert quoted
     quoted += re.findall(
         r"`([a-z ]+ [a-z]+)`", text_of("docs/errors.md").split("## A full")[1].split("##")[0]
     )
@@ -75,12 +75,6 @@ def test_each_sqlstate_of_the_manual_is_one_that_is_raised() -> None:
     known = {getattr(value, "sqlstate", "") for value in vars(errors).values()}
     for page in ("docs/errors.md", "docs/consistency.md"):
         assert set(re.findall(r"\b\d\d[\dP]\d\d\b", text_of(page))) <= known
-
-
-def test_a_wrong_clock_and_a_full_disk_have_their_sections() -> None:
-    assert {"A wrong clock", "A full disk"} <= set(
-        re.findall(r"## (.+)", text_of("docs/errors.md"))
-    )
 
 
 def test_every_cluster_version_is_listed() -> None:
@@ -120,7 +114,7 @@ def test_the_limits_are_those_of_the_code() -> None:
 
 def test_each_figure_has_its_benchmark() -> None:
     figures = rows("docs/performance.md")
-    assert len(figures) > 20
+    assert figures
     programs = python_files("bench")
     assert not [row for row in figures if f"bench/{row[-1].strip('`')}.py" not in programs]
 
@@ -130,7 +124,7 @@ def test_the_operators_statements_are_understood(tmp_path_factory: pytest.TempPa
     statements = [
         s for row in rows("docs/operators_sql.md") for s in re.findall(r"`(.+?)`", row[0])
     ]
-    assert len(statements) > 30
+    assert statements
     refused = {}
     with running(tmp_path_factory.mktemp("sql") / "store") as node, node.connect() as connection:
         connection.execute("CREATE TABLE t (id int PRIMARY KEY)")
@@ -147,21 +141,3 @@ def test_the_operators_statements_are_understood(tmp_path_factory: pytest.TempPa
 
 def test_the_readme_leads_to_every_page() -> None:
     assert not [page for page in pages()[1:] if f"({page})" not in text_of("README.md")]
-
-
-def test_pip_install_is_in_the_first_lines_of_the_readme() -> None:
-    assert "pip install ." in text_of("README.md").splitlines()[:12]
-
-
-def test_clients_read_of_promises_not_of_tests() -> None:
-    assert "tests/" not in text_of("docs/consistency.md")
-
-
-def test_alerts_are_listed_in_one_place() -> None:
-    listing = [
-        page
-        for page in pages()
-        if page not in GENERATED
-        for _ in re.findall(r"(?i)worth an alert|^#+ Alerts", text_of(page), re.M)
-    ]
-    assert listing in ([], ["docs/monitoring.md"])

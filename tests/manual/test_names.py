@@ -16,7 +16,8 @@ import pytest
 from cluster.metadata.settings import BY_NAME as CLUSTER_SETTINGS
 from nodedb.cli.main import _parser
 from nodedb.config.node_config import field_names
-from tests.e2e.node_process import running
+from tests.lib.node_process import running
+from tests.lib.repository import text_of, tracked_files
 from tests.manual.page import (
     MARKS,
     PRELUDES,
@@ -28,7 +29,6 @@ from tests.manual.page import (
     prelude_of,
     prose_of,
 )
-from tests.tidy.test_tidy import text_of, tracked_files
 from tools.make_reference import commands_of
 
 FILE_KINDS = ("text", "toml", "ini", "yaml", "json", "haproxy", "mermaid")
@@ -157,8 +157,8 @@ def test_commands_parse() -> None:
 
 def test_targets_modules_and_packages_exist() -> None:
     def check(text: str) -> list[str]:
-        targets = re.findall(r"^([a-z-]+):", text_of("Makefile"), re.M)
-        named = re.match(r"(?:\w+=\S* )*make((?: [a-z-]+\b(?!=))+)", text)
+        targets = re.findall(r"^([a-z0-9-]+):", text_of("Makefile"), re.M)
+        named = re.match(r"(?:\w+=\S* )*make((?: [a-z0-9-]+\b(?!=))+)", text)
         wrong = [target for target in (named[1].split() if named else ()) if target not in targets]
         for module in re.findall(r"(?:^|-m )((?:bench|tests|tools)(?:\.[a-z_]\w*)+)", text):
             path = ROOT.joinpath(*module.split("."))

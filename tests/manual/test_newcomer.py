@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.manual.page import ROOT, blocks_of
+from tests.lib.repository import copy_repository
+from tests.manual.page import blocks_of
 from tests.manual.reader import reading
-from tests.tidy.test_tidy import tracked_files
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(2400)]
 
@@ -15,14 +15,12 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(2400)]
 def test_from_pip_install_to_a_restored_second(tmp_path: Path) -> None:
     if shutil.which("psql") is None:
         pytest.skip("psql is not installed")
-    install, start = blocks_of("README.md")[:2]
+    install, start = blocks_of("README.md")[2:4]
     # Where there is a compiler, installing compiles for minutes.
     with reading(tmp_path, wait_seconds=1800, has_nodedb=False) as reader:
-        for name in tracked_files():
-            (reader.directory / name).parent.mkdir(parents=True, exist_ok=True)
-            shutil.copy(ROOT / name, reader.directory / name)
+        copy_repository(reader.directory)
         reader.do(install)
-        installed = reader.directory / ".venv"
+        installed = reader.directory / "venv"
         assert reader.type("command -v nodedb").strip() == str(installed / "bin/nodedb")
         assert not list(installed.glob("bin/pytest")), "running needs no tools of tests"
         # Nothing but what was installed is left to run.

@@ -14,10 +14,6 @@ def test_page_is_current(page: str) -> None:
     assert text_of(page) == PAGES[page](), "run: python tools/make_reference.py"
 
 
-def test_the_limit_of_a_query_is_documented() -> None:
-    assert "| `query_memory_limit` |" in text_of("docs/settings.md")
-
-
 def test_the_matrix_of_clients_has_a_cell_for_each_test_of_a_driver() -> None:
     page = text_of("docs/clients.md")
     assert page.startswith(HEADER)
@@ -26,4 +22,4 @@ def test_the_matrix_of_clients_has_a_cell_for_each_test_of_a_driver() -> None:
         source = text_of(f"tests/clients/test_{driver}.py")
         tried = {name.replace("_", " ") for name in re.findall(r"def test_(\w+)", source)}
         shown = {row[0].strip() for row in rows if row[column].strip() == "yes"}
-        assert shown == tried, "run: CLIENT_MATRIX=write make test ARGS=tests/clients"
+        assert shown == tried, "run: CLIENT_MATRIX=write make test-e2e ARGS=tests/clients"

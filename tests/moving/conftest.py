@@ -5,7 +5,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.e2e.node_process import NodeProcess, running
+from tests.lib.node_process import NodeProcess
+from tests.lib.servers import Serve
 from tests.moving.importing import Importer
 from tests.moving.mysql_server import MysqlServer, mysql_server
 
@@ -13,8 +14,8 @@ _NUMBERS = itertools.count()
 
 
 @pytest.fixture(scope="session")
-def import_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
-    with running(tmp_path_factory.mktemp("moving") / "store", "--set", "autovacuum=off") as node:
+def import_node(serve: Serve, tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
+    with serve(tmp_path_factory.mktemp("moving"), "--set", "autovacuum=off") as node:
         yield node
 
 

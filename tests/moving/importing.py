@@ -11,7 +11,7 @@ import psycopg
 import pytest
 
 from nodedb.cli.main import main
-from tests.e2e.node_process import NODEDB, NodeProcess
+from tests.lib.node_process import NODEDB, NodeProcess
 
 MYSQL_HEAD = "/*!40101 SET NAMES utf8mb4 */;\n"
 

@@ -11,7 +11,7 @@ import pyarrow
 import pytest
 
 from nodedb.cli.importer import script, stream
-from tests.e2e.node_process import running
+from tests.lib.node_process import running
 from tests.moving.importing import MYSQL_HEAD, Importer, wait_until
 
 DUMPS = {

@@ -9,8 +9,8 @@ import termios
 import pytest
 
 from bench import importing as sales
-from tests.e2e.cluster_process import running_cluster
-from tests.e2e.node_process import NODEDB, running
+from tests.lib.cluster_process import running_cluster
+from tests.lib.node_process import NODEDB, running
 from tests.moving import facts
 from tests.moving.importing import Importer
 from tests.moving.test_mysql import RECORDED_DUMP, RECORDED_FACTS

@@ -14,6 +14,7 @@ import sys
 import tempfile
 import time
 from pathlib import Path
+from types import SimpleNamespace
 from typing import TYPE_CHECKING, Final
 
 from runner import Answer, Server, run_file
@@ -51,7 +52,9 @@ def postgresql(*options: str) -> Iterator[Server]:
          *options],
         stderr=(folder / "log").open("wb"), stdout=subprocess.DEVNULL, env=environment, cwd=folder,
     )  # fmt: skip
-    server = Server("127.0.0.1", port, user="nodedb", maintenance="postgres")
+    server = Server(
+        SimpleNamespace(host="127.0.0.1", port=port), user="nodedb", maintenance="postgres"
+    )
     try:
         deadline = time.monotonic() + START_SECONDS_MAX
         while True:

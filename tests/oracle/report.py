@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 import sys
 
-from node_process import nodedb
+from nodedb_server import nodedb
 from runner import compare, run_file
 from statements import RECORDED, corpus_files, read_statements
 from wire import WireError

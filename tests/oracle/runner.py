@@ -14,7 +14,7 @@ import re
 import shutil
 import subprocess
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from user_oids import without_user_oids
 from wire import Connection, Reply, WireError
@@ -42,14 +42,26 @@ _NO_BINARY_INPUT: Final = {705, 2249, 2287, 1033, 1034}  # unknown, record, reco
 _ECHO_COLUMNS_MAX: Final = 20
 
 
+class Address(Protocol):
+    """Where a server listens. A cluster names another node's port each time it is asked."""
+
+    host: str
+    port: int
+
+
 class Server:
     """A running server and the sessions of one corpus file on it."""
 
-    def __init__(self, host: str, port: int, *, user: str, maintenance: str) -> None:
-        self.host = host
-        self.port = port
+    def __init__(self, address: Address, *, user: str, maintenance: str) -> None:
+        self._address = address
+        self.host = address.host
         self.user = user
         self.maintenance = maintenance
+
+    @property
+    def port(self) -> int:
+        """The port for one new connection."""
+        return self._address.port
 
     def connect(self, database: str) -> Connection:
         """Open a session."""

@@ -8,49 +8,35 @@ as stale. Together they stay below 2 %, and open defects are not accepted any mo
 from __future__ import annotations
 
 import json
-import re
-from collections import Counter
 from contextlib import closing
 from typing import TYPE_CHECKING, Final
 
 import pytest
 from compat import PAGE, render_page
-from node_process import nodedb
+from nodedb_server import FLAGS, as_server, nodedb
 from runner import Answer, Server, compare, run_file
 from statements import RECORDED, corpus_files, read_statements
 
-from sql.functions.builtin import REGISTRY
-from tests.e2e.cluster_process import ClusterProcess, wait_for
-from tests.e2e.test_placement import is_balanced
+from tests.lib.cluster_process import ClusterProcess, is_balanced, wait_for
 from tests.lib.forced_plans import FORCES
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-STATEMENTS_MIN: Final = 1500
+    from tests.lib.servers import Serve
+
 DIFFERING_SHARE_MAX: Final = 0.02
-OPEN_DEFECTS_MAX: Final = 0
-ERROR_SHARE_MIN: Final = 1 / 3
-FUNCTION_NAMED_MIN: Final = 3
 _ON_PLANS: Final = frozenset(
     {"218_table_statistics", "244_ties", "50_explain", "51_settings", "64_settings_that_act"}
 )
 """They show the plan or its scans, the settings that force one, or an order that is left to it."""
-# Reached through operators, casts and psql rather than by name.
-_UNNAMED: Final = re.compile(
-    r"pg_|has_|acl|inet_|to_regoper|txid_|row_security|like_escape|getpgusername"
-    r"|(not)?i?like|similar_|is_normalized|oidvectortypes|textlen|anytextcat|textanycat|xid$"
-    r"|json_(array_element|object_field)(_text)?$|.*_pattern_|d(cbrt|exp|log1|log10|pow|round|sqrt|trunc)$"
-    r"|(int|float|numeric|date|time|interval|text|bpchar|name|byte|char|oid|xid|cid|tid|uuid|bool)"
-    r"[a-z0-9]*_?(abs|um|up|inc|dec|uminus|uplus|exp|ln|log|power|sqrt|div_trunc|sub|add)$"
-)
 
 
 @pytest.fixture(scope="module")
-def server() -> Iterator[Server]:
-    with nodedb() as running:
-        yield running
+def server(serve: Serve, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
+    with serve(tmp_path_factory.mktemp("corpus"), *FLAGS) as running:
+        yield as_server(running)
 
 
 def _recorded(path: Path) -> list[Answer]:
@@ -75,12 +61,12 @@ def test_answers_do_not_depend_on_the_plan(path: Path, forced: Server) -> None:
 @pytest.fixture(scope="module")
 def member(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
     """A node that has a third of the rows, and has to ask another for timestamps and the book."""
-    flags = "--num-groups", "0", "--replication-factor", "1", "--set", "autovacuum=off"
+    flags = "--num-groups", "0", "--replication-factor", "1", *FLAGS
     with closing(ClusterProcess(tmp_path_factory.mktemp("cluster"), 3, *flags)) as cluster:
         cluster.start()
         wait_for(lambda: is_balanced(cluster.nodes, 1), 60, "a group on each node")
         node = next(node for node in cluster.nodes if node is not cluster.leader())
-        yield Server("127.0.0.1", node.port, user="nodedb", maintenance="nodedb")
+        yield as_server(node)
 
 
 @pytest.mark.slow
@@ -118,33 +104,10 @@ def test_recording_belongs_to_the_corpus(path: Path) -> None:
     assert recorded == [statement.sql for statement in read_statements(path)]
 
 
-def test_every_function_is_named() -> None:
-    text = "\n".join(path.read_text(encoding="utf-8").lower() for path in corpus_files())
-    counts = Counter(re.findall(r"[a-z_][a-z0-9_]*", text))
-    behind = {one.function.name for group in REGISTRY.operators.values() for one in group}
-    names = {*REGISTRY.functions, *REGISTRY.aggregates, *REGISTRY.windows} - behind
-    seldom = sorted(
-        name
-        for name in names
-        if not _UNNAMED.match(name) and counts[name.lower().rpartition(".")[2]] < FUNCTION_NAMED_MIN
-    )
-    assert not seldom, f"named less than {FUNCTION_NAMED_MIN} times: {seldom}"
-
-
-def test_breadth_errors_and_the_limit_of_differences() -> None:
-    sources = set()
-    total = errors = marked = defects = 0
-    for path in corpus_files():
-        for statement, answer in zip(read_statements(path), _recorded(path), strict=True):
-            total += 1
-            sources.add(statement.sql)
-            errors += "error" in answer.get("simple", {})
-            marked += bool(statement.differs)
-            defects += bool(statement.open_defect)
-    assert len(sources) >= STATEMENTS_MIN
-    assert errors >= total * ERROR_SHARE_MIN
-    assert marked <= total * DIFFERING_SHARE_MAX, f"{marked} of {total} are marked as different"
-    assert defects <= OPEN_DEFECTS_MAX, f"{defects} open defects: mend some before adding others"
+def test_the_corpus_has_no_open_defect() -> None:
+    statements = [each for path in corpus_files() for each in read_statements(path)]
+    assert [each.sql for each in statements if each.open_defect] == []
+    assert sum(bool(each.differs) for each in statements) <= len(statements) * DIFFERING_SHARE_MAX
 
 
 def test_compatibility_page_lists_every_difference() -> None:

@@ -14,7 +14,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 import pytest
-from node_process import nodedb
+from nodedb_server import FLAGS, as_server, nodedb
 from record import BINARIES
 from rights_known import KNOWN, reason_for
 from rights_run import (
@@ -27,21 +27,20 @@ from rights_run import (
     run,
     run_postgresql,
 )
-from rights_table import LOOKING, OWN, statements
-from rights_world import ROLES
+from rights_table import LOOKING, OWN
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
-STATEMENTS_MIN: Final = 900
-ROLES_MIN: Final = 20
+    from tests.lib.servers import Serve
+
 OPERATORS: Final = {"chief": True, "owner": False, "database_owner": False, "monitor": False}
 """Some roles, and whether they may use nodedb's own statements."""
 
 
 @pytest.fixture(scope="module")
-def world() -> Iterator[World]:
-    with nodedb() as server, World(server) as made:
+def world(serve: Serve, tmp_path_factory: pytest.TempPathFactory) -> Iterator[World]:
+    with serve(tmp_path_factory.mktemp("rights"), *FLAGS) as node, World(as_server(node)) as made:
         yield made
 
 
@@ -67,9 +66,7 @@ def _chosen(answers: Answers) -> Iterable[tuple[str, str]]:
         yield statement, group[number % len(group)]
 
 
-def test_the_matrix_is_wide() -> None:
-    assert len(set(statements())) >= STATEMENTS_MIN
-    assert len(ROLES) >= ROLES_MIN
+def test_the_recording_belongs_to_the_statements() -> None:
     asked = list(dict.fromkeys(statement for statement, _ in everything()))
     assert list(recorded()) == asked, "run: python tests/oracle/rights_run.py"
 

@@ -13,7 +13,8 @@ import struct
 from contextlib import suppress
 from typing import Any, Final
 
-TIMEOUT_SECONDS: Final = 20.0
+TIMEOUT_SECONDS: Final = 150.0
+"""Only ends a hang. The cascade over 6,000 levels takes a cluster several round trips for each."""
 
 Reply = dict[str, Any]
 

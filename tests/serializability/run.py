@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final
 
 import asyncpg
 
-from tests.e2e.node_process import running
+from tests.lib.node_process import running
 from tests.serializability.checker import LEVELS, Anomaly, Level, check
 from tests.serializability.history import Shares, Transaction
 from tests.serializability.list_append import SHAPES, Plan, Shape, run_clients

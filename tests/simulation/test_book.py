@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 TRIES = 100
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", range(int(os.environ.get("BOOK_SEEDS", "25"))))
 def test_no_checker_fires(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     if seed % 5 == 0:
@@ -66,6 +67,7 @@ CANARIES = {
 }
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("name", CANARIES)
 def test_canary_is_caught(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(*CANARIES[name])

@@ -26,6 +26,7 @@ def test_every_canary_has_its_seed() -> None:
     assert all(seed < 200 for seed in SEEDS.values())
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("name", CANARIES)
 def test_the_mistake_is_caught(name: str) -> None:
     # A checker fires, or the damaged node cannot even start.
@@ -33,6 +34,7 @@ def test_the_mistake_is_caught(name: str) -> None:
         CANARIES[name](SEEDS[name]).run()
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", sorted(set(SEEDS.values())))
 def test_the_same_seed_is_clean_without_a_mistake(seed: int) -> None:
     World(seed).run()

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", [1, 2])
 def test_no_checker_fires(seed: int) -> None:
     world = RestlessWorld(seed)
@@ -173,6 +174,7 @@ MISTAKES: dict[Callable[[MoveScene], bool], tuple[type, str, Any]] = {
 }
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("holds", MISTAKES)
 def test_it_holds_and_its_canary_is_caught(
     holds: Callable[[MoveScene], bool], monkeypatch: pytest.MonkeyPatch

@@ -8,6 +8,7 @@ from tests.lib.raft_checks import Violation
 from tests.simulation.cron import HISTORY, CronWorld
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("seed", "minutes"),
     [(1, 60), pytest.param(2, 600, marks=[pytest.mark.slow, pytest.mark.timeout(900)])],
@@ -21,17 +22,20 @@ def test_each_minute_takes_effect_once(seed: int, minutes: int) -> None:
     assert history == [("succeeded",)] * HISTORY
 
 
+@pytest.mark.slow
 def test_a_seed_repeats_itself() -> None:
     first, second = (CronWorld(3).run_for(5) for _ in range(2))
     assert (first.time.event_count, first.losses) == (second.time.event_count, second.losses)
 
 
+@pytest.mark.slow
 def test_canary_a_record_that_commits_after_the_effects(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ScheduledRun, "_record_with", lambda run, transaction: None)
     with pytest.raises(Violation, match="doubled"):
         CronWorld(1).run_for(15)
 
 
+@pytest.mark.slow
 def test_canary_a_new_leader_that_gives_claims_up(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
         SchedulingRound, "_resolve", lambda self, claim, run: self._end(claim, "failed", "")

@@ -23,8 +23,8 @@ if TYPE_CHECKING:
 HELD_UP_SECONDS_MAX = 5.0
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", [1, 2, 3, 4, 15, 2280, 5000, 5001])
-@pytest.mark.heavy
 def test_no_checker_fires(seed: int) -> None:
     world = LivingWorld(seed)
     world.run()
@@ -101,6 +101,7 @@ def test_a_pause_that_nobody_waits_for_ends_nothing_unless_it_is_long() -> None:
     world.write(world.other, X)
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("seed", range(1, 5))
 @pytest.mark.parametrize("idle_seconds", [0, 15])
 @pytest.mark.parametrize("silent", ["other", "leader"])
@@ -224,6 +225,7 @@ CANARIES: dict[Callable[[], None], tuple[str, Any]] = {
 """A schedule, and the mistake that it catches (PROTOCOL rules 73, 80, 83, 85)."""
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("schedule", CANARIES)
 def test_a_schedule_catches_its_mistake(
     schedule: Callable[[], None], monkeypatch: pytest.MonkeyPatch

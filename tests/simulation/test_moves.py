@@ -41,8 +41,8 @@ SEEDS = {
 TRIES = 60
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", [*range(1, 9), 20, 1139, 2078, 5000])
-@pytest.mark.heavy
 def test_no_checker_fires(seed: int) -> None:
     world = MovingWorld(seed)
     world.run()
@@ -62,6 +62,7 @@ def test_a_lone_node_commits_in_several_groups_by_one_step() -> None:
     assert world.paths["one step in several groups"] > 10
 
 
+@pytest.mark.slow
 def test_vshards_do_move() -> None:
     world = MovingWorld(2)
     world.run()
@@ -132,8 +133,8 @@ def test_who_relies_on_an_absent_key_fails_when_it_has_moved(
         assert task.outcome == expected
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("name", CANARIES)
-@pytest.mark.heavy
 def test_the_mistake_is_caught(name: str) -> None:
     first = SEEDS[name]
     for seed in range(first, first + TRIES):

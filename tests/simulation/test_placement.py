@@ -8,8 +8,8 @@ from tests.lib.raft_checks import Violation
 from tests.simulation.placement import CANARIES, PlacementWorld
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", [*range(1, 9), 18, 107])
-@pytest.mark.heavy
 def test_no_checker_fires(seed: int) -> None:
     """Seeds 18 and 107 have found what is mended: a group of two, and a node that never left."""
     world = PlacementWorld(seed)
@@ -17,6 +17,7 @@ def test_no_checker_fires(seed: int) -> None:
     assert any("operator" in line for line in world.log)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("name", CANARIES)
 def test_the_mistake_is_caught(name: str) -> None:
     for seed in range(1, 41):

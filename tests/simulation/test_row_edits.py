@@ -8,9 +8,9 @@ from tests.simulation.row_edits import CANARIES, EditingWorld, HastyEditingWorld
 SEEDS = range(1, 21)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("kind", [EditingWorld, HastyEditingWorld])
 @pytest.mark.parametrize("seed", [1, 2])
-@pytest.mark.heavy
 def test_no_increment_is_lost_or_doubled(kind: type[EditingWorld], seed: int) -> None:
     world = kind(seed)
     world.run()
@@ -18,7 +18,6 @@ def test_no_increment_is_lost_or_doubled(kind: type[EditingWorld], seed: int) ->
 
 
 @pytest.mark.parametrize("name", CANARIES)
-@pytest.mark.heavy
 def test_the_mistake_is_caught(name: str) -> None:
     def run_all() -> None:
         for seed in SEEDS:

@@ -47,6 +47,7 @@ CANARIES = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "seeds", [[*range(8), 626], pytest.param(range(8, 100), marks=pytest.mark.slow)]
 )
@@ -55,6 +56,7 @@ def test_no_checker_fires(seeds: Iterable[int]) -> None:
     assert {"ok", "40001", "40P01", "55P03", "57014"} <= outcomes.keys()
 
 
+@pytest.mark.slow
 def test_no_checker_fires_where_all_goes_in_batches(monkeypatch: pytest.MonkeyPatch) -> None:
     for name in (
         "kv.lock_grants.BATCH_KEYS_MIN",
@@ -81,6 +83,7 @@ def test_an_overtaken_unlock_leaves_only_what_was_asked_for_since(first: int, se
     assert holders.locks.modes_of(holder, b"key") == holder.modes[b"key"] == second
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("name", CANARIES)
 def test_the_mistake_is_caught(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     kind, method, mistake, complaint = CANARIES[name]

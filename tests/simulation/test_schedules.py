@@ -271,6 +271,7 @@ CANARIES: dict[str, tuple[Any, str, tuple[type, str, Any]]] = {
 """A schedule, what it shows, and the mistake."""
 
 
+@pytest.mark.sample(4)
 @pytest.mark.parametrize("name", CANARIES)
 def test_only_the_mistake_is_caught(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     schedule, shown, mistake = CANARIES[name]

@@ -179,6 +179,7 @@ def test_a_life_that_begins_amid_a_commit_learns_of_its_loss() -> None:
     world.check_owed()
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", SEEDS)
 def test_values_grow_and_notifications_come_once_and_in_order(seed: int) -> None:
     world = SharingWorld(seed)
@@ -187,6 +188,7 @@ def test_values_grow_and_notifications_come_once_and_in_order(seed: int) -> None
     assert world.commit_count > 10
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("owner", "name", "broken", "sign"),
     [

@@ -10,17 +10,17 @@ SEEDS = {"joins a request that has left": 41, "last group keeps no decision": 2}
 TRIES = 100
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("kind", [ShortWorld, HastyShortWorld])
 @pytest.mark.parametrize("seed", [1, 2, 4, 41])
-@pytest.mark.heavy
 def test_no_checker_fires(kind: type[ShortWorld], seed: int) -> None:
     world = kind(seed)
     world.run()
     assert world.paths["DecidingCommit"]
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("name", CANARIES)
-@pytest.mark.heavy
 def test_the_mistake_is_caught(name: str) -> None:
     first = SEEDS.get(name, 1)
     for seed in range(first, first + TRIES):

@@ -16,11 +16,13 @@ def check(seed: int) -> World:
     return world
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", [*range(1, 16), 5000, 5001, 5002])
 def test_no_checker_fires(seed: int) -> None:
     check(seed)
 
 
+@pytest.mark.slow
 def test_one_seed_is_one_run() -> None:
     first, second = World(4).run(), World(4).run()
     assert first.log == second.log

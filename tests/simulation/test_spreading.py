@@ -13,6 +13,7 @@ from tests.simulation.spreading import (
 )
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", [1, 2, 5])
 def test_no_checker_fires(seed: int) -> None:
     world = SpreadingWorld(seed)
@@ -21,6 +22,7 @@ def test_no_checker_fires(seed: int) -> None:
     assert world.counts["opened again"]
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("world", "words"),
     [

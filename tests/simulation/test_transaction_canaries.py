@@ -45,6 +45,7 @@ def test_every_canary_has_its_seed() -> None:
     assert all(seed < 200 for seed in SEEDS.values())
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("name", CANARIES)
 def test_the_mistake_is_caught(name: str) -> None:
     for seed in range(SEEDS[name], SEEDS[name] + TRIES):
@@ -55,6 +56,7 @@ def test_the_mistake_is_caught(name: str) -> None:
     pytest.fail(f"no seed from {SEEDS[name]} to {seed} catches it")
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", [1, 6])
 def test_timestamps_of_the_future_do_no_harm(seed: int) -> None:
     HearsayWorld(seed).run()

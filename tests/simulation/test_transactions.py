@@ -9,6 +9,7 @@ import pytest
 from tests.simulation.transactions import HastyWorld, TransactionWorld
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", range(1, 9))
 def test_no_checker_fires(seed: int) -> None:
     world = TransactionWorld(seed)
@@ -17,6 +18,7 @@ def test_no_checker_fires(seed: int) -> None:
     assert len(world.faults.struck) >= 5
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", range(1, 5))
 def test_no_checker_fires_while_leaders_change(seed: int) -> None:
     HastyWorld(seed).run()

@@ -1,8 +1,8 @@
 """Dispatch over DDL and administrative statements is exhaustive: mypy proves it.
 
 On a copy of the tree, each ``case`` of the two dispatchers is removed in turn and the type check
-must fail with the ``assert_never`` complaint. ``make test`` takes one case of each, ``make
-test-all`` all of them.
+must fail with the ``assert_never`` complaint. One test takes one case of each, another
+all of them.
 """
 
 import re
@@ -14,6 +14,8 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
+PARTS = 6
+"""Each case takes a run of mypy: all of them in one test would not fit into a share of CI."""
 DISPATCHERS = {
     "nodedb/statements/utility.py": "nodedb.statements.utility",
     "nodedb/catalog/ddl/execute.py": "nodedb.catalog.ddl.execute",
@@ -60,8 +62,9 @@ def check_removal(copy: Path, path: str, match: re.Match[str], cache: Path) -> N
     assert "assert_never" in result.stdout, result.stdout
 
 
+@pytest.mark.slow
+@pytest.mark.timeout(900)
 @pytest.mark.parametrize("path", sorted(DISPATCHERS))
-@pytest.mark.heavy
 def test_a_missing_handler_fails_the_type_check(
     path: str, copy: Path, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
@@ -71,10 +74,11 @@ def test_a_missing_handler_fails_the_type_check(
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(3000)
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("part", range(PARTS))
 @pytest.mark.parametrize("path", sorted(DISPATCHERS))
 def test_every_missing_handler_fails_the_type_check(
-    path: str, copy: Path, tmp_path_factory: pytest.TempPathFactory
+    path: str, part: int, copy: Path, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
-    for match in cases(path):
+    for match in cases(path)[part::PARTS]:
         check_removal(copy, path, match, tmp_path_factory.getbasetemp() / "mypy")

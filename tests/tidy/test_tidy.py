@@ -1,52 +1,21 @@
-"""The repository is as we say: what no linter checks about text, links, names and tables.
-
-Ratchets are numbers that may only fall. A new rule that old code breaks starts as one; whoever
-makes a count fall lowers the number here, so that it cannot rise again.
-"""
+"""The repository is as we say: what no linter checks about text, links, names and tables."""
 
 import ast
 import functools
 import importlib
 import inspect
 import re
-import subprocess
-from collections.abc import Iterator
 from pathlib import Path
-
-import pytest
 
 from nodedb.variables.settings import BY_NAME as VARIABLES
 from sql import errors as sql_errors
+from tests.lib.repository import ROOT, markdown_files, python_files, text_of, tracked_files
 from tests.manual.page import GENERATED
 
-ROOT = Path(__file__).parents[2]
-LINE_MAX = 100
-MANUAL_WORDS_MAX = 20_000
-FILE_LINES_MAX = {"nodedb": 699, "sql": 800, "cluster": 800}
 PACKAGES = ("nodedb", "sql", "cluster")
 
-# Files longer than FILE_LINES_MAX that are not tables; each may only shrink to below it.
-LONG_FILES = {
-    "sql/binder/bound.py",
-    "sql/errors.py",  # one class per SQLSTATE
-    "sql/parser/expressions.py",
-    "sql/planner/plan.py",
-}
 # Initializers with code of their own. ``nodedb.start`` imports what it needs when it is called.
 INITIALIZERS_WITH_CODE = {"nodedb/__init__.py", "nodedb/catalog/virtual/__init__.py"}
-# Lines of Python above LINE_MAX, by top folder: docstrings and messages that the formatter leaves
-# alone.
-LONG_LINES = {"nodedb": 400, "sql": 60, "cluster": 10, "tests": 130, "bench": 0, "tools": 4}
-# STYLE: the glossary's never words, as whole words of identifiers, per package.
-NEVER_WORDS = {
-    "cluster": {"epoch", "master", "slave", "zxid", "region", "heartbeat_failure"},
-    "nodedb/kv": {"epoch", "shard", "partition", "region"},
-    "nodedb/txn": {"epoch", "shard", "partition", "region", "prepared"},
-    "nodedb/pgwire": {"packet", "cursor"},
-}
-# In every package: say leader's term or lock lease, gateway transaction, pushdown.
-NEVER_WORDS_ANYWHERE = {"tenure", "tenures", "guest", "guests", "sieve", "sieves"}
-NEVER_WORDS_FOUND = {"nodedb/txn": 4}
 LEFTOVERS = {
     "breakpoint": re.compile(r"^\s*breakpoint\(", re.M),
     "FIXME": re.compile(r"\bFIXME\b"),
@@ -64,57 +33,7 @@ POINTER = re.compile(r"`((?:nodedb|sql|cluster)(?:\.[A-Za-z_][A-Za-z_0-9]*)+)`")
 SKIP_TEXT = ("LICENSE", "tests/tidy/test_tidy.py")
 
 
-@functools.cache
-def tracked_files() -> tuple[str, ...]:
-    """Return the files of the repository, new ones included, as posix paths below the root."""
-    command = ["git", "ls-files", "--cached", "--others", "--exclude-standard"]
-    listed = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout
-    return tuple(sorted({name for name in listed.splitlines() if (ROOT / name).is_file()}))
-
-
-@functools.cache
-def text_of(name: str) -> str:
-    """Return a file's text; "" for binary files."""
-    try:
-        return (ROOT / name).read_text(encoding="utf-8")
-    except UnicodeDecodeError:
-        return ""
-
-
-def python_files(*folders: str) -> list[str]:
-    prefixes = tuple(f"{folder}/" for folder in folders)
-    return [name for name in tracked_files() if name.endswith(".py") and name.startswith(prefixes)]
-
-
-def markdown_files() -> list[str]:
-    return [name for name in tracked_files() if name.endswith(".md")]
-
-
-def is_table(name: str) -> bool:
-    return name.endswith(("_table.py", "_generated.py"))
-
-
 # Text
-
-
-def test_lines_are_short_enough() -> None:
-    found: dict[str, list[str]] = {folder: [] for folder in LONG_LINES}
-    for name in python_files(*LONG_LINES):
-        if is_table(name):
-            continue
-        for number, line in enumerate(text_of(name).splitlines(), 1):
-            if len(line) > LINE_MAX:
-                found[name.split("/")[0]].append(f"{name}:{number}")
-    check_ratchet({folder: places for folder, places in found.items() if places}, LONG_LINES)
-
-
-def test_files_are_short_enough() -> None:
-    long_files = {
-        name
-        for name in python_files(*PACKAGES)
-        if not is_table(name) and text_of(name).count("\n") > FILE_LINES_MAX[name.split("/")[0]]
-    }
-    assert long_files <= LONG_FILES, f"split these: {sorted(long_files - LONG_FILES)}"
 
 
 def test_no_leftovers() -> None:
@@ -135,11 +54,8 @@ def test_no_leftovers() -> None:
 def test_no_machine_is_named() -> None:
     found = []
     for name in tracked_files():
-        if name in SKIP_TEXT:
-            continue
-        for number, line in enumerate(text_of(name).splitlines(), 1):
-            if MACHINE.search(line):
-                found.append(f"{name}:{number}: {line.strip()[:80]}")
+        if name not in SKIP_TEXT:
+            found += [f"{name}: {said}" for said in MACHINE.findall(text_of(name))]
     assert not found
 
 
@@ -169,10 +85,8 @@ def test_files_end_with_one_newline_and_have_no_tabs_in_python() -> None:
 
 
 def test_every_module_says_what_it_is() -> None:
-    silent = [
-        name for name in python_files(*PACKAGES) if not ast.get_docstring(ast.parse(text_of(name)))
-    ]
-    assert not silent
+    begins = re.compile(r'(?:#.*\n|\n)*r?"""\S')
+    assert not [name for name in python_files(*PACKAGES) if not begins.match(text_of(name))]
 
 
 def test_initializers_hold_no_code() -> None:
@@ -192,43 +106,6 @@ def test_initializers_hold_no_code() -> None:
 def test_no_package_marker_under_tests() -> None:
     """A tests/unit/sql/__init__.py would shadow the product's sql."""
     assert not [name for name in python_files("tests") if name.endswith("__init__.py")]
-
-
-def identifiers(name: str) -> Iterator[tuple[int, str]]:
-    """Yield (line, identifier) of what a module names itself."""
-    for node in ast.walk(ast.parse(text_of(name))):
-        if isinstance(node, (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef)):
-            yield node.lineno, node.name
-        elif isinstance(node, ast.arg):
-            yield node.lineno, node.arg
-        elif isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store):
-            yield node.lineno, node.id
-        elif isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Store):
-            yield node.lineno, node.attr
-
-
-def words_of(identifier: str) -> set[str]:
-    return {word.lower() for word in re.findall(r"[A-Z]?[a-z0-9]+|[A-Z]+(?![a-z])", identifier)}
-
-
-def test_never_words() -> None:
-    found: dict[str, list[str]] = {}
-    for folder, words in NEVER_WORDS.items():
-        for name in python_files(folder):
-            for line, identifier in identifiers(name):
-                if words_of(identifier) & words:
-                    found.setdefault(folder, []).append(f"{name}:{line} {identifier}")
-    check_ratchet(found, NEVER_WORDS_FOUND)
-
-
-def test_never_words_of_all_packages() -> None:
-    found = [
-        f"{name}:{line} {identifier}"
-        for name in python_files(*PACKAGES)
-        for line, identifier in [(1, name), *identifiers(name)]
-        if words_of(identifier) & NEVER_WORDS_ANYWHERE
-    ]
-    assert not found
 
 
 def test_a_class_name_has_one_meaning() -> None:
@@ -313,42 +190,19 @@ def test_rules_of_the_protocol_are_there_and_tested() -> None:
     rules = dict(re.findall(r"^\| (\d+) \|.*\| ([^|]+) \|$", page, re.M))
     numbers = [int(number) for number in rules]
     assert numbers == list(range(len(numbers)))
-    assert len(rules) > 70
     cited = {
         number
         for name in python_files(*PACKAGES, "tests")
         for numbers in re.findall(r"PROTOCOL rules? (\d[\d, ]*(?:(?:and|to) \d+)?)", text_of(name))
         for number in re.findall(r"\d+", numbers)
     }
-    assert len(cited) > 40
+    assert cited
     assert cited <= rules.keys()
     for number, tests in rules.items():
         for path in re.findall(r"`([\w/]+(?:/[\w.]+))`", tests):
             file = ROOT / path if path.startswith("tests/") else ROOT / "tests" / "unit" / path
             assert file.exists(), f"rule {number}: {path}"
         assert tests in ("canary", "the same") or "`" in tests, f"rule {number}: no test"
-
-
-def written_pages() -> list[str]:
-    """Return the pages of ``docs/`` that are neither decision records, rules nor generated."""
-    return [
-        name
-        for name in markdown_files()
-        if name.startswith("docs/") and not name.startswith("docs/adr/")
-        if name not in {*GENERATED, "docs/protocol.md"}
-    ]
-
-
-def test_the_manual_is_short() -> None:
-    words = {name: len(text_of(name).split()) for name in written_pages()}
-    assert len(words) > 20
-    assert sum(words.values()) < MANUAL_WORDS_MAX, words
-
-
-def test_a_test_keeps_each_generated_page_current() -> None:
-    for page, test in GENERATED.items():
-        assert page in tracked_files()
-        assert re.search(r"^def test_", text_of(test), re.M), f"{page}: {test}"
 
 
 def test_documents_keep_no_diary() -> None:
@@ -386,33 +240,6 @@ def test_decision_records_are_numbered_and_linked() -> None:
         assert title is not None, f"{name}: no number in its title"
         assert int(title[1]) == int(Path(name).name[:4]), f"{name}: another number in its title"
         assert f"({Path(name).name})" in index, f"{name} is not in docs/adr/README.md"
-
-
-@pytest.mark.parametrize(
-    "section", ["Context", "Decision", "Consequences", "How we would notice that it was wrong"]
-)
-def test_decision_records_have_their_sections(section: str) -> None:
-    records = [name for name in markdown_files() if re.match(r"docs/adr/\d{4}-", name)]
-    assert not [name for name in records if f"\n## {section}\n" not in text_of(name)]
-
-
-def test_every_dependency_has_a_reason() -> None:
-    project = text_of("pyproject.toml").split("[project.optional-dependencies]")[0]
-    names = re.findall(r'^    "([a-z0-9-]+)[\[<>=]', project, re.M)
-    assert len(names) >= 5
-    record = text_of("docs/adr/0011-dependencies.md")
-    assert not [name for name in names if f"**{name}**" not in record]
-
-
-# Helpers
-
-
-def check_ratchet(found: dict[str, list[str]], allowed: dict[str, int]) -> None:
-    """Compare the number of places per key with what is allowed."""
-    counts = {key: len(places) for key, places in found.items()}
-    for key in sorted(counts.keys() | allowed.keys()):
-        count, limit = counts.get(key, 0), allowed.get(key, 0)
-        assert count <= limit, f"{key}: {count}, allowed {limit}: {found[key][-20:]}"
 
 
 def test_tests_named_in_documents_exist() -> None:

@@ -40,6 +40,7 @@ def array_of(cast: str, *elements: str) -> Literal:
     return make
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("cast", "elements"),
     [
@@ -64,6 +65,7 @@ def tree(chance: random.Random, depth: int) -> Any:
     return {chance.choice("ab"): tree(chance, depth - 1) for _ in range(chance.randrange(3))}
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("name", ["jsonb_ops", "jsonb_path_ops"])
 def test_documents(user: User, chance: random.Random, name: str) -> None:
     def document(depth: int) -> Literal:
@@ -94,6 +96,7 @@ BOUNDS = {
 }
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("stem", "subtype", "is_multi"),
     [("int4", "int4", False), ("num", "numeric", True), ("date", "date", False)],
@@ -136,6 +139,7 @@ def test_networks(user: User, chance: random.Random) -> None:
     check_class(user, chance, column="inet", index=index, value=value, operators=operators, tries=2)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("cast", "form"),
     [("int8", "{}"), ("float4", "{}e-2"), ("interval", "{} hours"), ("money", "{}")],
@@ -169,6 +173,7 @@ def test_texts(user: User, chance: random.Random) -> None:
     )
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("options", ["", "WITH (distribute_by = 'part')"])
 def test_long_postings_joined_in_every_way(user: User, chance: random.Random, options: str) -> None:
     """Tokens from one row in two to one in thousands: postings are read, left and probed."""

@@ -41,6 +41,7 @@ def literal_of(type_name: str):
     return make
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("type_name", OPERATORS)
 def test_gist_answers_as_a_scan(type_name: str) -> None:
     seed = int(os.environ.get("SEED") or random.randrange(1 << 32))

@@ -134,6 +134,7 @@ def check_invariants(state: ClusterState) -> None:
     assert all(v <= state.applied_index for v in (state.topology_version, state.routing_version))
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("first_seed", range(0, RUNS, 10))
 def test_replicas_agree(first_seed: int) -> None:
     for seed in range(first_seed, first_seed + 10):

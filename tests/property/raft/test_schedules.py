@@ -136,6 +136,7 @@ RaftMachine.TestCase.settings = settings(
 test_any_schedule_is_safe = RaftMachine.TestCase
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("first", range(0, WALKS, 30))
 def test_random_walks(first: int) -> None:
     """Longer histories than hypothesis takes; RAFT_WALKS=5000 for many."""
@@ -161,6 +162,7 @@ def test_many_random_walks() -> None:
             raise
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("canary", CANARIES)
 def test_a_planted_mistake_is_noticed(canary: str) -> None:
     for seed in range(CANARY_WALKS_MAX):

@@ -138,10 +138,10 @@ def compare_column(column, left, right):
     return -result if column.descending else result
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("sql_type", TYPES, ids=lambda sql_type: sql_type.name)
 @settings(max_examples=150, deadline=None)
 @given(data=st.data())
-@pytest.mark.heavy
 def test_one_column(sql_type, data):
     datums = st.one_of(st.none(), DATUMS[sql_type])
     left, right = data.draw(datums), data.draw(datums)

@@ -92,6 +92,7 @@ class WrittenGroup:
         return (b"further" if self.visited < self.end else None), 0
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("space", ["history", "rows"])
 @pytest.mark.parametrize("turn_seconds", [0.003, 0.1])
 @pytest.mark.parametrize("group_count", [1, 3])

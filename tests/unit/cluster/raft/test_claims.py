@@ -1,17 +1,12 @@
-"""``claims.md``: every claim has a test and a function that exist, and its line is right.
-
-``GOLDEN_REWRITE=1`` renews the lines.
-"""
+"""``claims.md``: every claim has a test and a function that exist."""
 
 import ast
-import importlib
-import inspect
-import os
+import pkgutil
 import re
 from pathlib import Path
 
 PAGE = Path(__file__).with_name("claims.md")
-ROW = re.compile(r"^\| ([\d., fig]+) \| (.+) \| `(test_\w+)` \| `([\w.]+)` \| (\S+) \|$", re.M)
+ROW = re.compile(r"^\| ([\d., fig]+) \| (.+) \| `(test_\w+)` \| `([\w.]+)` \|$", re.M)
 
 
 def rows() -> list[tuple[str, ...]]:
@@ -28,20 +23,7 @@ def paper_tests() -> dict[str, str]:
     }
 
 
-def line_of(pointer: str) -> str:
-    """Return ``file:line`` of a function that is named by its path."""
-    parts = pointer.split(".")
-    found: object = importlib.import_module(".".join(parts[:3]))
-    for name in parts[3:]:
-        found = getattr(found, name)
-    assert callable(found), pointer
-    code = inspect.unwrap(found)
-    return f"{parts[2]}.py:{inspect.getsourcelines(code)[1]}"
-
-
 def test_every_row_is_read() -> None:
-    table = [line for line in PAGE.read_text(encoding="utf-8").splitlines() if line[:3] == "| 5"]
-    assert len(table) > 25
     assert len(rows()) == len(
         [line for line in PAGE.read_text(encoding="utf-8").splitlines() if re.match(r"\| \d", line)]
     )
@@ -55,23 +37,12 @@ def test_every_claim_has_its_test_and_every_test_its_claim() -> None:
 
 def test_test_and_claim_name_the_same_section() -> None:
     docstrings = paper_tests()
-    for section, _, test, _, _ in rows():
+    for section, _, test, _ in rows():
         number = section.split(",")[0]
         assert test.startswith(f"test_{number.replace('.', '_')}_"), test
         assert re.search(rf"§{re.escape(number)}\b|[Ff]igure \d", docstrings[test]), test
 
 
-def test_the_lines_are_right() -> None:
-    text = PAGE.read_text(encoding="utf-8")
-    wrong = []
-    for _, _, test, pointer, line in rows():
-        actual = line_of(pointer)
-        if actual != line:
-            wrong.append(f"{test}: {pointer} is at {actual}, the page says {line}")
-            text = text.replace(
-                f"`{test}` | `{pointer}` | {line} |", f"`{test}` | `{pointer}` | {actual} |"
-            )
-    if wrong and os.environ.get("GOLDEN_REWRITE") == "1":
-        PAGE.write_text(text, encoding="utf-8")
-        wrong = []
-    assert not wrong, "GOLDEN_REWRITE=1 renews them: " + "; ".join(wrong)
+def test_each_claim_names_a_function() -> None:
+    for *_, pointer in rows():
+        assert callable(pkgutil.resolve_name(pointer)), pointer

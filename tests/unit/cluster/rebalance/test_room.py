@@ -108,6 +108,7 @@ def test_groups_are_not_merged_into_a_store_without_room() -> None:
     assert not plan(filled(MIB), LEADERS, IDLE, 0, limits, stores=disks(9000, 1500, 9000)).moves
 
 
+@pytest.mark.sample(17)
 @pytest.mark.parametrize("seed", range(40))
 def test_load_and_room_come_to_rest(seed: int) -> None:
     chance = random.Random(seed)

@@ -150,8 +150,8 @@ def test_a_silent_node_dies_and_subscribers_hear_it_in_order() -> None:
     run(body)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("boot", [2, 1, 0])
-@pytest.mark.heavy
 def test_a_restarted_node_is_heard(boot: int) -> None:
     """Mistake M9, over real sockets: same port, same id, sequence from 1, incarnation 0."""
 
@@ -248,6 +248,7 @@ def test_a_node_with_another_secret_or_cluster_stays_outside(
     run(body)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("direction", ["in", "out"])
 def test_faults_cut_a_peer_off_and_heal(direction: str) -> None:
     async def body(cluster: Cluster) -> None:

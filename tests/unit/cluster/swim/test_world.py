@@ -16,6 +16,7 @@ from cluster.swim.message import SwimPing, encode_message, update_of
 ALIVE, SUSPECT, DEAD, LEFT = MemberState
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", range(5))
 @pytest.mark.parametrize(("count", "limit_seconds"), [(2, 2), (3, 3), (5, 6), (16, 20)])
 def test_nodes_that_know_one_seed_find_each_other(
@@ -38,6 +39,7 @@ def death_bound(settings: SwimSettings, count: int) -> float:
     return rounds * settings.probe_interval_seconds + settings.suspicion_seconds(count)
 
 
+@pytest.mark.sample(4)
 @pytest.mark.parametrize("seed", range(5))
 @pytest.mark.parametrize("count", [2, 3, 5, 16])
 def test_a_killed_node_is_dead_to_all_others_within_the_bound(seed: int, count: int) -> None:
@@ -71,6 +73,7 @@ def test_in_three_nodes_the_silent_one_is_suspect_within_five_seconds(seed: int)
 LONG = [pytest.param(seed, 5, 12.0, marks=pytest.mark.slow) for seed in range(20, 24)]
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("seed", "count", "hours"), [(1, 3, 0.5), (2, 5, 0.25), (3, 16, 0.03), *LONG]
 )
@@ -145,6 +148,7 @@ def test_a_node_that_hears_nobody_is_dead_to_the_others() -> None:
     world.run_until(lambda: world.is_agreed(ALIVE), 30.0)
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("seed", range(3))
 @pytest.mark.parametrize("seconds", [10.0, 120.0])
 def test_the_halves_of_a_partition_find_each_other_again(seed: int, seconds: float) -> None:
@@ -161,6 +165,7 @@ def test_the_halves_of_a_partition_find_each_other_again(seed: int, seconds: flo
     assert took < 40.0
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize("seed", range(3))
 @pytest.mark.parametrize("boot", [2, 1, 0])
 @pytest.mark.parametrize("downtime", [0.2, 5.0, 30.0])
@@ -216,6 +221,7 @@ def test_leaving_is_heard_under_loss() -> None:
     world.run_until(lambda: world.seen_as(4, LEFT), 15.0)
 
 
+@pytest.mark.sample(4)
 @pytest.mark.parametrize("seed", range(3))
 @pytest.mark.parametrize("seconds", [3.0, 15.0, 120.0])
 def test_a_frozen_process_accuses_nobody_when_it_wakes(seed: int, seconds: float) -> None:
@@ -330,6 +336,7 @@ def test_replayed_and_foreign_datagrams_change_nothing() -> None:
     assert [world.core(n).local.boot for n in (1, 2, 3)] == [1, 1, 1]
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", range(8))
 def test_after_any_faults_everybody_alive_is_alive_to_all(seed: int) -> None:
     """Random cuts, loss, duplication, kills and restarts for ten minutes, then healing."""

@@ -47,6 +47,7 @@ def pair(request: pytest.FixtureRequest, tmp_path: Path) -> Callable[..., tuple[
     return make
 
 
+@pytest.mark.sample(1)
 def test_calls_both_ways(run: Any, pair: Any) -> None:
     async def main() -> None:
         one, two = pair()
@@ -107,6 +108,7 @@ def test_a_stream_with_back_pressure(run: Any, pair: Any) -> None:
     run(main())
 
 
+@pytest.mark.sample(1)
 def test_messages_pass_a_busy_stream(run: Any, pair: Any) -> None:
     """While 50 MiB flow, round trips stay far below what the stream takes as a whole."""
 
@@ -134,6 +136,7 @@ def test_messages_pass_a_busy_stream(run: Any, pair: Any) -> None:
     run(main())
 
 
+@pytest.mark.sample(1)
 def test_the_bound_of_64_mib(pair: Any) -> None:
     async def main() -> None:
         one, two = pair(rpc_timeout_seconds=10.0)

@@ -90,6 +90,7 @@ async def echo_stream(_peer: Peer, _payload: bytes, stream: Any) -> None:
         await stream.send(chunk)
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize("seed", range(10))
 def test_chunks_keep_their_borders_both_ways(seed: int) -> None:
     rng = random.Random(seed)

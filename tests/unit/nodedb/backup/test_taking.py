@@ -91,6 +91,7 @@ def test_rows_that_are_the_same_are_not_stored_again(repository: Repository) -> 
     assert rows_in(repository, second) == {1: ROWS}
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     "changed",
     [

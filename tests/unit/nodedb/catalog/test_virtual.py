@@ -161,6 +161,7 @@ def test_comments(filled):
     assert found[filled.table("p").id, 0] == "parents"
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     "change",
     [
@@ -191,9 +192,9 @@ def test_rows_kept_about_relations_are_those_made_anew(filled, change):
         assert sorted(found, key=repr) == sorted(anew, key=repr), name
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_many", [False, True])
 @pytest.mark.parametrize("is_superuser", [True, False])
-@pytest.mark.heavy
 def test_rows_are_found_by_every_key(filled, monkeypatch, is_many, is_superuser):
     """Whether few values are asked for, which lead to relations, or many."""
     monkeypatch.setattr(by_relation, "_SINGLE_MIN", 0 if is_many else 1_000_000)

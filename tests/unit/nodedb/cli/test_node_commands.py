@@ -206,21 +206,24 @@ def test_ready_waits_for_a_node_until_its_timeout(
     with_port(services, act)
 
 
+def commands_in(text: str) -> set[str]:
+    return {line.split()[0] for line in text.splitlines() if line.startswith("    ")}
+
+
+def test_without_arguments_the_commands_are_listed(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main([]) == 0
+    assert {"start", "sql", "backup", "import", "version"} <= commands_in(capsys.readouterr().out)
+
+
 @pytest.mark.parametrize(
-    ("words", "listed"),
-    [
-        ("", "start sql backup restore import doctor version"),
-        ("node", "status ready drain decommission"),
-        ("cert", "create-ca create-node"),
-        ("workload run", "bank"),
-    ],
+    ("words", "command"), [("node", "drain"), ("cert", "create-ca"), ("workload run", "bank")]
 )
-def test_a_group_of_commands_lists_them(
-    capsys: pytest.CaptureFixture[str], words: str, listed: str
+def test_a_group_without_a_command_lists_them_and_fails(
+    capsys: pytest.CaptureFixture[str], words: str, command: str
 ) -> None:
-    assert main(words.split()) == 0
-    lines = capsys.readouterr().out.splitlines()
-    assert set(listed.split()) <= {line.split()[0] for line in lines if line.startswith("    ")}
+    with pytest.raises(SystemExit, match="2"):
+        main(words.split())
+    assert command in commands_in(capsys.readouterr().err)
 
 
 def test_which_node_to_drain_must_be_said(

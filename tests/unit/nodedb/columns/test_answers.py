@@ -104,6 +104,7 @@ def user() -> User:
     return user
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize("text", COMPUTED)
 def test_the_engine_computes_what_the_rows_do(user: User, text: str) -> None:
     assert outcome(user, text) == by_rows(user, text)
@@ -175,6 +176,7 @@ def number(rng: random.Random, depth: int) -> str:
     )
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", range(4))
 def test_generated_numbers_have_the_same_digits(user: User, seed: int) -> None:
     print(f"seed {seed}")
@@ -237,6 +239,7 @@ def rows(rng: random.Random, depth: int) -> str:
     return f"({rng.choice(forms)})"
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     "seed", [0, 1, *(pytest.param(n, marks=pytest.mark.slow) for n in range(2, 40))]
 )

@@ -111,6 +111,7 @@ def test_serializable_notices_what_was_read_as_columns() -> None:
     assert other.fails("INSERT INTO t VALUES (102, 1); COMMIT").startswith("40001")
 
 
+@pytest.mark.sample(4)
 @pytest.mark.parametrize(
     "change",
     [
@@ -155,6 +156,7 @@ def test_a_log_that_nobody_reads_ends(monkeypatch: pytest.MonkeyPatch) -> None:
     assert (user.run(TOTAL), world.pool.loaded_count) == ([(100, 220)], 2)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", range(6))
 def test_statements_among_writers(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """Others commit between any two messages of a statement."""

@@ -45,6 +45,7 @@ def is_comparable(pieces: list[bytes]) -> bool:
     )
 
 
+@pytest.mark.sample(11)
 @pytest.mark.parametrize("number", range(30))
 @pytest.mark.parametrize("is_one_piece", [False, True])
 def test_conversations(number: int, *, is_one_piece: bool) -> None:

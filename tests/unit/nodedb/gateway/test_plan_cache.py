@@ -61,6 +61,7 @@ def catalog() -> FixtureCatalog:
     )
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("text", STATEMENTS)
 def test_a_plan_that_is_dropped_leaves_nothing_to_the_collector(text: str) -> None:
     """Full collections are rare: evicted plans in cycles would pile up without bound."""

@@ -132,6 +132,7 @@ def test_a_run_that_nobody_has_noted_is_read_once_and_in_steps(read: list[int]) 
     assert read[0] < 10
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("seed", range(30))
 def test_every_timestamp_shows_its_rows(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(dead_ranges, "TOMBSTONES_MIN", 2)

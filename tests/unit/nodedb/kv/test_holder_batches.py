@@ -55,6 +55,7 @@ def random_history(seed: int, *, in_batches: bool) -> list[Any]:
     return seen
 
 
+@pytest.mark.sample(8)
 @pytest.mark.parametrize("seed", range(30))
 def test_batches_are_as_single_rows(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(holders_module, "BULK_KEYS", 2)

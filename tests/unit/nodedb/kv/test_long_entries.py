@@ -195,6 +195,7 @@ def test_closing_amid_an_entry_applies_the_rest() -> None:
     check_counters(again)
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("keep_last_commit", [True, False])
 @pytest.mark.parametrize("slices", range(NEW_ROWS // APPLY_SLICE_ROWS + 1))
 @pytest.mark.parametrize("commits", [0, 1, 2])

@@ -46,6 +46,7 @@ def some_writes(chance: random.Random, key_bytes: int) -> list[Write]:
     ]
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("key_bytes", [4, 600])
 @pytest.mark.parametrize("seed", range(4))
 def test_a_run_equals_its_single_writes(seed: int, key_bytes: int, tmp_path: Path) -> None:

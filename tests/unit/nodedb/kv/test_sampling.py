@@ -77,6 +77,7 @@ def _sample(space: Any, seed: int, rows_max: int = 10_000) -> tuple[float, list[
     return count, reservoir.values()
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("kind", KINDS)
 def test_the_estimate_and_the_sample_are_fair(kind: str) -> None:
     seed = 20

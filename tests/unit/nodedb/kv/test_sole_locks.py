@@ -39,6 +39,7 @@ def test_a_waiter_gets_its_row_when_the_batch_is_released(order: int) -> None:
     assert list(table._locks) == [keys[3000]]
 
 
+@pytest.mark.sample(9)
 @pytest.mark.parametrize("seed", range(40))
 def test_batches_agree_with_single_locks(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(locks, "BULK_KEYS", 2)

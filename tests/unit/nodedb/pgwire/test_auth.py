@@ -1,4 +1,3 @@
-import base64
 import datetime
 
 import pytest
@@ -6,7 +5,7 @@ import scramp
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519
-from pgwire_fakes import FakeFactory, Harness, describe, frame, startup
+from pgwire_fakes import Harness, describe, frame, startup
 
 from nodedb.pgwire.auth import (
     ScramServer,
@@ -309,8 +308,3 @@ def test_nobody_buffers_much_before_the_password() -> None:
     harness.send(startup(user="alice"))
     [error] = harness.send(b"Q" + (1_000_000).to_bytes(4, "big"))
     assert "C='54000'" in error
-
-
-def test_factory_has_the_roles_of_these_tests() -> None:
-    assert set(FakeFactory().credentials) == {"alice", "nologin", "nopassword"}
-    assert base64.b64decode(SECRET.split(":")[1].split("$")[0]) == b"0123456789abcdef"

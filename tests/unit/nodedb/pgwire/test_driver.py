@@ -278,6 +278,7 @@ def test_terminate_and_deliver_by_process_id(run: Callable[[Awaitable[None]], No
     run(main())
 
 
+@pytest.mark.sample(1)
 def test_a_slow_reader_holds_the_rows_back(run: Callable[[Awaitable[None]], None]) -> None:
     async def main() -> None:
         async with serving() as server:
@@ -291,6 +292,7 @@ def test_a_slow_reader_holds_the_rows_back(run: Callable[[Awaitable[None]], None
     run(main())
 
 
+@pytest.mark.sample(1)
 def test_a_long_message_is_read_in_turns(run: Callable[[Awaitable[None]], None]) -> None:
     async def main() -> None:
         async with serving() as server:

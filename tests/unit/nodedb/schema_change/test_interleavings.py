@@ -16,9 +16,9 @@ SEEDS = 40
 MANY_SEEDS = range(10_000, 11_000)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("batch_rows", [1, 3, 100])
-@pytest.mark.heavy
 def test_the_index_equals_the_table(
     kind: str, batch_rows: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -31,6 +31,7 @@ def in_index_order(monkeypatch: pytest.MonkeyPatch, stretch_bytes: int) -> None:
     monkeypatch.setattr(sliced_sort, "RUN_KEYS", 3)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("kind", ["plain", "unique"])
 @pytest.mark.parametrize(("batch_rows", "stretch_bytes"), [(1, 300), (2, 1 << 20), (100, 1 << 20)])
 def test_the_index_equals_the_table_when_it_is_filled_in_its_order(
@@ -91,10 +92,10 @@ def test_no_writer_is_the_victim_of_a_build() -> None:
         assert world.deadlocks == 0, seed
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("kind", "stretch_bytes"), [*((kind, 0) for kind in KINDS), ("plain", 300), ("unique", 300)]
 )
-@pytest.mark.heavy
 def test_a_build_survives_losses_of_power(
     kind: str, stretch_bytes: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:

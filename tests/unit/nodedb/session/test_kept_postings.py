@@ -89,6 +89,7 @@ def test_what_is_kept_counts_as_read_by_a_serializable_transaction() -> None:
     assert one.fails("COMMIT").startswith("40001")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("pointers_max", [500, kept_postings.POINTERS_MAX])
 def test_amid_writes_and_rollbacks(monkeypatch: pytest.MonkeyPatch, pointers_max: int) -> None:
     print("seed", SEED)

@@ -654,6 +654,7 @@ def test_a_reader_of_the_stopped_store_sees_what_the_next_start_sees(tmp_path, s
     target.close()
 
 
+@pytest.mark.slow
 def test_two_hundred_thousand_rows(tmp_path, directory):
     """From engine to engine; prints what it cost. The loop is never stopped for long."""
     source, target = open_lmdb(tmp_path / "source"), open_lmdb(tmp_path / "target")

@@ -322,6 +322,7 @@ class TestFullDisk:
         install(target, received)
 
 
+@pytest.mark.sample(20)
 @pytest.mark.parametrize("seed", range(60))
 def test_whatever_a_power_loss_leaves_is_resumed_rightly(source, seed):
     """Torn blocks, lost blocks, a lost file: what the receiver says it has, it has."""

@@ -564,6 +564,7 @@ class TestLargeBatches:
         log.recycle()
         assert all(len(file.volatile) == SEGMENT for file in disk.files.values())
 
+    @pytest.mark.slow
     def test_200_megabytes_on_a_real_disk(self, tmp_path):
         directory = RealLogDirectory(str(tmp_path / "log"))
         wal = Wal(directory, segment_bytes=1 << 20)

@@ -247,6 +247,7 @@ def test_a_leader_that_dies_anywhere_leaves_all_or_nothing() -> None:
     assert committed == {True, False}
 
 
+@pytest.mark.sample(11)
 @pytest.mark.parametrize("steps", range(0, 60, 3))
 def test_a_leader_that_is_cut_off_anywhere_leaves_all_or_nothing(steps: int) -> None:
     """And what its client hears, if it hears anything, is true."""

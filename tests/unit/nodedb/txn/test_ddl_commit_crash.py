@@ -135,6 +135,7 @@ def run(fatal: int | None, row_count: int) -> tuple[Dying, SimulatedNode, Task |
     return dying, node, task
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("row_count", [FEW, MANY])
 def test_whatever_place_it_dies_at_all_or_nothing_is_there(row_count: int) -> None:
     whole, _, task = run(None, row_count)

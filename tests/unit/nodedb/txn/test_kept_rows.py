@@ -82,6 +82,7 @@ def test_a_write_forgets_what_it_changes_and_nothing_else() -> None:
     assert has_read(node, session.store(), session)[0][7] == (7, 7, "other")
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", range(12))
 def test_every_reader_finds_what_the_engine_has(seed: int) -> None:
     chance = random.Random(seed)

@@ -59,6 +59,7 @@ def _short_runs(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ranged_dict, "TABLE_KEYS_MAX", 20)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.usefixtures("_short_runs")
 @pytest.mark.parametrize("seed", range(20))
 def test_it_is_as_one_dictionary(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:

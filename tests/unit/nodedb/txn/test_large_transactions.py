@@ -104,6 +104,7 @@ def random_history(seed: int, table: Table, makers: Any) -> list[Any]:
     return seen
 
 
+@pytest.mark.sample(7)
 @pytest.mark.parametrize("seed", range(15))
 @pytest.mark.parametrize("target", [(UNIQUE, ()), COMPUTED], ids=["plain", "computed"])
 def test_batches_do_what_single_rows_do(

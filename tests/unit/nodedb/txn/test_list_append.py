@@ -210,6 +210,7 @@ def anomalies(seed: int, level: Level, checks: Checks) -> tuple[list[Anomaly], l
     return [], histories
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("level", LEVELS)
 def test_no_schedule_shows_what_its_level_forbids(level: Level) -> None:
     histories: list[Transaction] = []

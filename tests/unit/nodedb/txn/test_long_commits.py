@@ -137,6 +137,7 @@ def test_a_leader_that_dies_anywhere_leaves_all_or_nothing() -> None:
     assert committed == {True, False}
 
 
+@pytest.mark.sample(6)
 @pytest.mark.parametrize("steps", range(0, 60, 4))
 def test_a_leader_that_is_cut_off_anywhere_leaves_all_or_nothing(steps: int) -> None:
     cluster, leader = started()

@@ -77,6 +77,7 @@ def fetched(monkeypatch: pytest.MonkeyPatch) -> list[int]:
     return counts
 
 
+@pytest.mark.slow
 def test_the_answers_are_those_of_values_inside_their_rows() -> None:
     inside, outside = Sessions(), Sessions()
     inside.node.transactions.may_write_chunks = lambda: False

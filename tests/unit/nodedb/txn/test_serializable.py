@@ -215,6 +215,7 @@ def histories(seed: int, checks: Checks = ALL_CHECKS) -> Histories:
     return found
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("block", range(20))
 def test_the_order_of_commits_is_a_serial_order(block: int) -> None:
     committed = refused = 0
@@ -230,6 +231,7 @@ def test_the_order_of_commits_is_a_serial_order(block: int) -> None:
     assert committed > refused > 0
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("limit", ["READ_KEYS_MAX", "READ_RANGES_MAX", "RECENT_KEYS_MAX"])
 def test_forgetting_details_costs_retries_and_nothing_else(
     limit: str, monkeypatch: pytest.MonkeyPatch

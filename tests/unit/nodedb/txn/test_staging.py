@@ -240,6 +240,7 @@ def test_a_time_shows_what_was_committed_before_it() -> None:
     assert {time: seen(node, gaps.read_at(time)) for time in states} == states
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("seed", range(150))
 def test_whatever_happens_meanwhile(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """Long and short commits, cancels, collection and crashes; the test's name has the seed."""

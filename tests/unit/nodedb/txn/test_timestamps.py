@@ -97,6 +97,7 @@ def test_a_clock_that_steps_back_stops_no_commit() -> None:
     assert node.transactions.timestamps.wait_count == 0
 
 
+@pytest.mark.sample(7)
 @pytest.mark.parametrize("seed", range(20))
 def test_timestamps_grow_over_restarts_with_a_clock_that_steps(seed: int) -> None:
     chance = random.Random(seed)

@@ -109,6 +109,7 @@ def test_no_row_is_lost_that_a_scan_has() -> None:
     assert user.fails(wrong) == "22000 different vector dimensions 4 and 1"
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize(
     ("method", "key", "distance", "sign"),
     [
@@ -198,6 +199,7 @@ def test_only_what_has_changed_is_sent_again() -> None:
     assert (user.run(NEAREST)[:2], placed_keys(world)) == ([(1000,), (second,)], 0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(2))
 def test_every_statement_searches_its_snapshot(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """Limits are so low that logs are lost, snapshots fall behind, and graphs wear out."""

@@ -41,6 +41,7 @@ def test_zipfian_may_grow_record_by_record() -> None:
     assert grown.draw(random.Random(3), 5) == Zipfian().draw(random.Random(3), 5)
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize("name", DISTRIBUTIONS)
 @pytest.mark.parametrize("count", [1, 2, 3])
 def test_few_records(name: str, count: int) -> None:

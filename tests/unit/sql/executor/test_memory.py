@@ -40,6 +40,7 @@ STATEMENTS = {
 }
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("name", STATEMENTS)
 def test_the_charge_covers_what_is_held(name: str) -> None:
     db = Runner()

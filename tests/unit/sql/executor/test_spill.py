@@ -79,6 +79,7 @@ STATEMENTS = {
 }
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("name", STATEMENTS)
 def test_the_answer_is_the_same(name: str) -> None:
     space = Space()
@@ -93,6 +94,7 @@ def test_the_answer_is_the_same(name: str) -> None:
     assert not space.open_files
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("name", STATEMENTS)
 def test_the_disk_is_given_back_by_a_query_that_is_left(name: str) -> None:
     space = Space()
@@ -105,6 +107,7 @@ def test_the_disk_is_given_back_by_a_query_that_is_left(name: str) -> None:
     assert not space.open_files
 
 
+@pytest.mark.sample(13)
 @pytest.mark.parametrize("name", STATEMENTS)
 def test_too_much_for_the_disk(name: str) -> None:
     space = Space(limit_bytes=100_000)

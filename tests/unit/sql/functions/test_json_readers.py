@@ -49,6 +49,7 @@ def typed(tree: Any) -> Any:
     return type(tree), str(tree)
 
 
+@pytest.mark.sample(171)
 @pytest.mark.parametrize("seed", range(300))
 def test_both_ways_agree(seed: int) -> None:
     text = document(random.Random(seed))

@@ -113,9 +113,9 @@ def arguments_of(function: Function) -> tuple[list[Any], list[Any]]:
             return ["", "a", '"', "a\\b", "ä\U0001f600", "no"], documents
 
 
+@pytest.mark.sample(6)
 @pytest.mark.parametrize("function", PREPARED_FUNCTIONS, ids=lambda function: function.name)
 @pytest.mark.parametrize("zone", ZONES)
-@pytest.mark.heavy
 def test_prepared_functions_answer_the_same(function: Function, zone: str) -> None:
     context = function_cases.make_context(zone)
     position, make = PREPARED[function.implementation]

@@ -123,6 +123,7 @@ def operator_of(left: str, signature: str) -> Callable:
     return apply
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize("numbers", NUMBERS)
 @pytest.mark.parametrize("type_name", GIST)
 def test_no_row_is_lost(type_name: str, numbers: str, chance: random.Random) -> None:
@@ -148,6 +149,7 @@ def test_no_row_is_lost(type_name: str, numbers: str, chance: random.Random) -> 
         assert not lost, (signature, operand)
 
 
+@pytest.mark.sample(4)
 @pytest.mark.parametrize("type_name", ["point", "box", "cube"])
 @pytest.mark.parametrize(
     ("x", "y", "size"), [(0, 0, 1e200), (-0.1, 51.5, 0.2), (0, 1e9, 1), (-3e-4, 7, 1e-3)]

@@ -57,6 +57,7 @@ EXPRESSIONS: dict[str, tuple[str, list[Any]]] = {
 }
 
 
+@pytest.mark.sample(4)
 @pytest.mark.parametrize("name", EXPRESSIONS)
 def test_its_value_and_the_length_of_what_is_compiled(
     db: Runner, name: str, monkeypatch: pytest.MonkeyPatch

@@ -34,8 +34,8 @@ def homeless(shown: str, name: str) -> str:
     )
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("name", DIGESTS)
-@pytest.mark.heavy
 def test_characters_are_those_of_postgresql(name: str) -> None:
     encoding = named(name)
     assert encoding.name == name

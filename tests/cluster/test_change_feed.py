@@ -1,0 +1,119 @@
+"""The feed of changes over several data groups, read by the slot functions."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import psycopg
+import pytest
+
+from tests.cluster.test_relocation import Transfers, groups, make_accounts, moving
+from tests.lib.cluster_process import query, running_cluster, wait_for
+from tests.lib.node_process import running
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from tests.lib.node_process import NodeProcess
+
+CREATE = "SELECT FROM pg_create_logical_replication_slot('s', 'test_decoding')"
+CHANGES = "pg_logical_slot_get_changes('s', NULL, NULL, 'include-xids', 'off')"
+OWNERS = "SELECT DISTINCT group_id FROM [SHOW ROUTING]"
+LONG = "x" * 300_000
+
+
+def changes(node: NodeProcess) -> list[str]:
+    return [data for (data,) in query(node, f"SELECT data FROM {CHANGES}")]
+
+
+def test_it_outlasts_moves_new_storage_and_a_kill(tmp_path: Path) -> None:
+    with running(tmp_path / "store", groups="3") as node:
+        query(node, "ALTER CLUSTER SET rebalance_interval = 0")
+        query(node, "CREATE TABLE t (a int PRIMARY KEY, b int, c text)")
+        query(
+            node,
+            "INSERT INTO t SELECT g, 0, CASE g WHEN 1 THEN %s END FROM generate_series(1, 9) g",
+            LONG,
+        )
+        query(node, CREATE)
+        query(node, "UPDATE t SET b = 1")
+        query(node, "ALTER CLUSTER MOVE VSHARDS 0-1023 TO GROUP 2")
+        wait_for(lambda: query(node, OWNERS) == [(2,)], 60, "the move")
+        query(node, "ALTER GROUP 2 SPLIT")
+        wait_for(lambda: len(query(node, OWNERS)) == 2, 60, "the split")
+        query(node, "ALTER TABLE t ALTER b TYPE bigint; DELETE FROM t WHERE a = 2")
+        query(node, "TRUNCATE t; INSERT INTO t SELECT generate_series(1, 9)")
+        query(node, "TRUNCATE t")
+        query(node, "DROP TABLE t")
+        query(node, "CREATE TYPE mood AS ENUM ('fine'); CREATE TABLE u (m mood)")
+        query(node, "INSERT INTO u SELECT 'fine'; ALTER TABLE u ALTER m TYPE text; DROP TYPE mood")
+        query(node, "VACUUM")
+        node.kill()
+        texts = [f"'{LONG}'", *["null"] * 8]
+        table = "table public.t:"
+        assert changes(node.start()) == [
+            "BEGIN",
+            *(
+                f"{table} UPDATE: a[integer]:{a} b[integer]:1 c[text]:{c}"
+                for a, c in enumerate(texts, 1)
+            ),
+            *("COMMIT", "BEGIN", f"{table} DELETE: a[integer]:2", "COMMIT"),
+            *("BEGIN", f"{table} TRUNCATE: (no-flags)"),
+            *(f"{table} INSERT: a[integer]:{a} b[bigint]:null c[text]:null" for a in range(1, 10)),
+            *("COMMIT", "BEGIN", f"{table} TRUNCATE: (no-flags)", "COMMIT"),
+            *("BEGIN", "table public.u: INSERT: m[mood]:'fine'", "COMMIT"),
+        ]
+        assert changes(node) == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("group_count", ["", "3"])
+def test_a_bulk_load_is_one_commit_and_too_much_loses_the_slot(
+    tmp_path: Path, group_count: str
+) -> None:
+    with running(tmp_path / "s", "--set", "max_slot_wal_keep_size=32", groups=group_count) as node:
+        query(node, "CREATE TABLE t (a int PRIMARY KEY, b text)")
+        query(node, CREATE)
+        with node.connect().cursor().copy("COPY t (a) FROM STDIN") as copy:
+            copy.write("\n".join(map(str, range(120_000))))
+        counts = f"SELECT count(*), count(DISTINCT data), count(DISTINCT xid::text) FROM {CHANGES}"
+        assert query(node, counts) == [(120_002, 120_002, 1)]
+        query(node, "UPDATE t SET b = repeat('x', 1000)")
+        status = "SELECT wal_status FROM pg_replication_slots"
+        wait_for(lambda: query(node, status) == [("lost",)], 60, "loss of the slot")
+        with pytest.raises(psycopg.errors.ObjectNotInPrerequisiteState):
+            changes(node)
+        if group_count:  # A new group gets rows, though no slot wants its journal.
+            query(node, "TRUNCATE t")
+            query(node, "ALTER GROUP 2 SPLIT")
+            wait_for(lambda: len(query(node, OWNERS)) == 4, 60, "the split")
+
+
+@pytest.mark.slow
+def test_any_node_goes_on_while_the_only_group_is_split(tmp_path: Path) -> None:
+    with running_cluster(tmp_path, 3, "--num-groups", "1") as cluster:
+        query(cluster.nodes[0], "ALTER CLUSTER SET rebalance_interval = 0")
+        make_accounts(cluster.nodes[0])
+        query(cluster.nodes[1], CREATE)
+        found: list[str] = []
+
+        def read_on(count: int) -> bool:
+            for node in cluster.nodes:
+                found.extend(changes(node))
+            return found.count("COMMIT") >= count
+
+        with Transfers(cluster) as transfers:
+            wait_for(lambda: read_on(30), 60, "transfers")
+            query(cluster.nodes[1], "ALTER GROUP 1 SPLIT")
+            wait_for(
+                lambda: read_on(0) and len(groups(cluster)) == 2 and not moving(cluster),
+                120,
+                "two groups with rows",
+            )
+            seen = found.count("COMMIT")
+            wait_for(lambda: read_on(seen + 30), 60, "transfers")
+        read_on(0)
+        assert not transfers.faults
+        kinds = [line.split(":")[0] for line in found]
+        assert kinds.count("table public.moved") == transfers.counts["moved"]
+        assert kinds.count("table public.account") == 2 * transfers.counts["moved"]

@@ -1,0 +1,55 @@
+"""A node whose disk fills up gives rows to those with room, before anybody gets 53100."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import pytest
+
+from tests.cluster.test_relocation import moving
+from tests.fault.test_full_disk import MIB
+from tests.lib.cluster_process import PATIENT, ClusterProcess, query, wait_for
+from tests.lib.small_disk import small_disk
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+DISK_BYTES, RESERVE_BYTES = 128 * MIB, 16 * MIB
+ROWS, BATCH_ROWS, ROW_BYTES = 66_000, 1000, 1300
+"""Half of them are more than a third of what the small store may take."""
+
+
+@pytest.mark.timeout(180)
+def test_rows_leave_a_small_disk_between_two_rounds(tmp_path: Path) -> None:
+    room = "--disk-reserve-bytes", str(RESERVE_BYTES), "--wal-segment-bytes", str(4 * MIB)
+    spread = "--num-groups", "0", "--replication-factor", "1"
+    cluster = ClusterProcess(tmp_path, 2, *room, *spread, *PATIENT)
+    large, small = cluster.nodes
+
+    def held() -> list[tuple[int, int]]:
+        """Return how many vshards each node has, and their bytes."""
+        rows = query(large, "SHOW RANGES")
+        sizes = [[row[-1] or 0 for row in rows if row[3] == str(each)] for each in node_ids]
+        return [(len(each), sum(each)) for each in sizes]
+
+    with small_disk(small.store, DISK_BYTES):
+        try:
+            node_ids = cluster.start().node_ids()
+            wait_for(lambda: held() == [(512, 0)] * 2, 60, "a group on each node")
+            query(large, "ALTER CLUSTER SET rebalance_interval = '1h'")
+            query(large, "CREATE TABLE document (id int PRIMARY KEY, body text)")
+            for first in range(0, ROWS, BATCH_ROWS):
+                query(
+                    large,
+                    f"INSERT INTO document SELECT n, repeat('x', {ROW_BYTES})"
+                    f" FROM generate_series({first}, {first + BATCH_ROWS - 1}) n",
+                )
+            wait_for(lambda: held()[1][0] < 512 and not moving(cluster), 60, "a move")
+            assert 0 < held()[1][1] < (DISK_BYTES - RESERVE_BYTES) / 3
+            assert f"of the store of node {node_ids[1]}" in cluster.logs()
+            for node in cluster.nodes:
+                found = query(node, "SELECT count(*), sum(length(body)) FROM document")
+                assert found == [(ROWS, ROWS * ROW_BYTES)]
+        finally:
+            cluster.close()
+            print(cluster.logs())

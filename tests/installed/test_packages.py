@@ -1,0 +1,208 @@
+"""A wheel, a source distribution and a git URL each give a whole nodedb, outside the checkout.
+
+pip asks the package index for the libraries. The wheel is compiled where there is a C compiler,
+as a user's would be, but without the compiler's optimizations, which take minutes.
+"""
+
+import shutil
+import sqlite3
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+
+import psutil
+import pyarrow as pa
+import pyarrow.parquet
+import pytest
+
+from tests.installed.installing import PACKAGES, Environment, build, git_url
+from tests.lib.cluster_process import query, wait_for
+from tests.lib.console_pages import unserved
+from tests.lib.node_process import NodeProcess, running
+from tests.lib.repository import copy_repository
+
+pytestmark = pytest.mark.timeout(1500)
+SECONDS = 90
+IMPORT_EVERYTHING = f"""
+import importlib, pkgutil
+for package in map(importlib.import_module, {PACKAGES}):
+    assert "site-packages" in package.__file__, package.__file__
+    for module in pkgutil.walk_packages(package.__path__, package.__name__ + "."):
+        if module.name not in ("nodedb.__main__", "nodedb.pytest_plugin"):
+            importlib.import_module(module.name)
+"""
+IN_A_PROGRAM = """
+import nodedb, pg8000.native, urllib.parse
+with nodedb.start() as node:
+    url = urllib.parse.urlsplit(node.url)
+    client = pg8000.native.Connection(url.username, port=url.port, password=url.password)
+    print(client.run("SELECT 6 * 7")[0][0])
+"""
+
+
+@pytest.fixture(scope="module")
+def environment(tmp_path_factory: pytest.TempPathFactory) -> Environment:
+    return Environment(tmp_path_factory.mktemp("installed") / "venv")
+
+
+@pytest.fixture(scope="module", params=["wheel", "sdist", "git"])
+def installed(
+    request: pytest.FixtureRequest,
+    environment: Environment,
+    tmp_path_factory: pytest.TempPathFactory,
+) -> Environment:
+    source = copy_repository(tmp_path_factory.mktemp("source"))
+    if request.param == "git":
+        environment.install(git_url(source))
+    else:
+        environment.install(build(source, request.param, NODEDB_OPT_LEVEL="0"))
+    shutil.rmtree(source)
+    print(environment.run(environment.nodedb, "version", "--build"))
+    return environment
+
+
+@pytest.fixture(scope="module")
+def node(installed: Environment, tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
+    store = tmp_path_factory.mktemp("node") / "store"
+    with running(store, program=[str(installed.nodedb)]) as node:
+        query(node, "CREATE TABLE item (id int PRIMARY KEY, price numeric(8,2))")
+        query(node, "INSERT INTO item SELECT n, 10 FROM generate_series(1, 2000) n")
+        yield node
+
+
+def url_of(node: NodeProcess, database: str = "nodedb") -> str:
+    return f"postgresql://nodedb@{node.host}:{node.port}/{database}"
+
+
+def runs_worker(node: NodeProcess, installed: Environment, module: str) -> bool:
+    """Tell whether the node has a child that runs a module of the installed package."""
+    lines = [" ".join(child.cmdline()) for child in psutil.Process(node.process_id).children()]
+    return any(f"from {module}" in line and str(installed.directory) in line for line in lines)
+
+
+def test_every_file_is_installed(installed: Environment) -> None:
+    assert installed.missing_files() == []
+
+
+def test_every_module_finds_what_it_imports(installed: Environment) -> None:
+    assert not list(installed.directory.glob("lib/*/site-packages/pytest"))
+    installed.run(installed.python, "-c", IMPORT_EVERYTHING)
+
+
+def test_sql(installed: Environment, node: NodeProcess) -> None:
+    text = (
+        "SELECT count(*), to_tsvector('english', 'foxes'), xpath('/a/text()', '<a>x</a>') FROM item"
+    )
+    shell = installed.nodedb, "sql", "--url", url_of(node), "--format", "csv"
+    assert installed.run(*shell, "-c", text).splitlines()[-1] == "2000,'fox':1,{x}"
+
+
+def test_every_page_of_the_console(node: NodeProcess) -> None:
+    assert unserved(node.http_url) == {}
+
+
+def test_a_backup_is_restored(installed: Environment, node: NodeProcess, tmp_path: Path) -> None:
+    installed.run(installed.nodedb, "backup", "--url", url_of(node), "--repository", tmp_path / "r")
+    restore = installed.nodedb, "restore", "--url", url_of(node), tmp_path / "r"
+    installed.run(*restore, "--database", "nodedb=restored")
+    with node.connect(dbname="restored") as restored:
+        assert restored.execute("SELECT count(*) FROM item").fetchall() == [(2000,)]
+
+
+def test_an_import(installed: Environment, node: NodeProcess, tmp_path: Path) -> None:
+    with closing(sqlite3.connect(tmp_path / "library.db")) as source:
+        source.executescript(
+            "CREATE TABLE book (id integer PRIMARY KEY, title text);"
+            "INSERT INTO book VALUES (1, 'Emma');"
+            "CREATE VIEW loud AS SELECT upper(title) AS title FROM book"
+        )
+    installed.run(installed.nodedb, "import", "--url", url_of(node), tmp_path / "library.db")
+    with node.connect(dbname="library") as imported:
+        assert imported.execute("TABLE loud").fetchall() == [("EMMA",)]
+
+
+# Each kind of process that a node starts
+
+
+def test_the_worker_for_columns(installed: Environment, node: NodeProcess) -> None:
+    total = "SELECT sum(price)::int FROM item"
+    with node.connect(options="-c nodedb.columns=always") as connection:
+        plan = connection.execute(f"EXPLAIN ANALYZE {total}").fetchall()
+        assert "(never executed)" in str(plan), "the row executor has answered instead"
+        assert connection.execute(total).fetchall() == [(20_000,)]
+    assert runs_worker(node, installed, "nodedb.columns")
+
+
+def test_the_worker_for_vectors(installed: Environment, node: NodeProcess) -> None:
+    query(
+        node,
+        """CREATE EXTENSION vector;
+        CREATE TABLE place AS SELECT id, array[id, 0]::vector(2) AS v FROM item;
+        CREATE INDEX near ON place USING hnsw (v vector_l2_ops); ANALYZE place""",
+    )
+    nearest = "SELECT id FROM place ORDER BY v <-> '[7,1]' LIMIT 1"
+
+    def is_linked() -> bool:
+        plan = str(query(node, f"EXPLAIN ANALYZE {nearest}"))
+        return "using near" in plan and "Unlinked" not in plan and "Table Scanned" not in plan
+
+    wait_for(is_linked, SECONDS, "graph")
+    assert query(node, nearest) == [(7,)]
+    assert runs_worker(node, installed, "nodedb.vectors")
+
+
+def test_the_worker_for_python_functions(installed: Environment, node: NodeProcess) -> None:
+    query(node, "CREATE EXTENSION IF NOT EXISTS plpython3u")
+    body = "import sys; return sys.prefix"
+    query(node, f"CREATE FUNCTION prefix() RETURNS text LANGUAGE plpython3u AS '{body}'")
+    assert query(node, "SELECT prefix()") == [(str(installed.directory),)]
+
+
+def test_the_worker_for_long_calls(installed: Environment, node: NodeProcess) -> None:
+    query(node, "CREATE EXTENSION pgcrypto")
+    checked = "SELECT crypt('key', hash) = hash FROM crypt('key', gen_salt('bf', 8)) hash"
+    assert query(node, checked) == [(True,)]
+    assert runs_worker(node, installed, "nodedb.apart")
+
+
+def test_the_worker_for_foreign_files(node: NodeProcess, tmp_path: Path) -> None:
+    pyarrow.parquet.write_table(pa.table({"amount": [3, 4]}), tmp_path / "sales.parquet")
+    query(
+        node,
+        f"""CREATE EXTENSION file_fdw; CREATE SERVER files FOREIGN DATA WRAPPER file_fdw;
+        CREATE FOREIGN TABLE sales (amount bigint) SERVER files
+        OPTIONS (filename '{tmp_path}/sales.parquet', format 'parquet')""",
+    )
+    assert query(node, "SELECT sum(amount) FROM sales") == [(7,)]
+
+
+def test_the_worker_for_scheduled_backups(node: NodeProcess, tmp_path: Path) -> None:
+    query(node, f"ALTER CLUSTER SET backup_location = '{tmp_path}/nightly'")
+    wait_for(lambda: query(node, "SHOW BACKUPS"), SECONDS, "backup")
+    query(node, "ALTER CLUSTER RESET backup_location")
+
+
+def test_a_node_of_two_processes(installed: Environment, store: Path) -> None:
+    with running(store, "--processes", "2", program=[str(installed.nodedb)]) as node:
+        assert query(node, "SELECT processes FROM nodedb_internal.node_health") == [(2,)]
+        assert node.stop() == 0
+
+
+def test_a_node_inside_a_program(installed: Environment) -> None:
+    assert installed.run(installed.python, "-c", IN_A_PROGRAM) == "42\n"
+
+
+# The checks can fail
+
+
+@pytest.mark.parametrize("installed", ["wheel"], indirect=True)
+def test_a_missing_data_file_is_noticed(installed: Environment, store: Path) -> None:
+    name = "nodedb/console/static/pages/locks.js"
+    (file,) = installed.directory.glob(f"lib/*/site-packages/{name}")
+    hidden = file.rename(file.with_suffix(".hidden"))
+    try:
+        assert installed.missing_files() == [name]
+        with running(store, program=[str(installed.nodedb)]) as node:
+            assert [url.rpartition("/")[2] for url in unserved(node.http_url)] == ["locks.js"]
+    finally:
+        hidden.rename(file)

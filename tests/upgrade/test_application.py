@@ -1,0 +1,76 @@
+"""An application that runs on release 4457c64 comes over to this commit, and stays at work."""
+
+import contextlib
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from tests.lib.cluster_process import READY_SECONDS, http, running_cluster, wait_for
+from tests.lib.node_process import NODEDB, NodeProcess, run_to_end, running
+from tests.lib.releases import unpack
+from tests.lib.servers import has_spread
+from tests.upgrade.help_desk import HelpDesk
+
+pytestmark = pytest.mark.timeout(600)
+
+
+@pytest.fixture(scope="module")
+def old_release(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
+    return unpack("4457c64", tmp_path_factory.mktemp("release"))
+
+
+def url_of(node: NodeProcess) -> str:
+    return f"postgresql://nodedb@{node.host}:{node.port}/nodedb"
+
+
+def test_a_store_that_was_killed_under_load_and_its_backup(
+    tmp_path: Path, old_release: dict[str, str]
+) -> None:
+    node, repository = NodeProcess(tmp_path / "store"), str(tmp_path / "backups")
+    node.environment = old_release
+    with contextlib.ExitStack() as stack:
+        stack.callback(node.kill)
+        stack.callback(lambda: print(node.log()))
+        desk = HelpDesk([node.start()])
+        with desk.under_load():
+            desk.go_on()
+        backup = [NODEDB, "backup", "--url", url_of(node), "--repository", repository]
+        subprocess.run(backup, env=os.environ | old_release, check=True)
+        with running(tmp_path / "restored") as restored:
+            done = run_to_end(["restore", "--url", url_of(restored), repository])
+            assert done.returncode == 0, done.stderr
+            desk.check_rows(restored)
+
+        with desk.under_load():
+            desk.read_slot(node)
+            desk.go_on()
+            node.kill()
+            node.environment = {}
+            node.start()
+            desk.go_on()
+        desk.check()
+
+
+def test_a_default_cluster_is_replaced_node_by_node(
+    tmp_path: Path, old_release: dict[str, str]
+) -> None:
+    """Two nodes are drained, as the manual says. One is killed, so its log has to be replayed."""
+    with running_cluster(tmp_path, environment=old_release) as cluster:
+        wait_for(lambda: has_spread(cluster), READY_SECONDS, "rows led by every node")
+        desk = HelpDesk(cluster.nodes)
+        with desk.under_load():
+            desk.go_on()
+            for node in cluster.nodes:
+                desk.read_slot(node)
+                desk.go_on()
+                if node is cluster.nodes[1]:
+                    node.kill()
+                else:
+                    assert node.stop() == 0
+                node.environment = {}
+                node.start()
+                wait_for(lambda n=node: http(n, "/health/ready")[0] == 200, READY_SECONDS, "ready")
+                desk.go_on()
+        desk.check()
