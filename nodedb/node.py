@@ -672,8 +672,7 @@ class NodeServer:
         self._scheduler.stop()
         if self._fatal is None:
             self.sessions.schema_changes.stop()
-            if self.transactions.leader_term:
-                self.sessions.sequences.write_back()
+            self.sessions.sequences.write_back()
         await self.sql.close()
         if self._member is not None and self._fatal is None:
             await loop_result(self._member.lives.resign())

@@ -45,7 +45,11 @@ class _Wish:
 
 
 class HandOvers:
-    """Those of one process. ``transfer(group_id, node_id)`` is Raft's, and may do nothing."""
+    """Those of one process. ``transfer(group_id, node_id)`` is Raft's, and may do nothing.
+
+    ``write_back(group_id)`` proposes what the leader has only in memory, and tells whether there
+    was any. It is called once in an attempt, when nobody has locks any more.
+    """
 
     def __init__(
         self,
@@ -53,12 +57,14 @@ class HandOvers:
         schedule: Schedule,
         leader_of: Callable[[int], LockedGroup | None],
         transfer: Callable[[int, int], None],
+        write_back: Callable[[int], bool] = lambda _group_id: False,
     ) -> None:
         self._replicas = replicator.replicas
         self._now = replicator.now
         self._schedule = schedule
         self._leader_of = leader_of
         self._transfer = transfer
+        self._write_back = write_back
         self._wishes: dict[int, _Wish] = {}
 
     def ask(self, group_id: int, heir: int, patience_seconds: float) -> None:
@@ -80,12 +86,25 @@ class HandOvers:
             leader.is_handing_over = True
             self._poll(leader, core, heir, now + CLOSED_SECONDS_MAX)
 
-    def _poll(self, leader: LockedGroup, core: RaftCore, heir: int, deadline: float) -> None:
+    def _poll(
+        self,
+        leader: LockedGroup,
+        core: RaftCore,
+        heir: int,
+        deadline: float,
+        *,
+        has_written: bool = False,
+    ) -> None:
         is_in_time = core.is_leader and not core.transferring_to and self._now() < deadline
         is_awaited = is_in_time and leader.is_in_use
         if is_in_time and not is_awaited:
-            self._transfer(core.group_id, heir)
+            # A leader that transfers takes no proposals, so they get a turn of their own first.
+            if not has_written and self._write_back(core.group_id):
+                is_awaited = has_written = True
+            else:
+                self._transfer(core.group_id, heir)
         if is_awaited or core.transferring_to:
-            self._schedule.later(POLL_SECONDS, partial(self._poll, leader, core, heir, deadline))
+            poll = partial(self._poll, leader, core, heir, deadline, has_written=has_written)
+            self._schedule.later(POLL_SECONDS, poll)
         else:
             leader.is_handing_over = False

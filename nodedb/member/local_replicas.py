@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from typing import TYPE_CHECKING, Final, Protocol
 
+from cluster.ids import FIRST_DATA_GROUP
 from cluster.transport.methods import GROUP_LEADERS
 from nodedb.gateway.calls import begin_call
 from nodedb.member.directory import BulletinExchange
@@ -72,8 +73,14 @@ class LocalReplicas:
             self._call,
             statement_count,
         )
+        self.write_back: Callable[[], bool] = lambda: False
+        """Proposes what the first data group's leader has only in memory; False if nothing."""
         self._hand_overs = HandOvers(
-            replicator, member.schedule, self._leaders.get, member.placing.transfer
+            replicator,
+            member.schedule,
+            self._leaders.get,
+            member.placing.transfer,
+            lambda group_id: group_id == FIRST_DATA_GROUP and self.write_back(),
         )
         self._settled: object = None
         """What was known when nothing was left to open or remove."""

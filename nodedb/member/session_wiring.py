@@ -42,6 +42,7 @@ def join_sessions(
     lives.on_call(SCHEDULER_REST, scheduler.rest)
     member.supervisor.repeat("written rows", TELL_SECONDS, WrittenCounts(sessions, member).tell)
     leadership.on_begin.append(sessions.sequences.forget_all)
+    groups.replicas.write_back = sessions.sequences.write_back
     SequenceCalls(sessions.sequences, sessions.metadata, leadership, lives, groups.calls).attach()
     NotifyCalls(
         sessions.notifications,

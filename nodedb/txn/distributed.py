@@ -26,6 +26,8 @@ from enum import Enum
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
+from msgspec.structs import replace
+
 from nodedb.errors import LeaderChanged
 from nodedb.kv import request as r
 from nodedb.kv.keys import widen_spans
@@ -40,7 +42,7 @@ from nodedb.txn.leader_requests import (
     LeaderRequests,
 )
 from nodedb.txn.refusals import conflict, outcome_unknown, refusal_error
-from nodedb.txn.short_commit import ShortCommit
+from nodedb.txn.short_commit import RENEWALS_MAX, ShortCommit
 from nodedb.txn.sliced_sort import RUN_KEYS, in_sorted_pieces
 from nodedb.waiter import Runner, Waiter
 from sql.errors import (
@@ -467,12 +469,12 @@ class DistributedTransaction:
                 primary,
                 *self._part(group_id),
                 spans=spans.get(group_id, ()),
+                renewed=issued if self.life and group_id not in self.lock_leases else 0,
             )
             for group_id in groups
         ]
-        ask = self._served
         asked = [
-            _or_error(ask(group_id, request, COMMIT_SECONDS))
+            _or_error(self._prepare_in(group_id, request))
             for group_id, request in zip(groups, requests, strict=True)
         ]
         answers = await gather(asked)
@@ -484,6 +486,15 @@ class DistributedTransaction:
             raise refusal_error(refusal) if isinstance(refusal, r.Refused) else conflict()
         bounds = [answer.bound for answer in answers if isinstance(answer, r.Prepared)]
         return await self._commit_timestamp(groups, max(bounds))
+
+    async def _prepare_in(self, group_id: int, request: r.Prepare) -> tuple[r.Answer, bool]:
+        """Prepare in one group. Where it has no locks, a change of leader costs it nothing."""
+        for _ in range(RENEWALS_MAX):
+            answer, is_open = await self._served(group_id, request, COMMIT_SECONDS)
+            if not isinstance(answer, r.Refused) or answer.reason != r.BEFORE_TERM:
+                break
+            request = replace(request, renewed=await self._coordinator.timestamp(COMMIT_SECONDS))
+        return answer, is_open
 
     async def _commit_timestamp(self, groups: list[int], bound: int) -> int:
         """Take a timestamp, now that all are prepared; without one nothing has happened.

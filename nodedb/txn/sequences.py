@@ -2,7 +2,7 @@
 
 A sequence's value is one key of the data group, written ``PREALLOCATED`` values ahead, so most
 calls touch memory only; a crash skips what was reserved and not used, as in PostgreSQL ("Sequence
-Manipulation Functions": gaps may occur). A clean stop writes the exact values back.
+Manipulation Functions": gaps may occur). A clean stop or hand-over writes the exact values back.
 
 CREATE SEQUENCE, ALTER SEQUENCE and TRUNCATE RESTART IDENTITY give a sequence a new storage id, as
 PostgreSQL gives it a new file. Until their transaction commits its value lives in memory only
@@ -14,6 +14,7 @@ Where every process coordinates, the metadata leader is the *home* of all commit
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final, Protocol
 
 import msgspec
@@ -23,7 +24,7 @@ from nodedb.kv.effects import RowWrites, encode_effects
 from nodedb.kv.keys import SEQUENCE_STORAGE_ID, index_prefix, vshard_of
 from nodedb.storage.key_codec import prefix_end
 from nodedb.waiter import Waiter
-from sql.errors import NumericValueOutOfRange, SequenceGeneratorLimitExceeded
+from sql.errors import NumericValueOutOfRange, SequenceGeneratorLimitExceeded, SqlError
 
 if TYPE_CHECKING:
     from nodedb.txn.manager import TransactionManager
@@ -288,12 +289,19 @@ class Sequences:
             if not (running.is_private and self._manager.has_lives):  # Such a transaction goes on.
                 self.forget_here(storage_id)
 
-    def write_back(self) -> None:
-        """Propose the exact values before a clean stop."""
-        for storage_id, running in sorted(self._running.items()):
-            if running.remaining:
+    def write_back(self) -> bool:
+        """Propose the exact values before a clean stop or a hand-over; False if all are stored.
+
+        The next leader then goes on without a gap. Who draws before that makes a new reservation.
+        """
+        reserved = [pair for pair in sorted(self._running.items()) if pair[1].remaining]
+        if not self._manager.leader_term:
+            return False
+        with suppress(SqlError):  # Without a timestamp or room in the log, values are skipped.
+            for storage_id, running in reserved:
                 running.remaining = 0
                 self._propose(storage_id, running.last, is_called=running.is_called)
+        return bool(reserved)
 
 
 class _Gate(Waiter[None]):
