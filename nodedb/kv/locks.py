@@ -113,6 +113,17 @@ def rows_in(held: Iterable[Hashable]) -> list[bytes]:
     return [resource for resource in resources if isinstance(resource, bytes)]
 
 
+def _strike_out(held: list[Hashable], lock: QueuedLock) -> None:
+    """Remove a lock's entries of ``LockOwner.held``, from the newest back to its first."""
+    for at in reversed(range(len(held))):
+        entry = held[at]
+        if isinstance(entry, _Strengthened) and entry.lock is lock:
+            del held[at]
+        elif entry == lock.resource:
+            del held[at]
+            return
+
+
 class LockTable:
     """All locks of one node's groups."""
 
@@ -124,6 +135,8 @@ class LockTable:
         """The newest one."""
         self._queued: dict[Hashable, QueuedLock] = {}
         self._waiting: dict[str, LockRequest] = {}
+        self._spent: dict[LockOwner, int] = {}
+        """How many entries of a session's ``held`` may stand for advisory locks that are gone."""
         self._next_ticket = 1
         self.names: LockNames = NoNames()
         self.deadlocks: dict[int, int] = {}
@@ -410,6 +423,8 @@ class LockTable:
     def release_all(self, owner: LockOwner) -> None:
         """Release everything the owner holds and wake whoever can go on."""
         if owner.held:
+            if self._spent:
+                self._spent.pop(owner, None)
             held, owner.held = owner.held, []
             self._release(owner, held)
 
@@ -519,7 +534,11 @@ class LockTable:
         self._grant_waiters(lock)
 
     def release(self, owner: LockOwner, resource: Hashable, mode: int) -> bool:
-        """Release one mode on one resource (advisory unlock); False if it was not held."""
+        """Release one mode on one resource; False if it was not held.
+
+        Releasing a session's advisory lock takes amortized constant time. For any other lock the
+        time grows with what the owner has taken since.
+        """
         current = self._locks.get(resource)
         if isinstance(current, SoleRowLock):
             current = self._inflate(resource, current)
@@ -528,14 +547,24 @@ class LockTable:
         current.holders[owner] &= ~mode
         if not current.holders[owner]:
             del current.holders[owner]
-            owner.held[:] = [
-                entry
-                for entry in owner.held
-                if entry != resource
-                and not (isinstance(entry, _Strengthened) and entry.lock is current)
-            ]
+        if isinstance(resource, tuple):
+            self._note_spent(owner)
+        elif owner not in current.holders:
+            _strike_out(owner.held, current)
         self._grant_waiters(current)
         return True
+
+    def _note_spent(self, session: LockOwner) -> None:
+        """Leave a released lock's entry in ``held``, until half of the entries are such.
+
+        A session has no savepoints, so the positions of its entries mean nothing.
+        """
+        spent = self._spent.pop(session, 0) + 1
+        if 2 * spent < len(session.held):
+            self._spent[session] = spent
+            return
+        session.held[:] = [r for r in dict.fromkeys(session.held) if self.modes_of(session, r)]
+        self._shrink()
 
     def blocking_owners(self, owner: LockOwner) -> list[LockOwner]:
         """Return whom this owner waits for right now."""

@@ -285,6 +285,48 @@ def test_giving_up_an_advisory_lock_leaves_nothing_behind() -> None:
     assert len(bench.table) == 0
 
 
+@pytest.mark.parametrize("step", [1, -1])
+def test_advisory_locks_are_released_one_by_one_in_linear_time(step: int) -> None:
+    looks = 0
+
+    class Key(tuple[int, ...]):
+        __slots__ = ()
+
+        def __hash__(self) -> int:
+            nonlocal looks
+            looks += 1
+            return self[0]
+
+        def __ne__(self, other: object) -> bool:
+            nonlocal looks
+            looks += 1
+            return not self == other
+
+    bench = Bench(2)
+    owner, other = bench.owners
+    keys = [Key((number,)) for number in range(1000)]
+    for key in keys:
+        assert bench.take(0, key, ADVISORY_EXCLUSIVE) is None
+    for key in keys[::step]:
+        assert bench.table.release(owner, key, ADVISORY_EXCLUSIVE)
+    assert looks < 20 * len(keys)
+    assert (owner.held, other.held, len(bench.table)) == ([], [], 0)
+
+
+def test_a_session_that_ends_leaves_others_the_advisory_locks_it_had_released() -> None:
+    bench = Bench(2)
+    owner, other = bench.owners
+    keys = [("advisory", 1, number) for number in range(10)]
+    for key in keys:
+        assert bench.take(0, key, ADVISORY_EXCLUSIVE) is None
+    for key in keys[:2]:
+        assert bench.table.release(owner, key, ADVISORY_EXCLUSIVE)
+    assert bench.take(0, keys[0], ADVISORY_EXCLUSIVE) is None
+    assert bench.take(1, keys[1], ADVISORY_EXCLUSIVE) is None
+    bench.table.release_all(owner)
+    assert list(bench.table.entries()) == [(keys[1], other, ADVISORY_EXCLUSIVE, True)]
+
+
 def test_one_mode_of_a_shared_lock_can_be_released() -> None:
     bench = Bench(2)
     key = ("advisory", 1, 1)
