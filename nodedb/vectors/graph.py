@@ -23,7 +23,7 @@ from nodedb.vectors import message as m
 from sql.executor.nearest import NoProposals
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Iterable, Sequence
 
     from nodedb.kv.change_log import Change
     from nodedb.kv.request import ChangesPlace
@@ -183,14 +183,17 @@ class Graph:
             timestamp, vshard = HEADER.unpack_from(value)
             if timestamp > versions.timestamp or key in reader.own:
                 unseen.append((key, vshard, timestamp))
-            else:
-                latest = max(latest, timestamp)
+                continue
+            latest = max(latest, timestamp)
+            # A tombstone may be what a move has left of a row that another group has now. So it
+            # removes nothing: the end of the sweep removes the vectors that no group has sent.
+            if len(value) > HEADER_BYTES:
                 places.append((key, vshard))
                 payloads.append(value[HEADER_BYTES:])
         placements = await reader.placements(places, payloads)
         await self.link.send(m.PlaceVectors(placements), reader.interrupts)
         self._floor = max(self._floor, latest)
-        self._batch_rows = next_count(self._batch_rows, payloads)
+        self._batch_rows = next_count(self._batch_rows, [value for _, value in batch.items])
         self._note(unseen)
         if not self._places:
             raise NoProposals("many rows have changed since the snapshot")
@@ -260,7 +263,7 @@ class Graph:
         return answer
 
 
-def next_count(count: int, payloads: list[bytes | None]) -> int:
+def next_count(count: int, payloads: Sequence[bytes | None]) -> int:
     """Return how many rows to read after these."""
     size = sum(map(len, filter(None, payloads)))
     fitting = BATCH_BYTES * len(payloads) // size if size else BATCH_ROWS
