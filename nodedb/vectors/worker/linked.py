@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 import faiss
 import numpy as np
 
+from nodedb.vectors.worker.crowds import CELL_BYTES, SAMPLE_VECTORS, Crowds
 from nodedb.vectors.worker.spaces import BitSpace, DenseSpace
 
 if TYPE_CHECKING:
@@ -55,9 +56,12 @@ class LinkedVectors:
     def add(self, block: Array) -> None:
         """Link vectors, which get the next numbers."""
         faiss.omp_set_num_threads(self._threads)
-        self._index.add(block)
+        self._index.add(self._admit(block))
         faiss.omp_set_num_threads(1)
         self.count += len(block)
+
+    def _admit(self, block: Array) -> Array:
+        return block
 
     def search(self, query: Array, count: int, breadth: int) -> tuple[Array, Array]:
         """Return the distances and numbers of at most so many near vectors."""
@@ -71,7 +75,7 @@ class LinkedVectors:
 
 
 class SmallWorld(LinkedVectors):
-    """HNSW."""
+    """HNSW, without the vectors that would harm it (``nodedb.vectors.worker.crowds``)."""
 
     def __init__(self, shape: GraphShape, space: DenseSpace | BitSpace) -> None:
         links = shape.options["m"]
@@ -83,7 +87,32 @@ class SmallWorld(LinkedVectors):
         index.hnsw.efConstruction = shape.options["ef_construction"]
         super().__init__(index, space)
         self._graph = index.hnsw
-        self.link_bytes = 8 * links + 16
+        self.link_bytes = 8 * links + 16 + CELL_BYTES
+        self._crowds: Crowds | None = None
+        self._sampled_count = 0
+
+    def prepare(self, blocks: list[Array]) -> bool:
+        """Learn from the first vectors how far apart they are."""
+        if self._crowds is None:
+            self._sampled_count = sum(map(len, blocks))
+            step = max(1, self._sampled_count // SAMPLE_VECTORS)
+            sample = np.concatenate([block[::step] for block in blocks])
+            self._crowds = Crowds(self._space, sample)
+        return True
+
+    def is_outgrown(self) -> bool:
+        """Tell whether most vectors stay out, by a measure that was taken of few of them."""
+        is_crowded = self._crowds is not None and 2 * self._crowds.count > self.count
+        return is_crowded and self.count > _OUTGROWN * self._sampled_count
+
+    def _admit(self, block: Array) -> Array:
+        assert self._crowds is not None
+        return self._crowds.admit(block)
+
+    def search(self, query: Array, count: int, breadth: int) -> tuple[Array, Array]:
+        """Return the distances and numbers of at most so many near vectors."""
+        assert self._crowds is not None
+        return self._crowds.around(query, *super().search(query, count, breadth), count)
 
     def _widen(self, breadth: int, count: int) -> None:
         self._graph.efSearch = max(breadth, count)

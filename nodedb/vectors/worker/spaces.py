@@ -12,6 +12,8 @@ import faiss
 import numpy as np
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from numpy.typing import NDArray
 
     from nodedb.vectors.message import GraphShape
@@ -22,6 +24,15 @@ _ROUNDING: Final = 1e-5
 """Of sums of some thousand float4 products, relative to the sum of their magnitudes."""
 _TINY: Final = 1e-18
 """The square of anything less is lost in a float4."""
+_DIRECTIONS: Final = 8
+_CELL_SHARE: Final = 0.01
+"""Of the spread of vectors in a direction."""
+_BLURRED_SHARE: Final = 1e-3
+"""Of their length: an inner product of float4 does not tell vectors apart that differ by less."""
+_CLOSE_SHARE: Final = 0.15
+"""Of the bits in which distant vectors differ."""
+_CLOSE_COUNT: Final = 2
+_CENTRES_MAX: Final = 1024
 
 
 class VectorSpace:
@@ -97,6 +108,21 @@ class DenseSpace(VectorSpace):
         del vector
         return 4 * self.dimensions
 
+    def grid(self, sample: Array) -> Callable[[Array], list[int]]:
+        """Return what gives each vector of a block a cell, which only nearly equal ones share."""
+        directions = np.random.default_rng(0).standard_normal((self.dimensions, _DIRECTIONS))
+        shadows = sample @ directions
+        middle = np.median(shadows, axis=0)
+        width = _CELL_SHARE * np.quantile(np.abs(shadows - middle), 0.99)
+        if self.distance in ("ip", "cosine"):
+            width = max(width, _BLURRED_SHARE * np.median(np.abs(shadows)))
+
+        def cells_of(block: Array) -> list[int]:
+            cells = np.rint((block @ directions - middle) / max(width, _TINY)).astype(np.int64)
+            return [hash(cell.tobytes()) for cell in cells]
+
+        return cells_of
+
     def slack(self, distances: Array, query: Array) -> Array:
         """Return it; the terms of an inner product may be far greater than their sum."""
         if self.distance == "ip":
@@ -134,6 +160,31 @@ class BitSpace(VectorSpace):
         """Return the same for all."""
         del vector
         return self.width // 8
+
+    def grid(self, sample: Array) -> Callable[[Array], list[int]]:
+        """Return what gives each vector of a block a cell, which only nearly equal ones share.
+
+        Bits cannot be rounded. So a vector with several close ones in its block becomes a centre,
+        and stands for all that are close to it.
+        """
+        apart = np.bitwise_count(sample ^ sample[::-1]).sum(axis=1)
+        radius = _CLOSE_SHARE * np.quantile(apart, 0.99)
+        centres = sample[:0]
+
+        def cells_of(block: Array) -> list[int]:
+            nonlocal centres
+            if len(block) > _CLOSE_COUNT and len(centres) < _CENTRES_MAX:
+                reach = faiss.knn_hamming(block, block, _CLOSE_COUNT + 1)[0][:, -1]
+                for at in np.flatnonzero(reach <= radius).tolist():
+                    vector = block[at : at + 1]
+                    if not (self.distances(centres, vector) <= radius).any():
+                        centres = np.concatenate([centres, vector])
+            if len(centres):
+                distances, nearest = faiss.knn_hamming(block, centres, 1)
+                block = np.where(distances <= radius, centres[nearest[:, 0]], block)
+            return [hash(vector.tobytes()) for vector in block]
+
+        return cells_of
 
 
 class SparseElements(NamedTuple):

@@ -216,7 +216,8 @@ class VectorServer:
     def link_some(self) -> bool:
         """Link a few, more of them the longer nobody has asked; False if it has to wait."""
         assert self._set is not None
-        count = self._set.link(self._step)
+        with np.errstate(all="ignore"):
+            count = self._set.link(self._step)
         self._step = min(self._step + LINKED_MIN // 4, BLOCK_VECTORS // 4)
         self._unreleased_count += count
         if self._unreleased_count >= _RELEASED_VECTORS and self._release is not None:
