@@ -7,7 +7,7 @@ progress.
 
 from __future__ import annotations
 
-from collections import OrderedDict
+from collections import OrderedDict, defaultdict
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import msgspec
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 SNAPSHOTS_MAX: Final = 8
 ValueT = TypeVar("ValueT")
-_cache: Final[OrderedDict[int, tuple[CatalogSnapshot, dict[Hashable, Any]]]] = OrderedDict()
+_cache: Final[OrderedDict[object, dict[int, dict[Hashable, Any]]]] = OrderedDict()
 
 
 def derived(
@@ -32,15 +32,15 @@ def derived(
 
     The caller must not change it.
     """
-    entry = _cache.get(id(snapshot))
-    if entry is None or entry[0] is not snapshot:
-        entry = (snapshot, {})
-        _cache[id(snapshot)] = entry
+    identity = snapshot.identity
+    by_database = _cache.get(identity)
+    if by_database is None:
+        by_database = _cache[identity] = defaultdict(dict)
         if len(_cache) > SNAPSHOTS_MAX:
             _cache.popitem(last=False)
     else:
-        _cache.move_to_end(id(snapshot))
-    values = entry[1]
+        _cache.move_to_end(identity)
+    values = by_database[snapshot.database_id]
     if key not in values:
         values[key] = compute(snapshot)
     result: ValueT = values[key]

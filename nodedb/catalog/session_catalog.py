@@ -75,7 +75,8 @@ class SessionCatalog:
         is_replica: bool = False,
         applies_policies: bool = True,
     ) -> None:
-        self.snapshot = snapshot
+        self.all_databases = snapshot
+        self.snapshot = snapshot.within(database_id)
         database = snapshot.get(database_id)
         assert isinstance(database, Database), database_id
         self.database_id = database_id
@@ -116,7 +117,7 @@ class SessionCatalog:
         snapshot: CatalogSnapshot | None = None,
     ) -> SessionCatalog:
         return SessionCatalog(
-            snapshot or self.snapshot,
+            snapshot or self.all_databases,
             database_id=self.database_id,
             user_id=user_id,
             search_path=search_path,
@@ -266,12 +267,10 @@ class SessionCatalog:
         def gather(snapshot: CatalogSnapshot) -> dict[str, tuple[DescriptorT, ...]]:
             result: dict[str, tuple[DescriptorT, ...]] = {}
             for each in snapshot.all(kind):
-                schema = snapshot.get(each.parent_id)
-                if schema is not None and schema.parent_id == self.database_id:
-                    result[each.name] = (*result.get(each.name, ()), each)
+                result[each.name] = (*result.get(each.name, ()), each)
             return result
 
-        return derived(self.snapshot, ("by name", kind, self.database_id), gather)
+        return derived(self.snapshot, ("by name", kind), gather)
 
     def _searched(self, name: str, schema: str) -> tuple[int, ...]:
         if not schema:

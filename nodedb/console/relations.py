@@ -62,7 +62,7 @@ async def _answer(
 
 def _stored(session: SessionContext) -> list[tuple[str, Table]]:
     """Return the tables that have rows of their own, with the names of their schemas."""
-    view = catalog_view(session.catalog().snapshot, session.database_id)
+    view = catalog_view(session.catalog().all_databases, session.database_id)
     return [
         (view.schema_names[table.schema_id], table)
         for table in view.tables

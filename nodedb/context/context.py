@@ -347,7 +347,7 @@ class SessionContext:
         if (
             self._catalog is None
             or key != self._catalog_key
-            or self._catalog.snapshot is not snapshot
+            or self._catalog.all_databases is not snapshot
         ):
             self._catalog = SessionCatalog(
                 snapshot,

@@ -107,7 +107,7 @@ async def send_digests(session: SessionContext) -> Result:
     require_alone(session, RESTORE)
     begin_progress(session, RESTORE_PROGRESS)
     context = await admission.new_context(session, (), None)
-    staged = staged_tables(session.catalog().snapshot, "") or {}
+    staged = staged_tables(session.catalog().all_databases, "") or {}
     out = _TablesOut(session, context.store, sorted(staged.items()), None)
     return _result(session, out)
 
@@ -237,7 +237,7 @@ class _TablesOut:
             self._end_table()
             return
         if not self._with_rows and self._table is not None:
-            snapshot = self._session.catalog().snapshot
+            snapshot = self._session.catalog().all_databases
             rows = with_other_ids(snapshot, self._table, rows, backwards=True)
         data = join_rows(rows)
         if self._with_rows and STAMP_HEAD in data:  # Older backups have some, and digests of them.

@@ -120,7 +120,7 @@ class _RequestIn(CopyIn):
 
 def _try(session: SessionContext, request: TryRestore) -> None:
     """Raise what ``_begin`` would."""
-    target = session.catalog().snapshot
+    target = session.catalog().all_databases
     staged_tables(target, request.name)
     RestoredCatalog(decode_saved(request.catalog).snapshot, target, request.databases, int)
 
@@ -147,7 +147,7 @@ async def _load(session: SessionContext, request: LoadRows) -> None:
     manager = session.node.transactions
     await manager.bar_gateway_transactions(transaction)
     while True:
-        staged = staged_tables(session.catalog().snapshot, request.name) or {}
+        staged = staged_tables(session.catalog().all_databases, request.name) or {}
         table = staged.get(request.table_id)
         if table is None:
             raise not_begun()
@@ -161,7 +161,7 @@ async def _load(session: SessionContext, request: LoadRows) -> None:
         rows = split_rows(request.rows)
     except ValueError as error:
         raise BadCopyFileFormat(str(error)) from error
-    rows = with_other_ids(session.catalog().snapshot, table, rows)
+    rows = with_other_ids(session.catalog().all_databases, table, rows)
     if len(request.rows) > LONG_LENGTH and manager.may_write_chunks():
         for row in rows:
             if len(row) > LONG_LENGTH:

@@ -80,7 +80,7 @@ async def restore_tables(session: SessionContext, request: RestoreTables) -> Non
         report = await _TablesStep(session, env, request, saved).take()
         return "COPY"
 
-    is_staged = staged_tables(session.catalog().snapshot, request.name) is not None
+    is_staged = staged_tables(session.catalog().all_databases, request.name) is not None
     if is_staged or request.step in ("try", "begin"):
         await change_catalog(session, plan, in_block=True)
     elif not (request.is_repeated and _are_there(session, request)):
@@ -96,7 +96,7 @@ async def restore_tables(session: SessionContext, request: RestoreTables) -> Non
 
 
 def _are_there(session: SessionContext, request: RestoreTables) -> bool:
-    snapshot = session.catalog().snapshot
+    snapshot = session.catalog().all_databases
     for database_name, schema_name, _, name in request.tables:
         database = snapshot.database(database_name)
         schema = database and snapshot.schema(database.id, schema_name)

@@ -78,8 +78,8 @@ def _readable_catalog(session: SessionContext) -> SessionCatalog:
     catalog, transaction = session.catalog(), session.block.transaction
     if transaction is None or not transaction.is_snapshot or not transaction.snapshot:
         return catalog
-    readable = index_visibility.readable_catalog(catalog.snapshot, session.block.first_catalog)
-    return catalog if readable is catalog.snapshot else catalog.over(readable)
+    readable = index_visibility.readable_catalog(catalog.all_databases, session.block.first_catalog)
+    return catalog if readable is catalog.all_databases else catalog.over(readable)
 
 
 def plan(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan:
@@ -123,7 +123,7 @@ def _plan_anew(
     assert prepared.statement is not None
     attempts_left = 0 if prepared.is_shared else PAUSED_ATTEMPTS_MAX
     while True:
-        snapshot = session.catalog().snapshot
+        snapshot = session.catalog().all_databases
         made = session.node.plans.plan(
             as_dml(prepared.statement),
             prepared.text,
@@ -136,7 +136,7 @@ def _plan_anew(
             names=prepared.names,
             may_pause=attempts_left > 0,
         )
-        if not attempts_left or made.is_good_in(session.catalog().snapshot, snapshot):
+        if not attempts_left or made.is_good_in(session.catalog().all_databases, snapshot):
             return made, key, snapshot
         attempts_left -= 1
         key = plan_key(session)

@@ -30,7 +30,7 @@ class AskedCatalog:
     def __getattr__(self, name: str) -> Any:
         """Return a fact or a method of the catalog."""
         found = getattr(self._catalog, name)
-        if name == "snapshot":
+        if name in ("snapshot", "all_databases"):
             self._is_lasting = False  # Nobody can tell what is looked at there.
         elif not callable(found):
             self._facts[name] = found

@@ -70,7 +70,7 @@ class ReadableOutput(OutputPlugin):
             case ChangedRow(table, old, new):
                 return f"table {self._name(table)}: {self._change(table, old, new)}"
             case FeedBegin():
-                if event.catalog is not self._catalog.snapshot:
+                if event.catalog is not self._catalog.all_databases:
                     self._catalog = SessionCatalog(
                         event.catalog,
                         database_id=self._session.database_id,

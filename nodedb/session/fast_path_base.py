@@ -155,7 +155,7 @@ class FastStatement(OwnMethods):
         if (
             context is None
             or context.format is not session.settings.format
-            or context.catalog.snapshot is not self._snapshot
+            or context.catalog.all_databases is not self._snapshot
         ):
             context = session.point_context = session.make_context(parameters, None)
             context.may_wait = False

@@ -129,7 +129,7 @@ async def all_run_rows(session: SessionContext) -> list[Row]:
 
 
 def _all_schedules(session: SessionContext) -> list[tuple[str, CronSchedule]]:
-    snapshot = session.catalog().snapshot
+    snapshot = session.catalog().all_databases
     names = {database.id: database.name for database in snapshot.all(Database)}
     return [(names[s.database_id], s) for s in snapshot.all(CronSchedule) if s.database_id in names]
 

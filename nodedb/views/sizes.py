@@ -46,7 +46,7 @@ async def bytes_of_each(
     session: SessionContext, relation_ids: Iterable[int], *, with_long_values: bool
 ) -> list[int]:
     """Return the bytes of each of some tables, indexes and sequences."""
-    catalog = session.catalog().snapshot
+    catalog = session.catalog().all_databases
     sizes: list[int] = []
     places: list[int] = []
     prefixes: list[int] = []

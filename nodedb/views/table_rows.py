@@ -229,7 +229,7 @@ async def _rows(session: SessionContext, *, name: str, produce: Producer) -> lis
         with_dead = produce is _tables and name.startswith("pg_stat_")
         sums = await _of_cluster(session, with_dead=with_dead)
     rows = []
-    for record in produce(catalog_view(session.catalog().snapshot, session.database_id), sums):
+    for record in produce(catalog_view(session.catalog().all_databases, session.database_id), sums):
         rows.append(named_row(name, record))
         await session.checkpoint()
     return rows

@@ -55,6 +55,9 @@ class Catalog(Protocol):
     """One statement's view of the catalog in one database under one search path and role."""
 
     snapshot: CatalogSnapshot
+    """The database's own objects, and those of no database: roles and the databases themselves."""
+    all_databases: CatalogSnapshot
+    """For what is about the whole cluster. An OID that a client has given is never looked up here."""
     session_id: int
     database_id: int
     database_name: str

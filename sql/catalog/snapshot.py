@@ -6,6 +6,9 @@ Immutable maps over descriptors, plus an overlay for DDL in progress.
 ``with_changes`` copies only the parts of its maps that it touches. A transaction with uncommitted
 DDL holds its own snapshot made the same way, so later statements of that session see its changes
 and nobody else does.
+
+A snapshot has the objects of all databases. Statements get ``CatalogSnapshot.within`` theirs, in
+which another database's objects do not exist, so no function that takes an OID has to check that.
 """
 
 from __future__ import annotations
@@ -117,6 +120,18 @@ def _forget(names: SharedMap[KeyT, int], name: KeyT, number: int) -> None:
         names.pop(name)
 
 
+_Descriptors = SharedMap[int, AnyDescriptor]
+_ByKind = dict[type, tuple[AnyDescriptor, ...]]
+
+
+def _all_of(kind: type, by_id: _Descriptors, known: _ByKind) -> tuple[AnyDescriptor, ...]:
+    found = known.get(kind)
+    if found is None:
+        of_kind = [d for d in by_id.values() if isinstance(d, kind)]
+        found = known[kind] = tuple(sorted(of_kind, key=attrgetter("id")))
+    return found
+
+
 class CatalogSnapshot:
     """All descriptors at one ``schema_version`` (the metadata group's index of the last change).
 
@@ -137,6 +152,8 @@ class CatalogSnapshot:
         "_schemas",
         "_type_owners",
         "_users",
+        "_within",
+        "database_id",
         "next_id",
         "schema_version",
     )
@@ -144,7 +161,10 @@ class CatalogSnapshot:
     def __init__(self) -> None:
         self.schema_version = 0
         self.next_id = 16384
-        self._by_id: SharedMap[int, AnyDescriptor] = SharedMap()
+        self.database_id = 0
+        """The one database whose objects it has, 0 for all."""
+        self._within: dict[int, CatalogSnapshot] = {}
+        self._by_id: _Descriptors = SharedMap()
         self._relations: SharedMap[tuple[int, str], int] = SharedMap()
         self._index_names: SharedMap[tuple[int, str], int] = SharedMap()
         self._index_tables: SharedMap[int, int] = SharedMap()
@@ -162,7 +182,7 @@ class CatalogSnapshot:
         """Descriptors of types, by the OIDs of all types that they bring."""
         self._users: SharedMap[int, frozenset[int]] = SharedMap()
         """Who mentions an object (``sql.catalog.mentions``)."""
-        self._of_kind: dict[type, tuple[AnyDescriptor, ...]] = dict.fromkeys(_OFTEN_NONE, ())
+        self._of_kind: _ByKind = dict.fromkeys(_OFTEN_NONE, ())
         """What ``all`` has found."""
 
     def with_changes(
@@ -177,6 +197,7 @@ class CatalogSnapshot:
 
         Deletes come first, so a name may move from one object to another.
         """
+        assert not self.database_id, "only a snapshot of all databases can be changed"
         new = CatalogSnapshot()
         new.schema_version = schema_version
         new.next_id = next_id
@@ -212,6 +233,20 @@ class CatalogSnapshot:
             if not any(issubclass(t, k) for t in touched)
         }
         return new
+
+    def within(self, database_id: int) -> CatalogSnapshot:
+        """Return what one database sees: its own objects, and all roles and databases."""
+        if database_id == self.database_id:
+            return self
+        found = self._within.get(database_id)
+        if found is None:
+            found = self._within[database_id] = _DatabaseSnapshot(self, database_id)
+        return found
+
+    @property
+    def identity(self) -> object:
+        """What a snapshot shares with those ``within`` it, and with no other."""
+        return self._relations
 
     def _remember(self, descriptor: AnyDescriptor) -> None:
         for oid in _part_ids(descriptor):
@@ -283,11 +318,7 @@ class CatalogSnapshot:
 
     def all(self, kind: type[DescriptorT]) -> Iterator[DescriptorT]:
         """Iterate over the descriptors of one class, in id order (for determinism)."""
-        found = self._of_kind.get(kind)
-        if found is None:
-            of_kind = [d for d in self._by_id.values() if isinstance(d, kind)]
-            found = self._of_kind[kind] = tuple(sorted(of_kind, key=attrgetter("id")))
-        return iter(found)  # type: ignore[arg-type]
+        return iter(_all_of(kind, self._by_id, self._of_kind))  # type: ignore[arg-type]
 
     def users(self, descriptor_id: int, kind: type[DescriptorT]) -> list[DescriptorT]:
         """Return the descriptors of one class that need an object or a type, in id order."""
@@ -413,3 +444,57 @@ class CatalogSnapshot:
     def _typed(self, descriptor_id: int | None, kind: type[DescriptorT]) -> DescriptorT | None:
         found = None if descriptor_id is None else self._by_id.get(descriptor_id)
         return found if isinstance(found, kind) else None
+
+
+class _OwnDescriptors(_Descriptors):
+    """The descriptors by id, without those of other databases. It is only read."""
+
+    __slots__ = ("_database_id", "_every", "_found")
+
+    def __init__(self, every: _Descriptors, database_id: int) -> None:
+        self._every = every
+        self._database_id = database_id
+        self._found: dict[int, AnyDescriptor] = {}
+
+    def has(self, descriptor: Descriptor) -> bool:
+        """Tell whether an object belongs to the database, or to none."""
+        parent = self._every.get(descriptor.parent_id)
+        return parent is None or (parent.parent_id or parent.id) == self._database_id
+
+    def get(self, key: int) -> AnyDescriptor | None:
+        found = self._found.get(key)
+        if found is None:
+            found = self._every.get(key)
+            if found is None or not self.has(found):
+                return None
+            self._found[key] = found
+        return found
+
+    def values(self) -> Iterator[AnyDescriptor]:
+        return filter(self.has, self._every.values())
+
+
+class _DatabaseSnapshot(CatalogSnapshot):
+    """Shares the maps of a whole snapshot. Every lookup ends in ``_by_id``, which filters."""
+
+    __slots__ = ("_every", "_every_of_kind")
+    _by_id: _OwnDescriptors
+
+    def __init__(self, whole: CatalogSnapshot, database_id: int) -> None:
+        for name in CatalogSnapshot.__slots__:
+            setattr(self, name, getattr(whole, name))
+        # It has no reference to the whole, so both are freed without the cycle collector.
+        self._every, self._every_of_kind = whole._by_id, whole._of_kind
+        self._by_id = _OwnDescriptors(whole._by_id, database_id)
+        self._of_kind, self._within = {}, {}
+        self.database_id = database_id
+
+    def all(self, kind: type[DescriptorT]) -> Iterator[DescriptorT]:
+        found = self._of_kind.get(kind)
+        if found is None:
+            every = _all_of(kind, self._every, self._every_of_kind)
+            found = self._of_kind[kind] = tuple(filter(self._by_id.has, every))
+        return iter(found)  # type: ignore[arg-type]
+
+    def has_any(self, kind: type[Descriptor]) -> bool:
+        return bool(_all_of(kind, self._every, self._every_of_kind))

@@ -146,7 +146,7 @@ async def _tablespace_size(context: ExecutionContext, tablespace: int | str) -> 
         if not is_superuser and PG_READ_ALL_STATS not in catalog.roles_of(catalog.user_id):
             raise InsufficientPrivilege("permission denied for tablespace pg_global")
         return 0
-    return await size_of_tables(context, context.catalog.snapshot.all(Table))
+    return await size_of_tables(context, context.catalog.all_databases.all(Table))
 
 
 @implements("pg_tablespace_databases(oid)", context=True)

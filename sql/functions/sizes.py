@@ -63,7 +63,7 @@ async def size_of_tables(context: ExecutionContext, tables: Iterable[Table]) -> 
 
 @implements("pg_database_size(name)", "pg_database_size(oid)", context=True)
 async def _database_size(context: ExecutionContext, database: str | int) -> int | None:
-    catalog, snapshot = context.catalog, context.catalog.snapshot
+    catalog, snapshot = context.catalog, context.catalog.all_databases
     found = snapshot.database(database) if isinstance(database, str) else snapshot.get(database)
     if not isinstance(found, Database):
         if isinstance(database, int):

@@ -132,7 +132,7 @@ class FixtureCatalog:
         for relation in relations:
             stored.append(relation)
             next_id = max(next_id, relation.id + 1)
-        self.snapshot = CatalogSnapshot().with_changes(
+        self.snapshot = self.all_databases = CatalogSnapshot().with_changes(
             stored, (), schema_version=1, next_id=next_id
         )
 

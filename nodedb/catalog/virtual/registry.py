@@ -249,7 +249,7 @@ class _Source:
     def _view(self, context: ExecutionContext) -> CatalogView:
         """Return the catalog to list: what asks the session beside it needs the newest."""
         older = context.session.listed_catalog() if self._name in _PRODUCERS else None
-        return catalog_view(older or context.catalog.snapshot, context.catalog.database_id)
+        return catalog_view(older or context.catalog.all_databases, context.catalog.database_id)
 
 
 def _rows_of(

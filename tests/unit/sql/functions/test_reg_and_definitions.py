@@ -76,7 +76,7 @@ class SmallCatalog:
     user_id = 10
 
     def __init__(self) -> None:
-        self.snapshot = CatalogSnapshot().with_changes(
+        self.snapshot = self.all_databases = CatalogSnapshot().with_changes(
             [
                 Schema(id=2200, name="public", database_id=5),
                 Schema(id=16385, name="other", database_id=5),
