@@ -13,6 +13,10 @@ class StoreRefused(StoreFailed):
     """It answered that we may not: the credentials are wrong, or only good for reading."""
 
 
+class StoreFull(StoreFailed):
+    """It has no room: the disk is full, or a quota is reached."""
+
+
 class NoRepository(BackupFailed):
     """There is no repository at the location."""
 

@@ -11,13 +11,16 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from nodedb.backup.errors import ObjectMissing, StoreFailed, StoreRefused
+from nodedb.backup.errors import ObjectMissing, StoreFailed, StoreFull, StoreRefused
 from nodedb.backup.object_store import StoredObject
 
 _UNFINISHED: Final = ".unfinished-"
 _NOT_OURS: Final = "lost+found"
 """A file system of its own has it, and is empty all the same."""
-_REFUSALS: Final = (errno.EACCES, errno.EPERM, errno.EROFS, errno.ENOSPC, errno.EDQUOT)
+_FAILURES: Final[dict[int | None, type[StoreFailed]]] = {
+    **dict.fromkeys((errno.EACCES, errno.EPERM, errno.EROFS), StoreRefused),
+    **dict.fromkeys((errno.ENOSPC, errno.EDQUOT), StoreFull),
+}
 
 
 class FolderStore:
@@ -73,6 +76,12 @@ class FolderStore:
             path.unlink()
             _sync_folder(path.parent)
 
+    def now(self) -> float:
+        """Touch the folder, and return the time that the file system has given it."""
+        with self._trying("touch", ""):
+            os.utime(self._root)
+            return self._root.stat().st_mtime
+
     def sweep(self, before: float) -> None:
         """Remove old unfinished files, and old folders that are empty."""
         with self._trying("clean", ""):
@@ -106,7 +115,7 @@ class FolderStore:
         try:
             yield
         except OSError as error:
-            kind = StoreRefused if error.errno in _REFUSALS else StoreFailed
+            kind = _FAILURES.get(error.errno, StoreFailed)
             raise kind(f"cannot {verb} {self._root / name}: {error.strerror}") from error
 
 

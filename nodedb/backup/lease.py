@@ -7,6 +7,9 @@ summaries of the backups that go: those that still have one are safe. A pruner n
 
 A lease is written anew every ``RENEW_SECONDS`` and counts for ``EXPIRY_SECONDS``, both ends read
 from the store's clock. Its holder trusts it for two thirds of that, by its own.
+
+A store without room takes no lease. A reader then goes on without one. So does a pruner, which is
+there to make room: it asks for its lease again before each object that it removes.
 """
 
 from __future__ import annotations
@@ -21,7 +24,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from nodedb.backup.backups import backup_ids
-from nodedb.backup.errors import BackupFailed, ObjectDamaged, ObjectMissing, StoreRefused
+from nodedb.backup.errors import BackupFailed, ObjectDamaged, ObjectMissing, StoreFailed, StoreFull
 from nodedb.backup.parallel import in_background
 from nodedb.backup.progress import SILENT, BackupProgress
 from nodedb.clock import boot_seconds
@@ -38,6 +41,7 @@ WAIT_SECONDS_MAX: Final = 1800.0
 _POLL_SECONDS: Final = 0.5
 _RELEASE_SECONDS: Final = 5.0
 PRUNE: Final = "prune"
+TRIAL: Final = "dry run"
 
 
 class RepositoryUse(msgspec.Struct, frozen=True):
@@ -63,6 +67,7 @@ class RepositoryLease:
         self._is_over = threading.Event()
         self._writing = threading.Lock()
         self._renewed = 0.0
+        self.is_written = False
         self.store_time = 0.0
         """When it was last seen written, by the store's clock."""
         self.expired: list[str] = []
@@ -70,9 +75,12 @@ class RepositoryLease:
 
     def __enter__(self) -> RepositoryLease:
         """Write it and, unless it is a pruner's, wait until nobody prunes."""
-        self._renewed = boot_seconds()
-        self._repository.put_record(self._name, self._record)
-        threading.Thread(target=self._renew, name="lease", daemon=True).start()
+        try:
+            self._write()
+        except StoreFull as error:
+            if self._record.purpose not in (PRUNE, TRIAL):
+                raise
+            self._progress.note(f"{error}; going on without a lease until there is room for one")
         try:
             if self._record.purpose != PRUNE:
                 self._wait_for_pruners()
@@ -87,6 +95,12 @@ class RepositoryLease:
         with contextlib.suppress(BackupFailed, TimeoutError):
             in_background(self._remove).result(_RELEASE_SECONDS)
 
+    def try_again(self) -> bool:
+        """Write a lease for which there was no room; tells whether there is now."""
+        with contextlib.suppress(StoreFull):
+            self._write()
+        return self.is_written
+
     def require_held(self) -> None:
         """Raise BackupFailed if others may have taken it for expired, now or at any time before."""
         if self._has_lapsed():
@@ -97,25 +111,33 @@ class RepositoryLease:
 
     def let_readers_in(self) -> None:
         """Tell, as a pruner, that no more summaries are removed."""
-        with self._writing:
-            self._record = msgspec.structs.replace(self._record, has_chosen=True)
-            self._repository.put_record(self._name, self._record)
+        if self.is_written:
+            # Without room they wait until the next renewal.
+            with self._writing, contextlib.suppress(StoreFull):
+                self._record = msgspec.structs.replace(self._record, has_chosen=True)
+                self._repository.put_record(self._name, self._record)
 
     def others(self) -> list[RepositoryUse]:
         """Return the others' leases that count. One that cannot be read raises BackupFailed."""
         listed = {each.name: each.modified for each in self._repository.list(LEASES)}
-        if self._name not in listed:
+        if self.is_written and self._name not in listed:
             raise BackupFailed(
                 f"{self._repository.location} does not list {self._name}, which was just written: "
                 "a repository needs a store whose listings are up to date"
             )
-        self.store_time = listed.pop(self._name)
+        self.store_time = listed.pop(self._name, 0) or self._repository.store.now()
         self.expired = [n for n, at in listed.items() if at < self.store_time - EXPIRY_SECONDS]
         records = []
         for name in sorted(listed.keys() - self.expired):
             with contextlib.suppress(ObjectMissing):
                 records.append(self._repository.get_record(name, RepositoryUse))
         return records
+
+    def _write(self) -> None:
+        self._renewed = boot_seconds()
+        self._repository.put_record(self._name, self._record)
+        self.is_written = True
+        threading.Thread(target=self._renew, name="lease", daemon=True).start()
 
     def _wait_for_pruners(self) -> None:
         deadline = boot_seconds() + WAIT_SECONDS_MAX
@@ -157,13 +179,13 @@ def reading(
 ) -> Iterator[None]:
     """Keep a backup, and the log after it, from being pruned.
 
-    Who may only read goes on without a lease: a restore must not fail for that.
+    Who may only read, or finds no room, goes on without a lease: a restore must not fail for that.
     """
     with contextlib.ExitStack() as stack:
         record = RepositoryUse(purpose, backup_id=backup_id)
         try:
             stack.enter_context(RepositoryLease(repository, record, progress))
-        except (StoreRefused, ObjectDamaged) as error:
+        except (StoreFailed, ObjectDamaged) as error:
             progress.note(f"{error}; going on, but nothing keeps this backup from being pruned")
         if backup_id not in backup_ids(repository):
             raise BackupFailed(f"backup {backup_id} in {repository.location} was pruned just now")

@@ -36,5 +36,8 @@ class RepositoryStore(Protocol):
     def delete(self, name: str) -> None:
         """Remove an object, if it is there."""
 
+    def now(self) -> float:
+        """Return the time by the store's clock, without needing room there."""
+
     def sweep(self, before: float) -> None:
         """Remove what writers that were killed before that time have left of unfinished objects."""

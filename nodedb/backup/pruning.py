@@ -2,10 +2,14 @@
 
 Summaries go first, so a backup is never listed while it lacks something, and a pruning that is cut
 short leaves only garbage, which the next one takes. What others hold by a lease stays.
+
+Where there is no room for its own lease, nobody else can begin either. It then removes one object
+at a time, and looks at everything anew as soon as it has its lease or somebody else has got one.
 """
 
 from __future__ import annotations
 
+import contextlib
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -19,7 +23,7 @@ from nodedb.backup.backups import (
     list_backups,
 )
 from nodedb.backup.errors import BackupFailed, ObjectDamaged, ObjectMissing
-from nodedb.backup.lease import EXPIRY_SECONDS, PRUNE, RepositoryLease, RepositoryUse
+from nodedb.backup.lease import EXPIRY_SECONDS, PRUNE, TRIAL, RepositoryLease, RepositoryUse
 from nodedb.backup.log.segments import PARTS
 from nodedb.backup.log.upkeep import needless_log, needs_earlier
 from nodedb.backup.parallel import map_ahead
@@ -66,9 +70,13 @@ def prune(
 ) -> Pruned:
     """Remove what the retention does not keep, or tell what that is. Raises BackupFailed."""
     repository.require_in_place()
-    record = RepositoryUse("dry run" if is_dry_run else PRUNE)
+    record = RepositoryUse(TRIAL if is_dry_run else PRUNE)
     with RepositoryLease(repository, record, progress) as lease:
         return _Pruning(repository, lease, progress, is_dry_run=is_dry_run).run(retention)
+
+
+class _LookAgain(Exception):
+    """Others may have begun since a pruning without a lease has looked."""
 
 
 class _Pruning:
@@ -84,8 +92,19 @@ class _Pruning:
         self._lease = lease
         self._progress = progress
         self._is_dry_run = is_dry_run
+        self._removed: set[str] = set()
+        self._object_count = self._byte_count = 0
+
+    def run(self, retention: Retention) -> Pruned:
+        while True:
+            self._look()
+            with contextlib.suppress(_LookAgain):
+                return self._prune(retention)
+
+    def _look(self) -> None:
+        repository = self._repository
         # Leases before backups: one that ends in between has its summary before its lease goes.
-        self._others = lease.others()
+        self._others = self._lease.others()
         if pruner := next((each for each in self._others if each.purpose == PRUNE), None):
             raise BackupFailed(f"{repository.location} is being pruned from {pruner.host} already")
         listing = list_backups(repository)
@@ -95,15 +114,15 @@ class _Pruning:
         self._needed: set[str] = set()
         self._spared_folders = {f"{PIECES}{each.series}/" for each in self._others if each.series}
         self._is_whole: dict[str, bool] = {}
-        self._object_count = self._byte_count = 0
 
-    def run(self, retention: Retention) -> Pruned:
+    def _prune(self, retention: Retention) -> Pruned:
         wanted = self._wanted(retention)
         held = {each.backup_id for each in self._others}.intersection(self._ids) - wanted
         kept = wanted | held
         for backup_id in sorted(kept):
             self._keep(backup_id)
-        removed = [each for each in self._ids if each not in kept]
+        self._removed = self._removed.union(self._ids) - kept
+        removed = sorted(self._removed)
         names = {BACKUPS + each for each in removed}
         self._remove(each for each in self._repository.list(BACKUPS) if each.name in names)
         if not self._is_dry_run:
@@ -136,7 +155,7 @@ class _Pruning:
 
     def _wanted(self, retention: Retention) -> set[str]:
         if retention.remove_ids:
-            if unknown := sorted(set(retention.remove_ids).difference(self._ids)):
+            if unknown := sorted(set(retention.remove_ids).difference(self._ids, self._removed)):
                 raise BackupFailed(f"{self._repository.location} has no backup {unknown[0]}")
             return set(self._ids).difference(retention.remove_ids)
         start_ms = (self._lease.store_time - retention.keep_seconds) * 1000
@@ -181,10 +200,13 @@ class _Pruning:
     def _remove(self, objects: Iterable[StoredObject]) -> None:
         def remove(each: StoredObject) -> int:
             if not self._is_dry_run:
-                self._lease.require_held()
+                if self._lease.is_written:
+                    self._lease.require_held()
+                elif self._lease.try_again() or self._lease.others() != self._others:
+                    raise _LookAgain
                 self._repository.delete(each.name)
             return each.size
 
-        for size in map_ahead(remove, list(objects)):
+        for size in (map_ahead if self._lease.is_written else map)(remove, list(objects)):
             self._object_count += 1
             self._byte_count += size

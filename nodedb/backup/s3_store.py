@@ -6,12 +6,15 @@ for each byte to move; one that is given up on is left to its thread.
 """
 
 import base64
+import contextlib
 import hashlib
 import http.client
+import re
 import secrets
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import wait
+from email.utils import parsedate_to_datetime
 from functools import partial
 from typing import Any, Final, TypeVar
 
@@ -21,7 +24,7 @@ from botocore import exceptions
 from botocore.config import Config
 from botocore.parsers import ResponseParserError
 
-from nodedb.backup.errors import ObjectMissing, StoreFailed, StoreRefused
+from nodedb.backup.errors import ObjectMissing, StoreFailed, StoreFull, StoreRefused
 from nodedb.backup.location import S3Location
 from nodedb.backup.object_store import StoredObject
 from nodedb.backup.parallel import TRANSFERS_MAX, in_background
@@ -32,6 +35,10 @@ _PAUSE_SECONDS_FIRST: Final = 0.5
 _PAUSE_SECONDS_MAX: Final = 15.0
 _TRANSIENT_STATUS: Final = (408, 409, 429, 500, 502, 503, 504)
 _TRANSIENT_CODES: Final = ("RequestTimeout", "SlowDown", "BadDigest", "IncompleteBody")
+_NO_ROOM: Final = re.compile(
+    r"quota|storage ?(full|cap|limit)|insufficient ?(storage|capacity)", re.I
+)
+"""S3 itself is never full, so each other store has a status, a code and words of its own."""
 _BROKEN: Final = (
     exceptions.ConnectionError,
     exceptions.HTTPClientError,
@@ -109,8 +116,18 @@ class S3Store:
             where = {"ContinuationToken": page["NextContinuationToken"]}
 
     def delete(self, name: str) -> None:
-        """Remove an object."""
-        self._persist("remove", name, lambda _: self._client.delete_object(**self._key(name)))
+        """Remove an object. Unlike S3, some stores answer 404 if it is gone already."""
+        with contextlib.suppress(ObjectMissing):
+            self._persist("remove", name, lambda _: self._client.delete_object(**self._key(name)))
+
+    def now(self) -> float:
+        """Return the date of an answer."""
+        page = self._persist("list", "", partial(self._page, "", {"MaxKeys": 1}))
+        try:
+            date = page["ResponseMetadata"]["HTTPHeaders"]["date"]
+            return parsedate_to_datetime(date).timestamp()
+        except (KeyError, ValueError):
+            raise StoreFailed(f"{self.location} does not tell its time") from None
 
     def sweep(self, before: float) -> None:
         """Do nothing: an object is written by one request, which leaves nothing when it fails."""
@@ -121,7 +138,7 @@ class S3Store:
     def _has(self, name: str) -> bool:
         return bool(self._page(name, {}, lambda _: None).get("Contents"))
 
-    def _page(self, folder: str, where: dict[str, str], allow: _Allow) -> Any:
+    def _page(self, folder: str, where: Mapping[str, object], allow: _Allow) -> Any:
         allow(BYTES_PER_SECOND_MIN)
         prefix = self._place.prefix + folder
         page = self._client.list_objects_v2(Bucket=self._place.bucket, Prefix=prefix, **where)
@@ -142,10 +159,13 @@ class S3Store:
             except exceptions.ClientError as error:
                 code = error.response.get("Error", {}).get("Code", "")
                 reason = f"{error.response.get('Error', {}).get('Message') or 'error'} ({code})"
-                if code == "NoSuchKey":
+                status = _status(error)
+                if code == "NoSuchKey" or (verb == "remove" and code in ("404", "NotFound")):
                     raise ObjectMissing(f"{self.location}/{name} is missing") from None
-                if _status(error) not in _TRANSIENT_STATUS and code not in _TRANSIENT_CODES:
-                    kind = StoreRefused if _status(error) in {401, 403} else StoreFailed
+                if status not in _TRANSIENT_STATUS and code not in _TRANSIENT_CODES:
+                    if verb == "write" and (status == 507 or _NO_ROOM.search(reason)):
+                        raise StoreFull(f"{what}: {reason}") from None
+                    kind = StoreRefused if status in {401, 403} else StoreFailed
                     raise kind(f"{what}: {reason}") from None
             except exceptions.NoCredentialsError:
                 raise StoreRefused(

@@ -13,7 +13,8 @@ Limits and differences: Backups
   objects. Who can write there can remove backups, but not forge or swap them.
 * ``nodedb backup rekey`` changes what opens the repository, not the key of its data: after a leak,
   begin a new repository.
-* A restore needs only the right to read, but nothing keeps its backup from being pruned then.
+* A restore needs only the right to read, and no room in the store, but nothing keeps its backup
+  from being pruned then.
 * A pruning that was killed holds up backups for five minutes. Nothing is pruned of a series that a
   backup is adding to.
 * The bucket must exist, have listings that are up to date, and no rule that expires its objects.

@@ -24,6 +24,11 @@ _BUCKET_NUMBERS = itertools.count()
 _ERRORS = {
     "busy": (503, "SlowDown"),
     "refuse": (403, "AccessDenied"),
+    "full": (507, "XMinioStorageFull"),
+    "quota": (403, "QuotaExceeded"),
+    "hard quota": (400, "XMinioAdminBucketQuotaExceeded"),
+    "gone": (404, "NoSuchKey"),
+    "no bucket": (404, "NoSuchBucket"),
     "old": (501, "NotImplemented"),
 }
 
@@ -71,7 +76,8 @@ class FaultyProxy(ThreadingHTTPServer):
 
     "" passes it. "drop" closes without passing it, "lose" after the server has done it. "cut" sends
     half of the body, "trickle" a byte now and then, "hang" nothing. "page" answers as a web server
-    does. "busy", "refuse" and "old" are S3's 503, 403 and 501.
+    does. "busy", "refuse" and "old" are S3's 503, 403 and 501. "full", "quota" and "hard quota"
+    are how other stores say that they have no room; "gone" and "no bucket" are 404.
     """
 
     def __init__(self, target_port: int) -> None:

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.backup import keys
 from nodedb.backup.backups import backup_ids, list_backups
+from nodedb.backup.errors import StoreFull
 from nodedb.backup.log.archiver import Archiver, slot_name
 from nodedb.backup.log.segments import log_runs
 from nodedb.backup.progress import BackupProgress
@@ -184,7 +185,11 @@ class ScheduledWork:
         is_full = timetable.is_full_due(self._backups, orders.full_seconds, began_us)
         with contextlib.closing(self._connect()) as connection:
             progress = _JobProgress(job, self._events)
-            taken = take_backup(repository, connection, is_full=is_full, progress=progress)
+            try:
+                taken = take_backup(repository, connection, is_full=is_full, progress=progress)
+            except StoreFull:
+                self._is_prune_wanted = True  # No backup can succeed until that has made room.
+                raise
         self._began_us, self._listed_us, self._due_us = began_us, 0, None
         self._is_prune_wanted = True
         said = f"{taken.kind} backup {taken.id}: {taken.row_count} rows in {taken.seconds:.1f} s"
