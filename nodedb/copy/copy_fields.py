@@ -14,7 +14,7 @@ from nodedb.copy.copy_columns import ColumnRows, FieldInput, column_input
 from nodedb.copy.copy_format import RowFault, shortened
 from sql.errors import SqlError
 from sql.functions.domains import check_value, has_domains
-from sql.types.io import FormatContext, binary_input, text_input
+from sql.types.io import FormatContext, client_binary_input, text_input
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -22,20 +22,27 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import Column
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row
+    from sql.types.encoding import Encoding
 
 
 class FieldReader:
-    """Turns rows of fields into rows of datums."""
+    """Turns rows of fields into rows of datums; ``encoding`` is that of binary fields."""
 
     def __init__(
-        self, columns: Sequence[Column], relation: str, context: FormatContext, *, binary: bool
+        self,
+        columns: Sequence[Column],
+        relation: str,
+        context: FormatContext,
+        *,
+        binary: bool,
+        encoding: Encoding | None = None,
     ) -> None:
         self._columns = columns
         self._relation = relation
         self._binary = binary
         self._fields: list[FieldInput]
         if binary:
-            self._fields = [binary_input(c.type, context) for c in columns]
+            self._fields = [client_binary_input(c.type, context, encoding) for c in columns]
         else:
             self._fields = [_field_input(c, context) for c in columns]
         self._inputs = [

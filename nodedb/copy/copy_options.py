@@ -101,7 +101,8 @@ def parse_options(statement: u.Copy, client_encoding: str) -> ParsedOptions:
         raise FeatureNotSupported("COPY delimiter must not appear in the NULL specification")
     if is_csv and quote in null:
         raise FeatureNotSupported("CSV quote character must not appear in the NULL specification")
-    encoding = given.get("encoding") or encoding_named(client_encoding)
+    # The texts in binary values are in the client's encoding, whatever the option says.
+    encoding = (kind != "binary" and given.get("encoding")) or encoding_named(client_encoding)
     assert encoding is not None
     options = CopyOptions(
         column_names=(),

@@ -56,7 +56,7 @@ from sql.errors import (
 from sql.functions.reg import is_index_name
 from sql.functions.updatable import has_instead_trigger
 from sql.types.catalog import BOOL, INT2, INT4, INT8
-from sql.types.io import binary_output, text_output
+from sql.types.io import client_binary_output, text_output
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -280,7 +280,11 @@ class _CopyIn(CopyIn):
             kind = CsvCopyDecoder if parsed.format == "csv" else TextCopyDecoder
             self._decoder = kind(parsed.options)
         self._reader = FieldReader(
-            columns, relation, session.settings.format, binary=self.format_binary
+            columns,
+            relation,
+            session.settings.format,
+            binary=self.format_binary,
+            encoding=parsed.options.encoding,
         )
         self._reader.check_domains(context)
 
@@ -404,7 +408,9 @@ class _CopyOut:
         self._trailer: bytes | None = None
         self._write: Callable[[Sequence[Row]], list[bytes]]
         if self.format_binary:
-            self._write = _by_row([binary_output(c.type, context) for c in columns], binary_row)
+            encoding = parsed.options.encoding
+            outputs = [client_binary_output(c.type, context, encoding) for c in columns]
+            self._write = _by_row(outputs, binary_row)
             self._prefix = (
                 HEADER  # travels in front of the first row or the trailer, as PostgreSQL sends it
             )

@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.context.prepared import parameter_place
 from nodedb.pgwire import message as m
-from nodedb.pgwire.binary_texts import Convert, binary_converter
 from nodedb.pgwire.rows import BINARY_FORMAT, FORMAT_CODES, TEXT_FORMAT
 from sql.errors import InvalidParameterValue, SqlError
+from sql.types.binary_texts import Convert, from_client
 from sql.types.scalar_text import decode_utf8
 
 if TYPE_CHECKING:
@@ -73,7 +73,7 @@ def converted(message: m.EncodedBind, encoding: Encoding, types: Sequence[SqlTyp
     for index, (value, code) in enumerate(_with_formats(message)):
         convert: Convert | None = encoding.to_utf8 if code == TEXT_FORMAT else None
         if code == BINARY_FORMAT and index < len(types):
-            convert = binary_converter(types[index], encoding.to_utf8)
+            convert = from_client(types[index], encoding)
         if value is None or convert is None:
             continue
         try:

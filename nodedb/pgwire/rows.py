@@ -27,12 +27,11 @@ from collections.abc import Callable, Sequence
 from typing import Any, Final
 
 from nodedb.context.api import FormatSettings, ResultColumn
-from nodedb.pgwire.binary_texts import Convert, binary_converter
 from sql.errors import InvalidParameterValue, UntranslatableCharacter
 from sql.types import catalog
 from sql.types.base import Datum, Row, SqlType
 from sql.types.encoding import Encoding
-from sql.types.io import FormatContext, binary_output, wire_text_output
+from sql.types.io import FormatContext, client_binary_output, wire_text_output
 
 RowEncoder = Callable[[Sequence[Row], bytearray], None]
 
@@ -87,21 +86,18 @@ def row_encoder(
             shape.append("i")
         else:
             shape.append("f")
-            output = binary_output if code == BINARY_FORMAT else wire_text_output
-            write = output(kind, context)
-            outputs.append(write if encoding is None else _in(encoding, kind, code, write))
+            output = client_binary_output if code == BINARY_FORMAT else _client_text_output
+            outputs.append(output(kind, context, encoding))
     encode = _compile("".join(shape))(*outputs)
     return encode if encoding is None else functools.partial(_encode_as_far, encode)
 
 
-def _in(
-    encoding: Encoding, kind: SqlType, code: int, write: Callable[[Datum], bytes]
+def _client_text_output(
+    kind: SqlType, context: FormatContext, encoding: Encoding | None
 ) -> Callable[[Datum], bytes]:
     """Return an output function whose text is in the client's encoding."""
-    convert: Convert | None = encoding.from_utf8
-    if code == BINARY_FORMAT:
-        convert = binary_converter(kind, encoding.from_utf8)
-    return write if convert is None else lambda value: convert(write(value))
+    write = wire_text_output(kind, context)
+    return write if encoding is None else lambda value: encoding.from_utf8(write(value))
 
 
 def _encode_as_far(encode: RowEncoder, rows: Sequence[Row], out: bytearray) -> None:

@@ -30,7 +30,7 @@ from sql.errors import (
     UndefinedFunction,
 )
 from sql.functions.object_names import type_place
-from sql.types.io import binary_output, wire_text_output
+from sql.types.io import client_binary_output, wire_text_output
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -146,7 +146,7 @@ class PgOutput(OutputPlugin):
         """Return the letter of a value's form, and what writes it."""
         if self._is_binary:
             try:
-                return b"b", binary_output(sql_type.base, self._format)
+                return b"b", client_binary_output(sql_type.base, self._format, self._encoding)
             except UndefinedFunction:
                 pass  # It has no binary form.
         write, encoding = wire_text_output(sql_type.base, self._format), self._encoding

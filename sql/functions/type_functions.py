@@ -4,14 +4,18 @@ Source: PostgreSQL docs, "pg_lsn Type", "System Information Functions and Operat
 """
 
 from decimal import Decimal
+from functools import partial
 from typing import Final
 
 from sql.errors import FeatureNotSupported, InvalidParameterValue
+from sql.functions.context import ExecutionContext
 from sql.functions.implementation import implements, register
 from sql.functions.tables import SIGNATURE_BY_KEY
 from sql.types import numeric
+from sql.types.base import Datum, SqlType
 from sql.types.catalog import BYTEA
-from sql.types.io import binary_output
+from sql.types.encoding import encoding_named
+from sql.types.io import DEFAULT_CONTEXT, binary_output, client_binary_output
 
 _LSN_MAX: Final = (1 << 64) - 1
 _SENT_TYPES: Final = (
@@ -21,6 +25,8 @@ _SENT_TYPES: Final = (
     "point", "lseg", "path", "box", "poly", "line", "circle", "xml", "tid", "cid",
     "txid_snapshot", "pg_snapshot",
 )  # fmt: skip
+_SENT_TEXTS: Final = ("text", "varchar", "bpchar", "name", "xml")
+"""Those whose functions are stable, for they answer in the client's encoding."""
 
 
 def _register_senders() -> None:
@@ -29,9 +35,19 @@ def _register_senders() -> None:
         taken = "polygon" if name == "poly" else name
         for middle in ("", "_"):
             signature = SIGNATURE_BY_KEY.get(f"{name}{middle}send({taken})")
-            if signature is not None:
-                assert signature.result is BYTEA
-                register(signature.key, binary_output(signature.arguments[0]))
+            if signature is None:
+                continue
+            assert signature.result is BYTEA
+            sql_type = signature.arguments[0]
+            if name in _SENT_TEXTS:
+                register(signature.key, partial(_send_text, sql_type), context=True)
+            else:
+                register(signature.key, binary_output(sql_type))
+
+
+def _send_text(sql_type: SqlType, context: ExecutionContext, value: Datum) -> bytes:
+    encoding = encoding_named(context.session.get_setting("client_encoding") or "UTF8")
+    return client_binary_output(sql_type, DEFAULT_CONTEXT, encoding)(value)
 
 
 def _position(value: Decimal) -> int:

@@ -17,6 +17,7 @@ from sql.types import binary as _binary
 from sql.types import scalar_text as _scalar
 from sql.types.array import AnyArrayValue, array_in, array_out
 from sql.types.base import NO_TYPMOD, Datum, SqlType
+from sql.types.binary_texts import from_client, to_client
 from sql.types.catalog import (
     ANYARRAY,
     INT2VECTOR,
@@ -54,6 +55,7 @@ from sql.types.datetime_output import (
     timestamptz_text,
 )
 from sql.types.domains import DomainType
+from sql.types.encoding import Encoding
 from sql.types.enums import EnumType
 from sql.types.geometry import GEOMETRIC_FORMS
 from sql.types.interval import FULL_RANGE, interval_text, read_interval
@@ -81,7 +83,7 @@ from sql.types.record import Fields, RecordValue, record_out, record_types, row_
 from sql.types.record_literal import record_fields
 from sql.types.timezone import ABBREVIATION_SETS, session_zone
 from sql.types.typmod import apply_typmod
-from sql.types.xml import check_xml
+from sql.types.xml import check_xml, received_xml
 
 TextInput = Callable[[str, int], Datum]
 TextOutput = Callable[[Datum], str]
@@ -233,6 +235,22 @@ def binary_output(sql_type: SqlType, context: FormatContext = DEFAULT_CONTEXT) -
         return found
     made: BinaryOutput = _cached("binary_output", sql_type, context, _make_binary_output)
     return made
+
+
+def client_binary_input(
+    sql_type: SqlType, context: FormatContext, encoding: Encoding | None
+) -> BinaryInput:
+    """Return ``binary_input`` for a form whose texts are in a client's encoding."""
+    read, convert = binary_input(sql_type, context), from_client(sql_type, encoding)
+    return read if convert is None else lambda data: read(convert(data))
+
+
+def client_binary_output(
+    sql_type: SqlType, context: FormatContext, encoding: Encoding | None
+) -> BinaryOutput:
+    """Return ``binary_output`` for a form whose texts are in a client's encoding."""
+    write, convert = binary_output(sql_type, context), to_client(sql_type, encoding)
+    return write if convert is None else lambda value: convert(write(value))
 
 
 def _cached(
@@ -456,7 +474,7 @@ def _make_binary_input(sql_type: SqlType, context: FormatContext) -> BinaryInput
     if isinstance(sql_type, ExtensionType) and sql_type.methods.receive is not None:
         return sql_type.methods.receive
     if sql_type is XML:
-        return lambda data: text_input(XML, context)(text_recv(data), NO_TYPMOD)
+        return lambda data: text_input(XML, context)(received_xml(data), NO_TYPMOD)
     element = sql_type.element
     if isinstance(sql_type, EnumType):
         read = _make_enum_input(sql_type, context)

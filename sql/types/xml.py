@@ -14,7 +14,8 @@ import unicodedata
 from functools import cache
 from typing import Any, Final, NamedTuple
 
-from sql.errors import InvalidXmlContent, InvalidXmlDocument
+from sql.errors import InvalidParameterValue, InvalidXmlContent, InvalidXmlDocument
+from sql.types.encoding import encoding_named
 
 _BLANK: Final = r"[ \t\r\n]"
 _VALUE: Final = rf"""{_BLANK}*={_BLANK}*(?:"([^"]*)"|'([^']*)')"""
@@ -130,6 +131,26 @@ def xml_out(value: str) -> str:
         return value
     head, rest = declaration.text(), value[declaration.length :]
     return head + rest if head else rest.removeprefix("\n")
+
+
+def with_encoding(value: str, encoding: str) -> str:
+    """Return a value with a declaration that names an encoding."""
+    declaration = declaration_of(value)
+    if declaration is None:
+        return value
+    standalone = "" if declaration.standalone is None else f' standalone="{declaration.standalone}"'
+    head = f'<?xml version="{declaration.version or "1.0"}" encoding="{encoding}"{standalone}?>'
+    return head + value[declaration.length :]
+
+
+def received_xml(data: bytes) -> str:
+    """Read the binary form in the encoding that it declares, else as UTF-8; 22021, 22023."""
+    found = _DECLARATION.match(data[: data.find(b"?>") + 2].decode("latin-1"))
+    name = (found and (found[3] or found[4])) or "UTF8"
+    encoding = encoding_named(name)
+    if encoding is None:
+        raise InvalidParameterValue(f'invalid encoding name "{name}"')
+    return encoding.decode(data)
 
 
 def escaped(text: str) -> str:

@@ -163,7 +163,11 @@ class _CopyRows:
         if columns != list(wanted):
             self._places = [columns.index(c) if c in columns else None for c in wanted]
         self._reader = FieldReader(
-            columns, table.name, context.format, binary=parsed.format == "binary"
+            columns,
+            table.name,
+            context.format,
+            binary=parsed.format == "binary",
+            encoding=parsed.options.encoding,
         )
         self._reader.check_domains(context)
 

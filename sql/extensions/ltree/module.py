@@ -39,7 +39,9 @@ def _add_type(name: str, read: Callable[[str], str], order: Order | None, prefix
     def send(value: str) -> bytes:
         return bytes((_BINARY_VERSION,)) + value.encode()
 
-    MODULE.types[name] = TypeMethods(read, str, receive, send, order, prefix=prefix)
+    MODULE.types[name] = TypeMethods(
+        read, str, receive, send, order, texts="versioned", prefix=prefix
+    )
 
 
 _add_type("ltree", paths.read_path, Order(None, lambda path: path.encode() + b"\0"))
