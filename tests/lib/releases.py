@@ -17,6 +17,7 @@ LAST_COMMITS = {
     6: "3268443",
     7: "3b85f64",
     8: "ac31925",
+    9: "4457c64",
 }
 """For each earlier wire version, the last commit that spoke no newer one."""
 
