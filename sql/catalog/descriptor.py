@@ -308,6 +308,8 @@ class Index(Descriptor, frozen=True, kw_only=True):
     """Of an exclusion constraint, one for each key."""
     parent_oid: int = 0
     """The index of the partitioned table that it is a part of."""
+    unicode_version: int = 0
+    """Of the Unicode that made all its entries; 0 if an interpreter's own may have (ADR 0101)."""
 
     @property
     def is_ordered(self) -> bool:
