@@ -19,6 +19,9 @@ Limits and differences: Analytical queries
   precision``; ``+ - *``, ``round`` of numerics; LIKE, ``length``, ``substring``, ``left``,
   ``right``; ``extract``, ``date_trunc``; by rows: division of numerics; the calendar of
   ``timestamptz`` outside UTC; other functions of a row.
+* A computation that can fail, such as integer arithmetic, fails on columns for the same rows of a
+  table as it does by rows. A condition on several tables sees the rows that the join order gives
+  it, which may differ between the two, as it does between PostgreSQL's plans.
 * A copy is made once queries have spent about one scan of the table for want of it: at once for
   large scans, later for queries that read a part. The query that makes it waits for it. It is then
   kept current by the keys that are written. It is made anew after more than a quarter of its rows

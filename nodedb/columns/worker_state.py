@@ -200,6 +200,8 @@ class ColumnWorker:
 
 async def _batches(link: WorkerLink, query: ColumnQuery, context: ExecutionContext) -> list[bytes]:
     """Take the whole result: no client holds a worker, and no row is out before an error is."""
+    for check in query.checks:
+        await link.ask(m.RunQuery(*check), m.ResultBatches)
     batches: list[bytes] = []
     size = 0
     request: m.WorkerRequest = m.RunQuery(query.text, query.parameters)

@@ -94,6 +94,8 @@ class ColumnQuery(NamedTuple):
     """What it reads, with the positions of the columns."""
     make_rows: Callable[[list[list[Any]]], list[Row]]
     """Of the columns of a batch."""
+    checks: list[tuple[str, list[Any]]]
+    """Other queries, with their parameters. Its rows count only if none of them fails."""
 
 
 class ColumnEngine(Protocol):

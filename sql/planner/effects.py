@@ -12,7 +12,32 @@ from __future__ import annotations
 from typing import Any
 
 from sql.binder import bound as b
-from sql.planner.walk import called_functions, free_columns, free_ctes, has_subquery, walk
+from sql.binder.barriers import is_leakproof
+from sql.planner.walk import (
+    called_functions,
+    free_columns,
+    free_ctes,
+    has_subquery,
+    is_volatile,
+    used_columns,
+    walk,
+)
+
+
+def comparisons_first(conditions: list[Any]) -> list[Any]:
+    """Order conditions so that ``x / y > 1 AND y <> 0`` does not fail, as PostgreSQL's costs do."""
+    if len(conditions) < 2:
+        return conditions
+    return sorted(conditions, key=lambda each: not is_leakproof(each) or is_volatile(each))
+
+
+def wanted_calls(calls: tuple[Any, ...], conditions: list[Any], needed: set[int]) -> Any:
+    """Return the aggregate or window calls, with their columns, whose computing can be noticed.
+
+    The others are left out, as in PostgreSQL, so they cannot fail.
+    """
+    used = needed | used_columns(tuple(conditions))
+    return tuple([pair for pair in calls if pair[0].id in used or is_volatile(pair[1])])
 
 
 class CallRules:
@@ -42,7 +67,7 @@ class CallRules:
     def cheapest_first(self, conditions: list[Any]) -> list[Any]:
         """Order conditions: those with routines by their COST, sub-queries after their equals."""
         if not self._runs_routines:
-            return sorted(conditions, key=has_subquery)
+            return sorted(comparisons_first(conditions), key=has_subquery)
         return sorted(
             conditions, key=lambda c: (sum(f.cost for f in called_functions(c)), has_subquery(c))
         )

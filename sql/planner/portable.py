@@ -23,6 +23,7 @@ from sql.executor.ordering import SortSpec
 from sql.executor.store import PushdownMessage
 from sql.functions.builtin import REGISTRY
 from sql.planner.codegen import Writer, positions, value_function
+from sql.planner.effects import comparisons_first
 from sql.planner.loops import accumulate_function, key_rows_function, sums_of_averages
 from sql.planner.walk import called_functions, has_subquery, is_volatile, used_columns
 from sql.planner.writer import seal
@@ -230,7 +231,7 @@ class ScanPushdown:
             for column in table.columns
         )
         written = []
-        for condition in conditions:
+        for condition in comparisons_first(list(conditions)):
             count = len(writer.values)
             try:
                 written.append(writer.write(condition))

@@ -20,6 +20,7 @@ from sql.planner.codegen import (
     row_function,
 )
 from sql.planner.collated import column_of, plain_column
+from sql.planner.effects import wanted_calls
 from sql.planner.lookup import finish_aggregate
 from sql.planner.loops import FAST_CODES, accumulate_function, group_keys_function, sums_of_averages
 from sql.planner.members import member_plan, member_scan
@@ -53,16 +54,17 @@ _ORDER_FREE: Final = {"count", "sum_int", "avg_int", "min", "max", "bool_and", "
 
 
 def plan_aggregate(
-    self: Planner, plan: b.AggregatePlan, conditions: list[Any], _needed: set[int], _want: Want
+    self: Planner, plan: b.AggregatePlan, conditions: list[Any], needed: set[int], _want: Want
 ) -> PlanNode:
     """Plan GROUP BY; conditions on group columns go below it."""
+    plan = replace(plan, aggregates=wanted_calls(plan.aggregates, conditions, needed))
     if not plan.groups and not plan.aggregates and type(plan.input) is not b.OneRow:
         # There is one row whatever the input has: as in PostgreSQL, nothing of it is computed.
         plan = replace(plan, input=b.OneRow())
     plan = _distinct_below(self, plan)
     by_index = _extremes(self, plan)
     if by_index is not None:
-        return self.plan(by_index, conditions, _needed, _want)
+        return self.plan(by_index, conditions, needed, _want)
     groups = {c.id: e for c, e in plan.groups}
     pushed: list[Any] = []
     if plan.grouping_sets is None and plan.groups:

@@ -28,6 +28,7 @@ from sql.executor.window import WindowNode
 from sql.planner import estimate as est
 from sql.planner.collated import plain_column
 from sql.planner.column_use import note_members
+from sql.planner.effects import wanted_calls
 from sql.planner.loops import key_rows_function
 from sql.planner.nearest import plan_nearest
 from sql.planner.plan import (
@@ -170,6 +171,9 @@ def plan_window(
     self: Planner, plan: b.WindowPlan, conditions: list[Any], needed: set[int], _want: Want
 ) -> PlanNode:
     """Plan window calls over sorted input."""
+    plan = replace(plan, calls=wanted_calls(plan.calls, conditions, needed))
+    if not plan.calls:
+        return self.plan(plan.input, conditions, needed, _want)
     partition = {e.id for e in plan.partition_by if isinstance(e, b.ColumnVar)}
     own = {c.id for c in plan.columns}
     pushed = [

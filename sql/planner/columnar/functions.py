@@ -12,7 +12,9 @@ from sql.planner.columnar.values import (
     EngineValue,
     at_scale,
     checked_float,
+    checked_integer,
     failing_if,
+    fallible,
     midnight,
     padded,
     wide,
@@ -89,8 +91,10 @@ def _integer_operator(symbol: str) -> Translation:
     def translate(call: Call) -> EngineValue:
         left, right = (f"CAST({arg.sql} AS {ENGINE_TYPES[call.type]})" for arg in call.args)
         sql = f"({left} {symbol} {right})"
-        if symbol in ("//", "%") and call.datums[1] in (VARYING, 0):
-            sql = failing_if(f"{right} = 0", sql)
+        if symbol not in ("//", "%"):
+            sql = checked_integer(sql)
+        elif call.datums[1] in (VARYING, 0, -1):
+            sql = checked_integer(failing_if(f"{right} = 0", sql))
         return EngineValue(sql, call.type)
 
     return translate
@@ -129,7 +133,12 @@ def _numeric_product(call: Call) -> EngineValue:
 
 
 def _signed(text: str) -> Translation:
-    return lambda call: call.args[0]._replace(sql=text.format(call.args[0].sql))
+    def translate(call: Call) -> EngineValue:
+        (value,) = call.args
+        sql = text.format(value.sql)
+        return value._replace(sql=checked_integer(sql) if value.type in INTEGERS else sql)
+
+    return translate
 
 
 def _rounded(value: EngineValue, scale: int) -> str:
@@ -215,7 +224,7 @@ def _days(symbol: str) -> Translation:
     def translate(call: Call) -> EngineValue:
         left, right = (_in_calendar(a.sql) if a.type is DATE else a.sql for a in call.args)
         sql = f"({left} {symbol} {right})"
-        return EngineValue(_in_calendar(sql) if call.type is DATE else sql, call.type)
+        return EngineValue(fallible(_in_calendar(sql) if call.type is DATE else sql), call.type)
 
     return translate
 
@@ -264,12 +273,14 @@ def cast(value: EngineValue, target: SqlType, *, is_utc: bool) -> EngineValue:
         return value
     if source in INTEGERS and target in (*INTEGERS, NUMERIC, FLOAT8):
         sql = f"CAST({value.sql} AS {ENGINE_TYPES[target]})"
+        if target in INTEGERS[: INTEGERS.index(source)]:
+            sql = checked_integer(sql)
     elif source is NUMERIC and target in INTEGERS:
-        sql = f"CAST({_rounded(value, 0)} AS {ENGINE_TYPES[target]})"
+        sql = checked_integer(f"CAST({_rounded(value, 0)} AS {ENGINE_TYPES[target]})")
     elif source is BOOL and target is INT4:
         sql = f"CAST({value.sql} AS INTEGER)"
     elif source is DATE and target in times:
-        sql = midnight(_in_calendar(value.sql))
+        sql = fallible(midnight(_in_calendar(value.sql)))
     elif source in times and target is DATE:
         day = f"CAST({_local(value, is_utc=is_utc)} AS DATE)"
         sql = f"CAST({day} - DATE '2000-01-01' AS INTEGER)"

@@ -26,17 +26,20 @@ from sql.executor.columnar import (
 from sql.functions.registry import AggregateFunction
 from sql.planner.columnar import aggregates
 from sql.planner.columnar.expressions import TEXT_MAX, ExpressionTranslator
+from sql.planner.columnar.failures import FailureChecks
 from sql.planner.columnar.functions import VARYING
 from sql.planner.columnar.values import (
     UNKNOWN_WIDTH,
     EngineValue,
+    may_fail,
     one_of,
     output,
     representative,
     type_refusal,
 )
+from sql.planner.effects import comparisons_first
 from sql.planner.members import member_plan, member_scan
-from sql.planner.walk import is_volatile, used_columns
+from sql.planner.walk import conjuncts, is_volatile, used_columns, walk
 from sql.types.catalog import BPCHAR, NUMERIC
 
 if TYPE_CHECKING:
@@ -49,6 +52,7 @@ if TYPE_CHECKING:
 TABLES_MAX: Final = 40
 _LENGTH_HEADER: Final = 4
 """A char(n)'s modifier is so much more than n."""
+_UNDECIDED: Final = {"and": "({} IS NOT FALSE)", "or": "({} IS NOT TRUE)", "not": "{}"}
 _PARAMETER: Final = re.compile(r"\$(\d+)")
 
 
@@ -99,18 +103,23 @@ class QueryTranslator(ExpressionTranslator):
         self._tables: dict[int, tuple[Table, frozenset[int]]] = {}
         self._names = count(1)
         self._scan_count = 0
+        self._checks = FailureChecks()
 
     def query(self, plan: b.LogicalPlan, layout: Sequence[int], *, is_ordered: bool) -> ColumnQuery:
         """Return the query for some columns of a plan."""
         rows = self._relation(plan, set(layout), is_ordered=is_ordered)
         outputs = [output(self.columns[column]) for column in layout]
         text = rows.select([sql for parts, _ in outputs for sql in parts]) + _order_by(rows.order)
-        # The engine wants all parameters used, and some values were left on the way.
+        make_rows = _row_maker([(len(parts), make) for parts, make in outputs])
+        checks = list(map(self._with_parameters, self._checks.texts))
+        tables = list(self._tables.values())
+        return ColumnQuery(*self._with_parameters(text), tables, make_rows, checks)
+
+    def _with_parameters(self, text: str) -> tuple[str, list[Any]]:
+        """Renumber a text's parameters: the engine wants all of them used."""
         numbers: dict[int, int] = {}
         text = _PARAMETER.sub(lambda m: f"${numbers.setdefault(int(m[1]), len(numbers) + 1)}", text)
-        parameters = [self.parameters[number - 1] for number in numbers]
-        makers = [(len(parts), make) for parts, make in outputs]
-        return ColumnQuery(text, parameters, list(self._tables.values()), _row_maker(makers))
+        return text, [self.parameters[number - 1] for number in numbers]
 
     def subquery(self, plan: b.LogicalPlan, outputs: Callable[[], list[str]] | None) -> str:
         """Return the text of a sub-query; None: only whether it has rows counts."""
@@ -128,7 +137,7 @@ class QueryTranslator(ExpressionTranslator):
                 rows = self._relation(
                     plan.input, needed | used_columns(plan.condition), is_ordered=is_ordered
                 )
-                condition = self.operand(plan.condition).sql
+                condition = self._condition(plan.condition, rows.conditions)
                 rows = rows._replace(conditions=(*rows.conditions, condition))
             case b.ProjectPlan():
                 rows = self._project(plan, needed, is_ordered=is_ordered)
@@ -150,6 +159,8 @@ class QueryTranslator(ExpressionTranslator):
                     plan.input, needed | used_columns(plan.keys), is_ordered=is_ordered
                 )
                 keys = self._sort_keys(plan.keys)
+                if not is_ordered:
+                    self._check_all(plan, rows, [key.sql for key in keys])
                 rows = rows._replace(order=keys + rows.order if is_ordered else ())
             case b.LimitPlan() if not plan.ties:
                 rows = self._limit(plan, needed, is_ordered=is_ordered)
@@ -165,6 +176,28 @@ class QueryTranslator(ExpressionTranslator):
         if len(rows.source) > TEXT_MAX:
             raise NotByColumns("a very long query")
         return rows
+
+    def _condition(self, condition: b.BoundExpr, before: Sequence[str]) -> str:
+        """Return a WHERE or ON for rows that have passed some conditions, and note its checks."""
+        sql = self.operand(condition).sql
+        if may_fail(sql):
+            self._check_parts("{}", comparisons_first(conjuncts(condition)), [*before])
+        return sql
+
+    def _check_parts(self, passed: str, parts: Sequence[b.BoundExpr], before: list[str]) -> None:
+        """Check operands of AND or OR: each is computed where the earlier ones have ``passed``."""
+        for part in parts:
+            sql = self.operand(part).sql
+            if may_fail(sql) and isinstance(part, b.BoolExpr):
+                self._check_parts(_UNDECIDED[part.kind], part.operands, [*before])
+            else:
+                self._checks.of_condition(sql, before)
+            before.append(passed.format(sql))
+
+    def _check_all(self, plan: b.LogicalPlan, rows: SelectParts, values: list[str]) -> None:
+        """Check what is computed for all rows of a plan; groups are computed whole anyway."""
+        if not any(isinstance(node, b.AggregatePlan) for node in walk(plan)):
+            self._checks.of_values(values, rows.source, rows.conditions)
 
     def _closed(
         self, rows: SelectParts, columns: Iterable[int], tail: str = "", *, keeps_order: bool = True
@@ -194,7 +227,8 @@ class QueryTranslator(ExpressionTranslator):
                 positions.add(described.position)
         self._tables[table.storage_id] = table, frozenset(positions)
         order = (OrderTerm(f"{alias}.{KEY}"),) if is_ordered else ()
-        return SelectParts(f"{copy_name(table.storage_id)} AS {alias}", (), order)
+        source = self._checks.tables[alias] = f"{copy_name(table.storage_id)} AS {alias}"
+        return SelectParts(source, (), order)
 
     def _hierarchy(
         self, scan: b.HierarchyScan, needed: set[int], *, is_ordered: bool
@@ -217,7 +251,7 @@ class QueryTranslator(ExpressionTranslator):
             keys = [items.add(f"encode('{number:06d}') || {key.sql}") for key in rows.order]
             selects.append(items.select(rows))
         self.columns.update(values)
-        source = f"({' UNION ALL '.join(selects)}) AS {alias}"
+        source = self._checks.tables[alias] = f"({' UNION ALL '.join(selects)}) AS {alias}"
         return SelectParts(source, (), tuple(map(OrderTerm, keys)))
 
     def _project(self, plan: b.ProjectPlan, needed: set[int], *, is_ordered: bool) -> SelectParts:
@@ -236,11 +270,13 @@ class QueryTranslator(ExpressionTranslator):
             rows = self._relation(plan, below, is_ordered=is_ordered)
             if join.kind in (nulled_by, "full"):
                 # Its conditions and expressions come before the join makes rows of NULLs.
-                rows = self._closed(rows, below & {column.id for column in plan.columns})
+                own = below & {column.id for column in plan.columns}
+                self._check_all(plan, rows, [self.columns[column].sql for column in sorted(own)])
+                rows = self._closed(rows, own)
             sides.append(rows)
         left, right = sides
         conditions = left.conditions + right.conditions
-        on = "true" if join.condition is None else self.operand(join.condition).sql
+        on = "true" if join.condition is None else self._condition(join.condition, conditions)
         if join.kind == "inner":
             source, conditions = f"({left.source} CROSS JOIN {right.source})", (*conditions, on)
         else:
@@ -262,7 +298,10 @@ class QueryTranslator(ExpressionTranslator):
         for column, call in plan.aggregates:
             if call.order_by or call.direct:
                 raise NotByColumns(f"aggregate {call.aggregate.name} in an order")
-            args = [self.operand(arg).with_parts(inputs.add) for arg in call.args]
+            args = [self.operand(arg) for arg in call.args]
+            if call.aggregate.code == "count":  # The engine counts what cannot be NULL unseen.
+                self._check_all(plan.input, rows, [arg.sql for arg in args])
+            args = [arg.with_parts(inputs.add) for arg in args]
             tail = self._filter(call.filter, inputs)
             made[column.id] = aggregates.aggregate(
                 call.aggregate, args, is_distinct=call.distinct, tail=tail, key=key
@@ -337,6 +376,9 @@ class QueryTranslator(ExpressionTranslator):
 
     def _limit(self, plan: b.LimitPlan, needed: set[int], *, is_ordered: bool) -> SelectParts:
         rows = self._relation(plan.input, needed, is_ordered=True)
+        if is_sorted(plan.input):
+            values = [self.columns[column].sql for column in sorted(needed)]
+            self._check_all(plan, rows, [*values, *(key.sql for key in rows.order)])
         limit, offset = (self._offset(e, may_be_null=True) for e in (plan.limit, plan.offset))
         tail = f"{_order_by(rows.order)} LIMIT {'ALL' if limit is None else limit}"
         return self._closed(rows, needed, f"{tail} OFFSET {offset or 0}", keeps_order=is_ordered)

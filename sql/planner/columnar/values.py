@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.executor.columnar import SCALE_MAX, WIDE, NotByColumns, engine_type
 from sql.types import numeric
+from sql.types.base import TIMESTAMP_INFINITY, TIMESTAMP_MINUS_INFINITY
 from sql.types.catalog import BOOL, BPCHAR, DATE, FLOAT8, INT2, INT4, INT8, NUMERIC, TIMESTAMP
 from sql.types.typmod import format_type
 
@@ -23,6 +24,10 @@ INTEGERS: Final = (INT2, INT4, INT8)
 DAY_US: Final = 86_400_000_000
 UNKNOWN_WIDTH: Final = -1
 _DIGITS_MAX: Final = 37
+_INFINITE_TIMES: Final = [
+    f"CAST({each} AS BIGINT)" for each in (TIMESTAMP_INFINITY, TIMESTAMP_MINUS_INFINITY)
+]
+_MAY_FAIL: Final = "/* may fail */"
 
 
 class EngineValue(NamedTuple):
@@ -101,13 +106,31 @@ def failing_if(condition: str, sql: str) -> str:
     return f"(CASE WHEN {condition} THEN error('a value out of range') ELSE {sql} END)"
 
 
+def fallible(sql: str) -> str:
+    """Mark an expression that raises an error for some values by rows, too."""
+    return f"({sql} {_MAY_FAIL})"
+
+
+def may_fail(sql: str) -> bool:
+    """Tell whether an expression has a part that is ``fallible``."""
+    return _MAY_FAIL in sql
+
+
+def checked_integer(sql: str) -> str:
+    """Return an integer that may overflow, in a form that the optimizer does not see through.
+
+    It would turn ``i + 1 > 5`` into ``i > 4``, and ``count(i + 1)`` into ``count(i)``.
+    """
+    return fallible(f"{sql} | 0")
+
+
 def checked_float(sql: str, underflow: str = "false") -> EngineValue:
     """Return a computed float. PostgreSQL may raise an error where it is not finite, or is zero.
 
     Minus zero is kept out of all values: of equal ones groups and minima have the first.
     """
     is_odd = f"NOT isfinite({sql}) OR ({sql} = 0 AND (signbit({sql}) OR {underflow}))"
-    return EngineValue(failing_if(is_odd, sql), FLOAT8)
+    return EngineValue(fallible(failing_if(is_odd, sql)), FLOAT8)
 
 
 def wide(sql: str) -> str:
@@ -129,6 +152,9 @@ def comparable(values: Sequence[EngineValue]) -> list[str]:
         scale = max(value.scale for value in values)
         return [at_scale(value, scale) for value in values]
     if kinds == {DATE, TIMESTAMP}:
+        # The optimizer would divide the constant by a day, so no infinite date would overflow.
+        if any(value.sql in _INFINITE_TIMES for value in values):
+            raise NotByColumns("comparison of a date with an infinite timestamp")
         return [midnight(v.sql) if v.type is DATE else v.sql for v in values]
     is_alike = len(kinds) == 1 or kinds <= set(INTEGERS)
     if not is_alike and {engine_type(kind) for kind in kinds} != {"DOUBLE"}:
