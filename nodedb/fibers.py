@@ -142,6 +142,13 @@ def own_fiber() -> Fiber | None:
     return fiber if isinstance(fiber, Fiber) and fiber.has_begun(frame) else None
 
 
+def send_notices() -> None:
+    """Have the client of the running statement get its notices so far, ahead of a long wait."""
+    fiber = own_fiber()
+    if fiber is not None and fiber.client is not None:
+        fiber.client.send_notices()
+
+
 class FiberRunner(Runner):
     """A runner whose coroutine may be left amid a plain function.
 

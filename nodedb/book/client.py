@@ -78,7 +78,14 @@ class BookClient:
     # For sessions
 
     def ask(
-        self, owner: LockOwner, resource: m.BookResource, mode: int, *, waits: bool, now_us: int
+        self,
+        owner: LockOwner,
+        resource: m.BookResource,
+        mode: int,
+        *,
+        waits: bool,
+        now_us: int,
+        overtakes: bool = False,
     ) -> Booked:
         """Ask for a lock. Who stops waiting for the verdict calls ``withdraw``."""
         want = m.WantLock(
@@ -88,7 +95,7 @@ class BookClient:
             session=owner.deadlock_name,
             started=owner.started,
             is_expendable=owner.is_expendable,
-            held=self._locks.modes_of(owner, resource),
+            held=self._locks.modes_of(owner, resource) | (mode if overtakes else 0),
             waits=waits,
             since_us=now_us,
         )

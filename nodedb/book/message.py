@@ -42,7 +42,8 @@ class _Note(msgspec.Struct, frozen=True, array_like=True):
 class WantLock(_Note, frozen=True, tag=1):
     """A session asks for a lock; to a new keeper, with ``is_granted``, it says that it has one.
 
-    ``held`` are the modes in which the session has the resource already.
+    ``held`` are the modes in which the session has the resource already: it goes before those who
+    wait for these. A request that is to go before all who are in its way names its own mode too.
     """
 
     number: int

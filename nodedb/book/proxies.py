@@ -94,8 +94,8 @@ class Proxies:
         locks.release_all(proxy)
 
     def _take(self, proxy: StandIn, attempt: int) -> None:
-        name = proxy.name
-        waiter = self._locks.take_place(self._places.pop(name))
+        name, overtakes = proxy.name, bool(proxy.want.held & proxy.want.mode)
+        waiter = self._locks.take_place(self._places.pop(name), overtakes=overtakes)
 
         def taken() -> None:
             if self._attempts.get(name) == attempt:

@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 
+from nodedb.kv.lock_modes import ROW_UPDATE
 from nodedb.kv.lock_queue import LockRequest
 
 
@@ -37,4 +38,16 @@ def find_cycle(waiting: Mapping[str, LockRequest], start: LockRequest) -> list[L
         else:
             stack.pop()
             path.pop()
+    return None
+
+
+def queued_behind(cycle: list[LockRequest]) -> LockRequest | None:
+    """Return the last request of a cycle that waits for the next one only by the order of a queue.
+
+    Rows keep their order: in PostgreSQL the first in line for a row holds a lock of its own.
+    """
+    for request, following in reversed(list(zip(cycle, cycle[1:] + cycle[:1], strict=True))):
+        holders = request.lock.conflicting_holders(request.owner, request.mode)
+        if request.mode > ROW_UPDATE and following.owner.deadlock_name not in holders:
+            return request
     return None

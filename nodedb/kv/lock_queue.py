@@ -4,7 +4,7 @@ from collections.abc import Hashable, Iterator
 from dataclasses import dataclass
 from typing import Protocol
 
-from nodedb.kv.lock_modes import CONFLICTS
+from nodedb.kv.lock_modes import CONFLICTS, ROW_UPDATE
 from nodedb.waiter import Waiter
 
 
@@ -74,8 +74,10 @@ class NoNames:
 class LockRequest:
     """One owner's place in a queue.
 
-    ``ticket`` grows with arrival; upgrades stand in front whatever theirs is. ``since_us`` is the
-    wall clock and ``purpose`` what is done to a row that way ("updating"), both for who looks on.
+    ``ticket`` grows with arrival. ``is_upgrade``: the request stands in front whatever its ticket
+    is, and waits for holders only, because its session holds the lock in another mode or would
+    deadlock in its place. ``since_us`` is the wall clock and ``purpose`` what is done to a row that
+    way ("updating"), both for who looks on.
     """
 
     __slots__ = ("is_upgrade", "lock", "mode", "owner", "purpose", "since_us", "ticket", "waiter")
@@ -117,14 +119,25 @@ class QueuedLock:
         return False
 
     def is_free(self, owner: LockOwner, mode: int) -> bool:
-        """Tell whether nobody stands in the way of a request that is not queued."""
+        """Tell whether nobody stands in the way of a request that is not queued.
+
+        As in PostgreSQL, only holders keep a newcomer from a row: it joins the queue if one does.
+        """
         mask = CONFLICTS[mode]
         if not self.modes & mask and not self.queue:
             return True
         self.modes = 0
         for held in self.holders.values():
             self.modes |= held
+        if mode <= ROW_UPDATE:
+            return not self.conflicting_holders(owner, mode)
         return next(self.blockers(owner, mode, None), None) is None
+
+    def conflicting_holders(self, owner: LockOwner, mode: int) -> list[str]:
+        """Return the other sessions that hold the lock in a mode which conflicts with this one."""
+        mask, name = CONFLICTS[mode], owner.deadlock_name
+        names = (holder.deadlock_name for holder, held in self.holders.items() if held & mask)
+        return [each for each in names if each != name]
 
     def blockers(
         self, owner: LockOwner, mode: int, before: LockRequest | None
@@ -141,7 +154,7 @@ class QueuedLock:
                 is_holder = True
             elif held & mask:
                 yield holder
-        if is_holder:
+        if is_holder or (before is not None and before.is_upgrade):
             return
         for request in self.queue:
             if request is before:

@@ -8,11 +8,13 @@ locks (``tuple``) and what DDL changes (``CatalogResource``). Modes are in
 
 Fair queues: a request waits behind earlier waiters it conflicts with, unless its session already
 holds a lock on the resource (an upgrade goes first, or it would wait for those who wait for
-itself). An uncontended row lock is one dictionary entry, because bulk writes take millions, and
-these are released a batch at a time (``nodedb.kv.sole_locks``).
+itself). A request for a row joins the queue only if a holder is in its way. An uncontended row lock
+is one dictionary entry, because bulk writes take millions, and these are released a batch at a time
+(``nodedb.kv.sole_locks``).
 Deadlocks are looked for when somebody starts to wait: the waits-for graph is local, so the search
-is exact and immediate; the youngest of the cycle is the victim. Where every process coordinates, a
-table has only a part of the graph, and ``nodedb.txn.deadlocks`` does that.
+is exact and immediate. If a request of the cycle only stands behind the next one in a queue, it
+goes to the front; otherwise the youngest of the cycle is the victim. Where every process
+coordinates, a table has only a part of the graph, and ``nodedb.txn.deadlocks`` does that.
 
 A session has two owners, its transaction and itself (session-level advisory locks). They carry the
 same ``deadlock_name``, never conflict with each other, and are one node of the waits-for graph:
@@ -26,7 +28,7 @@ from itertools import repeat
 from sys import getsizeof
 from typing import Final
 
-from nodedb.kv.lock_cycles import find_cycle
+from nodedb.kv.lock_cycles import find_cycle, queued_behind
 from nodedb.kv.lock_modes import (
     ACCESS_EXCLUSIVE,
     ACCESS_SHARE,
@@ -357,6 +359,9 @@ class LockTable:
             self.on_wait()
         elif self._somebody_waits_for(owner):
             self._break_deadlocks(owner)
+            error, request.waiter.error = request.waiter.error, None
+            if error is not None:
+                raise error
         return request.waiter
 
     def forget(self, owner: LockOwner) -> None:
@@ -386,15 +391,18 @@ class LockTable:
         lock.waiting_modes |= mode
         return place
 
-    def take_place(self, place: LockRequest) -> Waiter[None]:
-        """Wait from a kept place, and before all others that are kept; may be done at once."""
+    def take_place(self, place: LockRequest, *, overtakes: bool = False) -> Waiter[None]:
+        """Wait from a kept place, before all others that are kept; may be done at once.
+
+        A request that ``overtakes`` goes before those who wait, too.
+        """
         owner, lock = place.owner, place.lock
         earlier = self._waiting.get(owner.deadlock_name)
         if earlier is not None:  # See ``enqueue``.
             self.forget(earlier.owner)
             earlier.waiter.set_error(QueryCanceled("canceling statement due to lost connection"))
         first_kept = next(at for at, each in enumerate(lock.queue) if not each.ticket)
-        place.is_upgrade = lock.is_held_by(owner.deadlock_name)
+        place.is_upgrade = overtakes or lock.is_held_by(owner.deadlock_name)
         lock.queue.remove(place)
         lock.queue.insert(0 if place.is_upgrade else first_kept, place)
         place.waiter, place.ticket = Waiter(), self._next_ticket
@@ -665,22 +673,38 @@ class LockTable:
         return False
 
     def _break_deadlocks(self, owner: LockOwner) -> None:
-        """Find a cycle through ``owner`` and fail its youngest member.
+        """End every cycle through ``owner``: by reordering a queue, else by failing its youngest.
 
-        Again until there is none.
+        A request that goes to the front may close other cycles, which all lead through it.
         """
-        while owner.waiting is not None and (cycle := find_cycle(self._waiting, owner.waiting)):
-            request = max(cycle, key=_age)
-            database_id = self.names.database_id(request.owner)
-            error = deadlock_error(cycle, request, self.names)
-            self.deadlocks[database_id] = self.deadlocks.get(database_id, 0) + 1
-            if request.owner is owner:
-                self.forget(owner)
-                raise error
-            # First the error, then the place in the queue: leaving it may let others run at once.
-            self._leave(request)
-            request.waiter.set_error(error)
-            self._grant_waiters(request.lock)
+        suspects = [owner]
+        while suspects:
+            start = suspects[-1].waiting
+            cycle = None if start is None else find_cycle(self._waiting, start)
+            if cycle is None:
+                suspects.pop()
+            elif (request := queued_behind(cycle)) is not None:
+                suspects.append(request.owner)
+                self._move_to_front(request)
+            else:
+                self._fail_youngest(cycle)
+
+    def _move_to_front(self, request: LockRequest) -> None:
+        lock = request.lock
+        lock.queue.remove(request)
+        lock.queue.insert(0, request)
+        request.is_upgrade = True
+        self._grant_waiters(lock)
+
+    def _fail_youngest(self, cycle: list[LockRequest]) -> None:
+        request = max(cycle, key=_age)
+        database_id = self.names.database_id(request.owner)
+        error = deadlock_error(cycle, request, self.names)
+        self.deadlocks[database_id] = self.deadlocks.get(database_id, 0) + 1
+        # First the error, then the place in the queue: leaving it may let others run at once.
+        self._leave(request)
+        request.waiter.set_error(error)
+        self._grant_waiters(request.lock)
 
 
 def _ticket(request: LockRequest) -> int:

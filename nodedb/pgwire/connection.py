@@ -365,8 +365,10 @@ class Connection(DirectAnswers):
 
     def send_notices(self) -> None:
         """Send the notices of a statement that goes on."""
+        byte_count = len(self.out)
         self._append_notices(cast("FrontEndSession", self.session))
-        self.flush()
+        if len(self.out) > byte_count:
+            self.flush()
 
     def start_messages(self, message_bytes_max: int) -> None:
         """Expect tagged messages from now on, of at most so many bytes."""

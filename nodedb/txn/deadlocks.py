@@ -2,7 +2,8 @@
 
 A process in one of whose tables a wait lasts asks the metadata leader for a search. That one has
 all report (``nodedb.txn.wait_graph``), and once more if there is a cycle. The youngest of one that
-is confirmed gets 40P01 from its own process, if it is in the same wait still.
+is confirmed gets 40P01 from its own process, if it is in the same wait still. A cycle that stands
+only by the order of a queue costs nobody: one of its sessions asks again, from the front.
 
 Nothing is remembered between searches, so a lost message or leader only delays the next one.
 Searches that find nothing become rarer, and one who does not answer is left out.
@@ -18,6 +19,7 @@ from nodedb.kv.lock_waits import deadlock_error
 from nodedb.lives.calls import in_background
 from nodedb.txn.distributed import gather
 from nodedb.txn.wait_graph import ReportedTransaction, WaitGraph, WaitReport, reported_line
+from nodedb.txn.waiting import QueueDeadlock
 from sql.errors import DeadlockDetected
 
 if TYPE_CHECKING:
@@ -42,13 +44,18 @@ class ReportWaits(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=2)
 
 
 class FailWait(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=3):
-    """A transaction is the victim, if it is in this wait still."""
+    """A transaction is the victim, if it is in this wait still.
+
+    With ``may_overtake`` it goes to the front of its queue instead. A process that does not know
+    this field fails the wait, which ends the cycle too.
+    """
 
     transaction_id: int
     wait_number: int
     detail: str
     hint: str
     where: str
+    may_overtake: bool = False
 
 
 class AskUnwritten(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=4):
@@ -157,10 +164,12 @@ class Deadlocks:
             return
         graph, waiting = await self._confirmed(first)
         failing = []
-        for cycle in graph.cycles(waiting):
+        for cycle, may_overtake in graph.cycles(waiting):
             owner = graph.sessions[int(cycle[0].owner.deadlock_name)]
             error, number = deadlock_error(cycle, cycle[0], graph), owner.transaction.wait_number
-            fail = FailWait(owner.started, number, error.detail, error.hint, error.where)
+            fail = FailWait(
+                owner.started, number, error.detail, error.hint, error.where, may_overtake
+            )
             failing.append(self._peers.call(owner.node_id, _encode(fail)))
         self._victim_count += len(failing)
         await gather(failing)
@@ -246,12 +255,11 @@ class Deadlocks:
         victim = next((each for each in self._running() if each.id == fail.transaction_id), None)
         if victim is None or self._numbers.get(self._wait_of(victim)) != fail.wait_number:
             return
-        locks, waiter = self._waits.locks, victim.interrupts.waiter
+        waiter = victim.interrupts.waiter
         assert waiter is not None
-        database_id = locks.names.database_id(victim)
-        locks.deadlocks[database_id] = locks.deadlocks.get(database_id, 0) + 1
+        if not fail.may_overtake:
+            self._waits.count_deadlock(victim)
+        kind = QueueDeadlock if fail.may_overtake else DeadlockDetected
         waiter.set_error(
-            DeadlockDetected(
-                "deadlock detected", detail=fail.detail, hint=fail.hint, where=fail.where
-            )
+            kind("deadlock detected", detail=fail.detail, hint=fail.hint, where=fail.where)
         )

@@ -16,6 +16,7 @@ from msgspec.structs import replace
 
 from cluster.ids import FIRST_DATA_GROUP
 from nodedb.errors import LeaderChanged
+from nodedb.fibers import send_notices
 from nodedb.kv import request as r
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID
 from nodedb.kv.lock_grants import BATCH_KEYS_MIN
@@ -330,6 +331,7 @@ class LeaderLocks:
             raise LeaderChanged
         if 0 < transaction.lock_timeout_ms <= waited_ms:
             raise LockNotAvailable("canceling statement due to lock timeout")
+        send_notices()
         if wait.logged is None and 0 < transaction.log_waits_ms <= waited_ms:
             logging = self._router.running.lock_waits.log_row_wait(transaction, waited_ms)
             wait.logged = await interruptible(logging, transaction.interrupts)

@@ -356,6 +356,9 @@ class RunningTransactions:
         Who cannot commit any more does not wait for a row, but is told at once (40001). Commits
         still on their way do not count: begun again at once, it would meet them again.
         """
+        if isinstance(resource, int):
+            await self.table_locks.wait(transaction, transaction, resource, mode)
+            return
         if isinstance(resource, bytes):
             self.validate(transaction, self.group.last_timestamp)
         await self.lock_waits.wait(transaction, resource, mode, transaction, purpose)

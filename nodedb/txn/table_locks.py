@@ -7,12 +7,14 @@ locks are, up to ROW EXCLUSIVE; the others are asked of the book (``nodedb.book`
 from __future__ import annotations
 
 from enum import Enum
+from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from nodedb.book.questions import CatalogQuestion, ask_everybody
 from nodedb.errors import LeaderChanged
 from nodedb.kv.locks import ROW_EXCLUSIVE
 from nodedb.lives.calls import in_background, started
+from nodedb.txn.waiting import QueueDeadlock
 from sql.errors import LockNotAvailable
 
 if TYPE_CHECKING:
@@ -32,6 +34,8 @@ if TYPE_CHECKING:
 _Answer = TypeVar("_Answer")
 LAST_TRY_MS: Final = 500
 """``lock_timeout`` is for locks that others have: a free one may take so much longer to come."""
+OVERTAKINGS_MAX: Final = 16
+"""A request that has gone to the front so often, and is in a cycle again, gets 40P01."""
 
 
 class Taken(Enum):
@@ -88,25 +92,59 @@ class TableLocks:
             if self._locks.try_acquire(owner, resource, mode):
                 return Taken.FREE
             if waits:
-                await self._waits.wait(owner, resource, mode, running)
+                await self.wait(running, owner, resource, mode)
                 return Taken.AFTER_OTHERS
             if not has_lives:
                 return Taken.NOT
             # The proxy in its way may stand for a lock that was given back: the book knows.
         elif self._locks.holds(owner, resource, mode):
             return Taken.FREE
-        try:
-            timeout_ms = running.lock_timeout_ms if waits else 0
-            verdict = await self._ask(running, owner, resource, mode, timeout_ms, waits=waits)
-        except LockNotAvailable:
-            verdict = await self._ask(running, owner, resource, mode, LAST_TRY_MS, waits=False)
-            if not verdict.is_granted:
-                raise
+        if waits:
+            verdict = await self._wait_in_book(running, owner, resource, mode, overtakes=False)
+        else:
+            verdict = await self._ask(running, owner, resource, mode, 0, waits=False)
         if not verdict.is_granted:
-            if waits:
-                raise LeaderChanged  # A proxy has lost its place in the queue.
             return Taken.NOT
         return Taken.AFTER_OTHERS if verdict.changed_index > seen_index else Taken.FREE
+
+    async def wait(
+        self, running: Transaction, owner: LockOwner, resource: BookResource, mode: int
+    ) -> None:
+        """Wait for a lock in this process's lock table; raises as ``take``."""
+        try:
+            await self._waits.wait(owner, resource, mode, running)
+        except QueueDeadlock:
+            # Only the book can have the proxies in its way step back.
+            await self._wait_in_book(running, owner, resource, mode, overtakes=True)
+
+    async def _wait_in_book(
+        self,
+        running: Transaction,
+        owner: LockOwner,
+        resource: BookResource,
+        mode: int,
+        *,
+        overtakes: bool,
+    ) -> Verdict:
+        """Ask until a lock is granted: again from the front of its queue, if that ends a cycle."""
+        ask = partial(self._ask, running, owner, resource, mode)
+        overtakings_left = OVERTAKINGS_MAX
+        while True:
+            try:
+                verdict = await ask(running.lock_timeout_ms, waits=True, overtakes=overtakes)
+            except QueueDeadlock:
+                if not overtakings_left:
+                    self._waits.count_deadlock(running)
+                    raise
+                overtakes, overtakings_left = True, overtakings_left - 1
+                continue
+            except LockNotAvailable:
+                verdict = await ask(LAST_TRY_MS, waits=False)
+                if not verdict.is_granted:
+                    raise
+            if not verdict.is_granted:
+                raise LeaderChanged  # A proxy has lost its place in the queue.
+            return verdict
 
     def release(self, owner: LockOwner, resource: BookResource, mode: int) -> bool:
         """Release one lock; False if it was not held."""
@@ -146,9 +184,10 @@ class TableLocks:
         timeout_ms: int,
         *,
         waits: bool,
+        overtakes: bool = False,
     ) -> Verdict:
-        book, later = self.book_of(running), self._schedule.later
-        booked = book.ask(owner, resource, mode, waits=waits, now_us=self._clock.wall_us())
+        book, later, now_us = self.book_of(running), self._schedule.later, self._clock.wall_us()
+        booked = book.ask(owner, resource, mode, waits=waits, now_us=now_us, overtakes=overtakes)
         logged: list[str] = []
 
         async def log() -> None:

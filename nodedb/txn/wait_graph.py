@@ -181,14 +181,24 @@ class WaitGraph:
             found |= newest
         return found
 
-    def cycles(self, among: Collection[int]) -> Iterator[list[LockRequest]]:
-        """Yield cycles, each from its victim on, until none is left without the victims."""
-        edges = self._edges(among)
+    def cycles(self, among: Collection[int]) -> Iterator[tuple[list[LockRequest], bool]]:
+        """Yield cycles, each from the session that is to end it, until none is left without these.
+
+        With each comes whether that session may overtake the next one in a queue. Otherwise it is
+        the victim. Cycles that no order of the queues would end come first.
+        """
+        edges, firm = self._edges(among), self._firm_edges(among)
+        while (cycle := _cycle_in(firm)) is not None:
+            victim = max(cycle, key=self._youth)
+            yield _ring(cycle, victim, firm), False
+            del firm[victim]
+            edges.pop(victim, None)
         while (cycle := _cycle_in(edges)) is not None:
-            at = cycle.index(max(cycle, key=self._youth))
-            ring = cycle[at:] + cycle[: at + 1]
-            yield [edges[waiter][blocker] for waiter, blocker in pairwise(ring)]
-            del edges[cycle[at]]
+            pairs = pairwise(cycle + cycle[:1])
+            behind = [waiter for waiter, other in pairs if other not in firm.get(waiter, ())]
+            chosen = min(behind, key=self._youth)
+            yield _ring(cycle, chosen, edges), True
+            del edges[chosen]
 
     def _youth(self, process_id: int) -> tuple[bool, int, int]:
         transaction = self.sessions[process_id].transaction
@@ -197,11 +207,38 @@ class WaitGraph:
     def _edges(self, among: Collection[int]) -> dict[int, dict[int, LockRequest]]:
         edges: dict[int, dict[int, LockRequest]] = {}
         for lock in self._locks:
-            for request, blocker in _waits_in(lock):
-                waiter, other = int(request.owner.deadlock_name), int(blocker.deadlock_name)
-                if waiter != other and waiter in among and blocker is self.sessions.get(other):
-                    edges.setdefault(waiter, {}).setdefault(other, request)
+            self._add_edges(edges, _waits_in(lock), among)
         return edges
+
+    def _firm_edges(self, among: Collection[int]) -> dict[int, dict[int, LockRequest]]:
+        """Return the waits that going to the front of a queue would not end.
+
+        These are all waits for rows, and those for holders. An entry of the book holds its lock
+        there and in some processes while it waits in others: that is only a place in the queue.
+        Where it only keeps a place, it will have to wait for the holders.
+        """
+        wanted = {
+            (each.lock.resource, each.owner): each.mode
+            for requests in self.requests.values()
+            for each in requests
+        }
+        edges: dict[int, dict[int, LockRequest]] = {}
+        for lock in self._locks:
+            is_key = isinstance(lock.resource, bytes)
+            waits = _waits_in(lock) if is_key else _waits_for_holders(lock, wanted)
+            self._add_edges(edges, waits, among)
+        return edges
+
+    def _add_edges(
+        self,
+        edges: dict[int, dict[int, LockRequest]],
+        waits: Iterable[tuple[LockRequest, LockOwner]],
+        among: Collection[int],
+    ) -> None:
+        for request, blocker in waits:
+            waiter, other = int(request.owner.deadlock_name), int(blocker.deadlock_name)
+            if waiter != other and waiter in among and blocker is self.sessions.get(other):
+                edges.setdefault(waiter, {}).setdefault(other, request)
 
 
 def is_row_key(key: bytes) -> bool:
@@ -227,6 +264,25 @@ def _waits_in(lock: QueuedLock) -> Iterator[tuple[LockRequest, LockOwner]]:
             yield from ((request, blocker) for blocker in blockers)
         is_ordinary = bool(request.ticket) and not request.is_upgrade
         ahead.setdefault((request.mode, is_ordinary), []).append(request.owner)
+
+
+def _waits_for_holders(
+    lock: QueuedLock, wanted: Mapping[tuple[Hashable, LockOwner], int]
+) -> Iterator[tuple[LockRequest, LockOwner]]:
+    """Yield who waits for whose granted lock; ``wanted`` has the modes that are not granted yet."""
+    for request in lock.queue:
+        if request.ticket or wanted.get((lock.resource, request.owner)) == request.mode:
+            for holder, modes in lock.holders.items():
+                if modes & ~wanted.get((lock.resource, holder), 0) & CONFLICTS[request.mode]:
+                    yield request, holder
+
+
+def _ring(
+    cycle: list[int], first: int, edges: Mapping[int, Mapping[int, LockRequest]]
+) -> list[LockRequest]:
+    """Return the requests of a cycle's sessions, from one of them on."""
+    at = cycle.index(first)
+    return [edges[waiter][other] for waiter, other in pairwise(cycle[at:] + cycle[: at + 1])]
 
 
 def _cycle_in(edges: Mapping[int, Iterable[int]]) -> list[int] | None:

@@ -12,9 +12,10 @@ from collections import Counter
 from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol
 
+from nodedb.fibers import send_notices
 from nodedb.kv.lock_waits import context_of, described, key_context
 from nodedb.txn.wait_graph import WaitGraph, WaitReport, is_row_key
-from sql.errors import LockNotAvailable, SqlError
+from sql.errors import DeadlockDetected, LockNotAvailable, SqlError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterable
@@ -26,6 +27,10 @@ if TYPE_CHECKING:
     from nodedb.waiter import Waiter
 
 _LOGGER: Final = logging.getLogger("nodedb.locks")
+
+
+class QueueDeadlock(DeadlockDetected):
+    """Ends a wait that closes a cycle only by its place in a queue: it may go to the front."""
 
 
 class ClusterWaits(Protocol):
@@ -69,6 +74,11 @@ class LockWaits:
         """Note that somebody has begun to wait in a table of this process."""
         if self.cluster is not None:
             self.cluster.note_wait()
+
+    def count_deadlock(self, victim: LockOwner) -> None:
+        """Count a deadlock that the cluster has found."""
+        database_id, counts = self.locks.names.database_id(victim), self.locks.deadlocks
+        counts[database_id] = counts.get(database_id, 0) + 1
 
     def waited_seconds(self) -> dict[int, float]:
         """Return for how long sessions have waited, by process id, as far as it is known here."""
@@ -149,6 +159,8 @@ class LockWaits:
         request = owner.waiting
         if request is None:
             return  # Somebody else was the victim of the deadlock, and has let go of it already.
+        if isinstance(resource, bytes | tuple):
+            send_notices()  # Not for a table: DDL that has waited is run again, with its notices.
         timers: list[Timer] = []
         later = self.schedule.later
         if running.lock_timeout_ms:

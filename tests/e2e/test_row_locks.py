@@ -168,3 +168,22 @@ def test_a_queue_of_jobs_serves_each_once(
     assert [row[0] for row in done] == list(range(1, jobs + 1)), f"seed {seed}"
     assert done == connection.execute("SELECT id, taken_by FROM job ORDER BY id").fetchall()
     assert len({row[1] for row in done}) > 1, f"seed {seed}: one worker did it all"
+
+
+def test_notices_arrive_while_their_statement_waits_for_a_row(
+    node: NodeProcess, rows: psycopg.Connection
+) -> None:
+    rows.execute(
+        "CREATE FUNCTION told(n int) RETURNS int LANGUAGE plpgsql"
+        " AS $$BEGIN RAISE NOTICE 'at %', n; RETURN n; END$$"
+    )
+    has_notice = threading.Event()
+    with node.connect() as waiter:
+        waiter.add_notice_handler(lambda _: has_notice.set())
+        update = threading.Thread(target=waiter.execute, args=("DELETE FROM t WHERE told(id) = 1",))
+        with rows.transaction():
+            rows.execute("UPDATE t SET id = 99 WHERE id = 1")
+            update.start()
+            was_told = has_notice.wait(30)
+        update.join()
+    assert was_told

@@ -83,8 +83,8 @@ def test_everybody_waits_for_the_transaction_that_inserts_a_key() -> None:
     assert [blockers_of(request, Names()) for request in requests] == [[owners[0]]] * 2
 
 
-def test_whoever_conflicts_with_the_line_alone_waits_for_the_tuple() -> None:
-    owners, requests = queue(b"row", ROW_KEY_SHARE, ROW_UPDATE, ROW_SHARE_LOCK)
+def test_a_sharer_behind_a_conflicting_waiter_waits_for_the_tuple() -> None:
+    owners, requests = queue(b"row", ROW_NO_KEY_UPDATE, ROW_UPDATE, ROW_SHARE_LOCK)
     assert wait_of(requests[1], Names()) == ("tuple", "RowShareLock", owners[1], "")
     assert blockers_of(requests[0], Names()) == [owners[0]]
 

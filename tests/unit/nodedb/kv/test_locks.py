@@ -95,15 +95,22 @@ def test_waiters_are_served_in_order() -> None:
 
 def test_a_newcomer_does_not_overtake_a_conflicting_waiter() -> None:
     bench = Bench(3)
-    assert bench.take(0, b"k", ROW_SHARE_LOCK) is None
-    writer = bench.take(1, b"k", ROW_UPDATE)
-    reader = bench.take(2, b"k", ROW_SHARE_LOCK)
+    assert bench.take(0, 7, ACCESS_SHARE) is None
+    writer = bench.take(1, 7, ACCESS_EXCLUSIVE)
+    reader = bench.take(2, 7, ACCESS_SHARE)
     assert writer is not None
     assert reader is not None
     bench.table.release_all(bench.owners[0])
     assert (writer.done, reader.done) == (True, False)
     bench.table.release_all(bench.owners[1])
     assert reader.done
+
+
+def test_only_holders_keep_a_newcomer_from_a_row() -> None:
+    bench = Bench(3)
+    assert bench.take(0, b"k", ROW_SHARE_LOCK) is None
+    assert bench.take(1, b"k", ROW_UPDATE) is not None
+    assert bench.take(2, b"k", ROW_KEY_SHARE) is None
 
 
 def test_shared_waiters_are_granted_together() -> None:
@@ -212,9 +219,9 @@ def test_a_cycle_through_both_owners_of_a_session_is_found() -> None:
 
 def test_giving_up_lets_those_behind_go_on() -> None:
     bench = Bench(3)
-    assert bench.take(0, b"k", ROW_SHARE_LOCK) is None
-    writer = bench.take(1, b"k", ROW_UPDATE)
-    reader = bench.take(2, b"k", ROW_SHARE_LOCK)
+    assert bench.take(0, 7, ACCESS_SHARE) is None
+    writer = bench.take(1, 7, ACCESS_EXCLUSIVE)
+    reader = bench.take(2, 7, ACCESS_SHARE)
     assert writer is not None
     assert reader is not None
     writer.set_error(RuntimeError("timeout"))
@@ -361,10 +368,14 @@ def test_a_queue_of_a_thousand_is_cheap_to_search() -> None:
 
 
 @pytest.mark.parametrize("seed", range(40))
-def test_random_schedules_end_with_everybody_served(seed: int) -> None:
+@pytest.mark.parametrize("are_rows", [True, False])
+def test_random_schedules_end_with_everybody_served(seed: int, *, are_rows: bool) -> None:
     chance = random.Random(seed)
     bench = Bench(8)
     modes = (ROW_KEY_SHARE, ROW_SHARE_LOCK, ROW_NO_KEY_UPDATE, ROW_UPDATE)
+    resources: list[Hashable] = [b"%d" % n if are_rows else n for n in range(4)]
+    if not are_rows:
+        modes = (ACCESS_SHARE, ROW_EXCLUSIVE, SHARE, ACCESS_EXCLUSIVE)
     for _ in range(400):
         number = chance.randrange(8)
         owner = bench.owners[number]
@@ -374,7 +385,7 @@ def test_random_schedules_end_with_everybody_served(seed: int) -> None:
             bench.table.release_all(owner)
             continue
         try:
-            bench.take(number, b"%d" % chance.randrange(4), chance.choice(modes))
+            bench.take(number, chance.choice(resources), chance.choice(modes))
         except DeadlockDetected:
             bench.table.release_all(owner)
         for victim in bench.owners:
