@@ -141,7 +141,7 @@ class TransactionBlock:
         """For the fast path: its statements read the newest rows, or the one snapshot."""
         self.overlay: CatalogOverlay | None = None
         self.first_catalog = metadata.catalog
-        """The catalog when the transaction began: no newer than its snapshot."""
+        """The catalog shortly before the transaction took its snapshot, and no newer."""
         self.started_at = 0
         self.deferred = DeferredChecks(self._is_deferred)
         self._all_deferred: bool | None = None
@@ -199,6 +199,8 @@ class TransactionBlock:
             transaction.limit(settings.transaction_bytes_max)
         if settings.is_snapshot or transaction.is_snapshot or self.read_timestamp:
             self.follow_isolation()
+            if not transaction.snapshot:
+                self.first_catalog = self._metadata.catalog
         return transaction
 
     def begin(self, now: int) -> bool:

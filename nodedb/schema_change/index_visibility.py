@@ -4,7 +4,8 @@ An index's entries are versions like any others: a transaction that reads at a t
 the index was built finds none of them. So it must not read it, though the catalog, which is always
 the newest, has it as ``public`` (PostgreSQL's ``indcheckxmin``). In the catalog that such a
 transaction's statements are planned with, these indexes are ``invisible``: writers treat them as
-public, queries do not use them.
+public, queries do not use them. That catalog also has the partitions that are being detached
+(``nodedb.schema_change.detaching``).
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from nodedb.catalog.derived import derived
+from nodedb.schema_change.detaching import still_attached
 from sql.catalog.descriptor import Table
 
 if TYPE_CHECKING:
@@ -31,8 +33,8 @@ def readable_catalog(newest: CatalogSnapshot, seen: CatalogSnapshot) -> CatalogS
 
 
 def _readable(newest: CatalogSnapshot, seen: CatalogSnapshot) -> CatalogSnapshot:
-    changed = []
-    for table in newest.all(Table):
+    changed = {table.id: table for table in still_attached(newest, seen)}
+    for table in [changed.get(each.id, each) for each in newest.all(Table)]:
         old = seen.table(table.id)
         if old is not table:
             known = _public_indexes(old)
@@ -43,11 +45,11 @@ def _readable(newest: CatalogSnapshot, seen: CatalogSnapshot) -> CatalogSnapshot
                 for index in table.indexes
             )
             if indexes != table.indexes:
-                changed.append(msgspec.structs.replace(table, indexes=indexes))
+                changed[table.id] = msgspec.structs.replace(table, indexes=indexes)
     if not changed:
         return newest
     return newest.with_changes(
-        changed, (), schema_version=newest.schema_version, next_id=newest.next_id
+        list(changed.values()), (), schema_version=newest.schema_version, next_id=newest.next_id
     )
 
 

@@ -30,6 +30,7 @@ from nodedb.schema_change.build import (
     Stopped,
     goes_on_elsewhere,
 )
+from nodedb.schema_change.detaching import DetachWatch
 from nodedb.schema_change.lockers import pause_for, wait_for_lockers
 from nodedb.schema_change.progress import BuildCounters
 from nodedb.schema_change.records import (
@@ -70,6 +71,10 @@ class SchemaChanges:
         self._shown: list[BuildCounters] = []
         self._is_stopping = False
         self._adopting: Timer | None = None
+        metadata = services.metadata
+        metadata.on_catalog_change.append(
+            DetachWatch(services.transactions, metadata.catalog).follow
+        )
 
     # Builds
 

@@ -21,7 +21,7 @@ from nodedb.copy import copying
 from nodedb.ddl.ddl import run_ddl
 from nodedb.ddl.lock_modes import LOCK_MODES
 from nodedb.ddl.temporary import drop_temporary
-from nodedb.execution import as_of, constraints, cursors, plan_log, preparing
+from nodedb.execution import admission, as_of, constraints, cursors, plan_log, preparing
 from nodedb.kv.locks import ACCESS_SHARE, ROW_EXCLUSIVE, SHARE
 from nodedb.statements import maintenance
 from nodedb.statements.arguments import evaluate_arguments, explain_columns, filled_in
@@ -108,7 +108,7 @@ async def execute_utility(  # one case per statement
         case u.Discard():
             return await _discard(session, statement, in_multi_statement=in_multi_statement)
         case u.PrepareStatement():
-            return _prepare(session, statement)
+            return await _prepare(session, statement)
         case u.ExecutePrepared():
             return await _execute_prepared(session, statement, run)
         case u.CreateFromPrepared():
@@ -285,14 +285,24 @@ async def _discard(
 # Prepared statements
 
 
-def _prepare(session: SessionContext, statement: u.PrepareStatement) -> Result:
+async def _prepare(session: SessionContext, statement: u.PrepareStatement) -> Result:
     if statement.name in session.prepared:
         raise DuplicatePreparedStatement(f'prepared statement "{statement.name}" already exists')
     types = tuple(resolve_type(session.catalog(), name)[0] for name in statement.types)
     prepared = PreparedStatement(statement.name, "", statement.statement, types)
     prepared.from_sql = True
     prepared.prepared_at = session.query_start
-    preparing.plan(session, prepared)
+    plan = preparing.plan(session, prepared)
+    manager = session.node.transactions
+    if session.block.state == "open" and (session.leadership.leader_term or manager.has_lives):
+        # As in PostgreSQL, the block keeps the statement's tables, and has its snapshot from now.
+        session.block.ensure_transaction(session.query_start)
+        while await admission.lock_relations(session, plan):
+            prepared.plan = prepared.columns = None
+            plan = preparing.plan(session, prepared)
+        if session.settings.is_snapshot:
+            await admission.new_context(session, (), None)
+            session.block.has_snapshot = True
     prepared.text = session.query_text
     session.prepared[statement.name] = prepared
     return Result("PREPARE")

@@ -59,6 +59,8 @@ class Constraint:
         parent, key = self.parent, self.key
         if parent.partitioning is None:
             return [(self, keys)]
+        # The plan of an old snapshot may have a partition that is leaving, which the key has not.
+        parent = catalog.snapshot.table(parent.id) or parent
         shares = []
         for table, share in spread(catalog, parent, key.referenced_columns, keys):
             if table.id not in self._at_parents:
@@ -74,6 +76,7 @@ class Constraint:
         child, key = self.child, self.key
         if child.partitioning is None:
             return [(self, keys)]
+        child = catalog.snapshot.table(child.id) or child  # As in ``by_parent``.
         telling = tuple(
             own if compare_alike(child.columns[own], self.parent.columns[other]) else -1
             for own, other in zip(key.columns, key.referenced_columns, strict=True)
