@@ -85,10 +85,10 @@ class StatementStore(RowVersions):
         return self._view(self._fresh_timestamp(), COMMAND_MAX)
 
     def parents(self) -> Store:
-        """Return a view for finding the parents of this statement's rows.
+        """Return a view for finding the parents of this statement's rows, and locking children.
 
         As ``current``, but no newer than a snapshot transaction's snapshot: as in PostgreSQL a row
-        cannot refer to one that its transaction does not see.
+        cannot refer to one that its transaction does not see, nor can a cascade change such a one.
         """
         if not self._transaction.is_snapshot:
             return self.current()

@@ -457,10 +457,11 @@ class ForeignKeyWork:
                 for own, key in back.equals(keys, context).items()
             }
         await context.store.catch_up()
+        purpose = "updating" if columns else "deleting"
         found = [
             (part, rows)
             for part, share in constraint.by_child(context.catalog, keys)
-            if (rows := await _lock_children(part, share, context))
+            if (rows := await _lock_children(part, share, purpose, context))
         ]
         if not found or not columns:
             return [FoundRows(part.child, rows, []) for part, rows in found]
@@ -499,13 +500,16 @@ class ForeignKeyWork:
 
 
 async def _lock_children(
-    constraint: Constraint, keys: Collection[Key], context: ExecutionContext
+    constraint: Constraint, keys: Collection[Key], purpose: str, context: ExecutionContext
 ) -> list[Row]:
+    """Lock the newest children; 40001 for one that the transaction's snapshot does not show."""
     rows: list[Row] = []
     key_of = constraint.finder(keys)
     for batch in chunks(await referencing_rows(constraint, keys, context)):
-        locked = await _lock(context, constraint.child, batch, "update")
-        rows += [row for row in locked if key_of(row)]
+        locked = await context.store.parents().lock(
+            constraint.child, batch, "update", "wait", purpose
+        )
+        rows += [row for row, _ in locked if row is not None and key_of(row)]
         await context.checkpoint()
     return rows
 
@@ -557,13 +561,6 @@ def _replaced(row: Row, columns: tuple[int, ...], values: Key) -> Row:
     for column, value in zip(columns, values, strict=True):
         fresh[column] = value
     return tuple(fresh)
-
-
-async def _lock(
-    context: ExecutionContext, table: Table, rows: Sequence[Row], strength: str
-) -> list[Row]:
-    locked = await context.store.current().lock(table, rows, strength, "wait")
-    return [newest for newest, _ in locked if newest is not None]
 
 
 async def check_parents(
@@ -627,22 +624,25 @@ async def _without_parent(
 
 
 async def _lock_parents(
-    constraint: Constraint, keys: list[Key], context: ExecutionContext
+    constraint: Constraint, keys: list[Key], context: ExecutionContext, *, at_snapshot: bool = True
 ) -> list[Key]:
-    """Lock the parents of keys so that they stay; returns the keys that have none."""
+    """Lock the parents of keys so that they stay; returns the keys that have none.
+
+    As in PostgreSQL, a parent in a partition counts even if it is newer than the snapshot.
+    """
     if constraint.parent.partitioning is not None:
         with_parent: set[Key] = set()
         for part, share in constraint.by_parent(context.catalog, keys):
-            with_parent |= set(share).difference(await _lock_parents(part, list(share), context))
+            without = await _lock_parents(part, list(share), context, at_snapshot=False)
+            with_parent |= set(share).difference(without)
         return [key for key in keys if key not in with_parent]
     missing: list[Key] = []
     while keys:
-        found = await parent_rows(constraint, keys, context, for_child=True)
+        found = await parent_rows(constraint, keys, context, for_child=at_snapshot)
         missing += [key for key in keys if key not in found]
         pairs = list(found.items())
-        locked = await context.store.parents().lock(
-            constraint.parent, [row for _, row in pairs], "key share", "wait"
-        )
+        view = context.store.parents() if at_snapshot else context.store.current()
+        locked = await view.lock(constraint.parent, [row for _, row in pairs], "key share", "wait")
         # While we waited a parent may have gone, or got another key, or another row got this one.
         keys = [
             key

@@ -327,7 +327,7 @@ class Store(Protocol):
         """Delete locked rows that go to another partition: who has read them cannot lock them."""
 
     def parents(self) -> Store:
-        """Return a view for finding the parents of this statement's rows.
+        """Return a view for finding the parents of this statement's rows, and locking children.
 
         As ``current``, but in a transaction with one snapshot for all statements the rows
         committed since are not there.
