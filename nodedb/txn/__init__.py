@@ -4,9 +4,10 @@ Write buffer, snapshot reads, locks taken when statements run, one decision at c
 
 Limits and differences: Isolation and locks
 
-* READ COMMITTED follows a row whose key was changed meanwhile. Of a transaction that changed more
-  than 4,096 keys, the rows beyond count as deleted for those who wait for them; with several data
-  groups the statement gets 40001 instead, as it does if the row has got another leader since.
+* READ COMMITTED follows a row whose key was changed meanwhile. If a transaction has changed more
+  than 16,384 keys, an older statement that meets a changed row of such a table gets 40001 instead,
+  and so may one whose row has got another leader since. ``WHERE CURRENT OF`` gets 54000 for a row
+  that its own transaction has moved or deleted after so many.
 * The catalog is always the newest one, at every level. As in PostgreSQL, a snapshot older than a
   TRUNCATE or a rewriting ALTER TABLE finds the table empty, or rewritten. One older than a REFRESH
   MATERIALIZED VIEW gets 40001, unless that was CONCURRENTLY.

@@ -8,24 +8,26 @@ the keys do not tell is remembered here, in memory: only statements that began b
 ask, and cursors, for the row that they stand on; none of them outlives the process.
 Where every process coordinates, the leader of the old key remembers (``nodedb.kv.left_keys``).
 
-Limits: ``TRANSACTION_MOVES_MAX`` in one transaction, ``MOVES_MAX`` in all. What is beyond them is
-forgotten, and then a moved row counts as deleted, a row inserted again as the old one. Where
-every process coordinates that is 40001 instead (``nodedb.txn.key_changes``), and so it is for a
-partition's row that is gone.
+Limits: ``TRANSACTION_MOVES_MAX`` in one transaction, ``MOVES_MAX`` in all. Of the moves beyond them
+only the table is remembered. An older statement that finds a row of that table changed cannot tell
+where the row is, and gets 40001 (where every process coordinates, by ``nodedb.txn.key_changes``).
 """
 
 from __future__ import annotations
 
-from collections import deque
+from collections import OrderedDict, deque
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from nodedb.kv.keys import TIMESTAMP_MAX
+from nodedb.errors import SurelyNotCommitted
+from nodedb.kv.keys import PREFIX, TIMESTAMP_MAX
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-TRANSACTION_MOVES_MAX: Final = 4096
+TRANSACTION_MOVES_MAX: Final = 16384
 MOVES_MAX: Final = 65536
+TABLES_MAX: Final = 1024
+"""Forgotten moves of tables beyond so many count for all."""
 OTHER_TABLE: Final = b"\xff" * 8
 """In place of the new key of a row that has left its table: nobody follows it there (40001)."""
 
@@ -34,11 +36,38 @@ class RowMove(NamedTuple):
     """A row left its key: for another one, or (None) for good, though the key has a row again.
 
     ``undo`` is the length of the transaction's undo list before: a rollback to there takes it back.
+    After the first ``TRANSACTION_MOVES_MAX`` of a transaction, ``key`` is the prefix of a table's
+    rows, and stands for all further moves in that table.
     """
 
     undo: int
     key: bytes
     new_key: bytes | None
+
+
+def note_move(moves: list[RowMove], undo: int, key: bytes, new_key: bytes | None) -> None:
+    """Add to a transaction's moves."""
+    if len(moves) < TRANSACTION_MOVES_MAX:
+        moves.append(RowMove(undo, key, new_key))
+    elif unnoted_from(moves, key) is None:
+        moves.append(RowMove(undo, key[: PREFIX.size], None))
+
+
+def unnoted_from(moves: Sequence[RowMove], key: bytes) -> int | None:
+    """Return the length of the undo list from which on the moves in a key's table are not noted."""
+    for at in range(len(moves) - 1, TRANSACTION_MOVES_MAX - 1, -1):
+        if key.startswith(moves[at].key):
+            return moves[at].undo
+    return None
+
+
+def lost_track() -> SurelyNotCommitted:
+    """Return the error (40001) of a statement that cannot tell where a row is."""
+    return SurelyNotCommitted(
+        "could not serialize access due to concurrent update",
+        detail="A row may have got another key, which is not remembered.",
+        hint="The transaction might succeed if retried.",
+    )
 
 
 def follow_own(moves: Sequence[RowMove], key: bytes, undo: int) -> bytes | None:
@@ -74,8 +103,9 @@ class Moves:
     def __init__(self) -> None:
         self._by_key: dict[bytes, list[tuple[int, bytes | None]]] = {}
         self._order: deque[tuple[int, bytes]] = deque()
-        self.known_since = 0
-        """At or below this timestamp rows may have left their keys unnoted."""
+        self._unknown_until: OrderedDict[bytes, int] = OrderedDict()
+        """By table: at or below this timestamp rows may have left their keys unnoted."""
+        self._all_unknown_until = 0
 
     def record(self, moves: Sequence[RowMove], timestamp: int, oldest: int) -> None:
         """Take note of a transaction committed at ``timestamp``.
@@ -83,8 +113,8 @@ class Moves:
         What was committed up to ``oldest`` is forgotten: all who may ask began later.
         """
         self._forget(oldest)
-        if len(moves) >= TRANSACTION_MOVES_MAX:
-            self.known_since = max(self.known_since, timestamp)
+        for move in moves[TRANSACTION_MOVES_MAX:]:
+            self._doubt(move.key, timestamp)
         for key, new_key in net_moves(moves).items():
             self._by_key.setdefault(key, []).append((timestamp, new_key))
             self._order.append((timestamp, key))
@@ -96,6 +126,15 @@ class Moves:
         """
         return follow(self._by_key, key, timestamp, until)
 
+    def is_complete(self, key: bytes, timestamp: int) -> bool:
+        """Tell whether all moves above a timestamp in a key's table are remembered."""
+        until = self._unknown_until.get(key[: PREFIX.size], 0)
+        return max(until, self._all_unknown_until) <= timestamp
+
+    def __bool__(self) -> bool:
+        """Tell whether a row may have left its key."""
+        return bool(self._order or self._unknown_until)
+
     def __len__(self) -> int:
         """Return how many are remembered."""
         return len(self._order)
@@ -104,19 +143,27 @@ class Moves:
         order = self._order
         while order and (order[0][0] <= oldest or len(order) > MOVES_MAX):
             timestamp, key = order.popleft()
-            if timestamp > oldest:
-                self.known_since = max(self.known_since, timestamp)
+            self._doubt(key, timestamp)  # ``oldest`` leaves out transactions that are very old.
             known = self._by_key[key]
             del known[0]
             if not known:
                 del self._by_key[key]
+
+    def _doubt(self, key: bytes, timestamp: int) -> None:
+        tables, table = self._unknown_until, key[: PREFIX.size]
+        if tables.get(table, 0) < timestamp:
+            tables[table] = timestamp
+            tables.move_to_end(table)
+            if len(tables) > TABLES_MAX:
+                _, until = tables.popitem(last=False)
+                self._all_unknown_until = max(self._all_unknown_until, until)
 
 
 def net_moves(moves: Sequence[RowMove]) -> dict[bytes, bytes | None]:
     """Return where each row ended that had its key before the transaction, if not there."""
     origins: dict[bytes, bytes] = {}
     ends: dict[bytes, bytes | None] = {}
-    for _, key, new_key in moves:
+    for _, key, new_key in moves[:TRANSACTION_MOVES_MAX]:
         if key not in origins and key in ends:
             continue  # Its row has left before: this one was born in the transaction.
         origin = origins.pop(key, key)

@@ -352,7 +352,7 @@ class Part(DistributedTransaction):
     async def tell_moves(self, moves: Sequence[RowMove]) -> None:
         """Tell the leaders of keys where their rows go, ahead of the commit."""
         by_group: dict[int, list[tuple[bytes, bytes | None, int]]] = {}
-        if is_partial := len(moves) >= TRANSACTION_MOVES_MAX:
+        if is_partial := len(moves) > TRANSACTION_MOVES_MAX:
             by_group = {group_id: [] for group_id in self.lock_leases}
         for key, new_key in net_moves(moves).items():
             if (group_id := self.places.get(key, 0)) in self.lock_leases:

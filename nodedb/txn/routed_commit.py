@@ -24,10 +24,8 @@ from nodedb.kv.vshard_fences import written_vshards
 from nodedb.memory import STEP_BYTES
 from nodedb.txn import requests
 from nodedb.txn.change_commit import commit_change
-from nodedb.txn.key_changes import ANY_TABLE
 from nodedb.txn.large_buffer import LargeBuffer
 from nodedb.txn.leader_requests import FRESH_SECONDS
-from nodedb.txn.moves import TRANSACTION_MOVES_MAX
 from nodedb.txn.prepared_rows import LONG_BYTES
 from nodedb.txn.refusals import outcome_unknown
 from nodedb.txn.short_commit import ShortCommit
@@ -232,8 +230,6 @@ async def _commit_by_requests(
 
 
 def _with_changed_keys(transaction: Transaction) -> list[bytes]:
-    if len(transaction.moves) >= TRANSACTION_MOVES_MAX:
-        return [ANY_TABLE]
     return sorted({move.key[: PREFIX.size] for move in transaction.moves})
 
 

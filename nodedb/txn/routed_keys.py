@@ -17,7 +17,6 @@ from itertools import compress, islice, repeat
 from operator import gt, itemgetter
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.errors import SurelyNotCommitted
 from nodedb.kv.keys import PREFIX, TIMESTAMP_MAX, vshard_of, vshards_of_keys
 from nodedb.kv.lock_grants import BATCH_KEYS_MIN
 from nodedb.kv.locks import ROW_KEY_SHARE, ROW_UPDATE, LockOwner
@@ -28,7 +27,7 @@ from nodedb.txn.distributed import Version, gather, keys_by_group
 from nodedb.txn.large_buffer import PAYLOAD
 from nodedb.txn.leader_locks import LeaderLocks
 from nodedb.txn.local_groups import NotAtHand
-from nodedb.txn.moves import OTHER_TABLE, follow
+from nodedb.txn.moves import OTHER_TABLE, follow, lost_track
 from nodedb.txn.part import RowWait, interruptible
 from nodedb.txn.table_codec import IndexCodec, TableCodec, Values, former_values
 from nodedb.txn.transaction import Transaction
@@ -189,6 +188,10 @@ class RoutedKeys:
         left = self.part.left
         return key in left and self._found >= 0 and left[key][-1][0] > self._found
 
+    def has_changed(self, key: bytes) -> bool:
+        """Tell whether the row that was just waited for has got a new version meanwhile."""
+        return 0 <= self._found < self.newest_version(key)[0]
+
     # Requests
 
     async def acquire(self, key: bytes, mode: int, purpose: str) -> None:
@@ -262,11 +265,7 @@ class RoutedKeys:
             return
         asked = started(self.router.may_keys_have_changed(table, since))
         if await self.transaction.interrupts.wait(asked):
-            raise SurelyNotCommitted(
-                "could not serialize access due to concurrent update",
-                detail="A row may have got another key, which its group's leader does not know.",
-                hint="The transaction might succeed if retried.",
-            )
+            raise lost_track()
         part.vouched = table, since, until
 
     async def read_keys(self, places: Sequence[ShardedKey]) -> list[bytes | None]:

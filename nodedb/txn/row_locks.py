@@ -14,7 +14,7 @@ from __future__ import annotations
 from hashlib import blake2b
 from inspect import CO_COROUTINE, currentframe
 from operator import itemgetter
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from nodedb.fibers import own_fiber
 from nodedb.kv.keys import HEADER_BYTES, TIMESTAMP_MAX, index_prefix
@@ -22,13 +22,13 @@ from nodedb.kv.locks import ROW_KEY_SHARE, ROW_NO_KEY_UPDATE, ROW_SHARE_LOCK, RO
 from nodedb.lives.calls import started
 from nodedb.storage.long_values import HasLongValues
 from nodedb.txn.large_buffer import COMMAND, PAYLOAD
-from nodedb.txn.moves import OTHER_TABLE, follow, follow_own
+from nodedb.txn.moves import OTHER_TABLE, follow, follow_own, lost_track, unnoted_from
 from nodedb.txn.row_batches import BATCH_ROWS_MIN
 from nodedb.txn.table_codec import TableCodec, Values, codec_of
 from nodedb.txn.token_entries import value_encoder
 from nodedb.txn.transaction import COMMAND_MAX, Transaction
 from sql.catalog.keys import key_positions
-from sql.errors import LockNotAvailable, SerializationFailure
+from sql.errors import LockNotAvailable, ProgramLimitExceeded, SerializationFailure
 from sql.executor.store import LockedRow, LockStrength, WaitPolicy
 from sql.functions.long_calls import GIVING_UP, TakesLong
 
@@ -46,6 +46,7 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import Table
     from sql.types.base import Datum, Row, SqlType
 
+_Result = TypeVar("_Result")
 _DIGEST_BYTES: Final = 16
 STRENGTHS: Final[dict[str, int]] = {
     "key share": ROW_KEY_SHARE,
@@ -95,7 +96,10 @@ class RowLocks:
         self.contended = b"", 0
         """The key whose lock has stopped a write, and the mode that is wanted."""
         self.renewed: dict[bytes, tuple[int, bytes | None]] | None = None
-        """The newer versions that ``lock`` has handed out in place of those that were read."""
+        """The newer versions that ``lock`` has handed out in place of those that were read.
+
+        None until it has done that, or has waited for a row.
+        """
         self.xmins: dict[bytes, int | None] | None = None
         self._reads = reads
         self.timestamp = timestamp
@@ -293,7 +297,7 @@ class RowLocks:
                 table, key, mode, wait, purpose
             ):
                 locked.append(LockedRow(None, changed=True))
-            elif moves and self.where_now(key, purpose) != key:
+            elif moves and self._has_moved(key, mode, purpose):
                 locked.append(await self._lock_moved(table, key, mode, wait, purpose))
             else:
                 try:
@@ -353,7 +357,25 @@ class RowLocks:
         if wait == "nowait":
             raise LockNotAvailable(f'could not obtain lock on row in relation "{table.name}"')
         await self.acquire(key, mode, purpose)
+        routed = self._routed
+        has_waited = routed is None or routed.at_leaders is None or routed.has_changed(key)
+        if has_waited and self.renewed is None:
+            self.renewed = {}
         return True
+
+    def _has_moved(self, key: bytes, mode: int, purpose: str) -> bool:
+        """Tell whether a row that was just locked has left its key; 40001 if nobody knows."""
+        # A foreign key's check looks for its parent again by itself.
+        is_check = mode == ROW_KEY_SHARE and self.before_command == COMMAND_MAX
+        if not (
+            self._manager.moves.is_complete(key, self.timestamp)
+            or is_check
+            or self._transaction.is_snapshot
+            or key in self._transaction.writes
+            or self._versions.newest_version(key)[0] <= self.timestamp
+        ):
+            raise lost_track()
+        return self.where_now(key, purpose) != key
 
     def where_now(self, key: bytes, purpose: str) -> bytes | None:
         """Return the key that a row read under this one has now; None: it was deleted.
@@ -401,9 +423,10 @@ class RowLocks:
         if self._routed is not None and self._routed.at_leaders is not None:
             current = _on_own_fiber(self._routed.successor(encoded, since))
         else:
+            self._check_cursor_row(encoded, since)
             current = self._manager.moves.follow(encoded, since, self.timestamp)
         if current is not None:
-            current = follow_own(self._transaction.moves, current, undo)
+            current = self._follow_own(current, undo)
         if current is None or current in (encoded, OTHER_TABLE):
             return key if current == encoded else None
         payload = self.newest_payload(current)
@@ -411,6 +434,32 @@ class RowLocks:
             return codec.clustering_of(codec.decode_unfetched(payload))
         # The row is in another group: its key tells, unless it has a numeric or the like.
         return codec.clustering_in(current)
+
+    def _check_cursor_row(self, key: bytes, since: int) -> None:
+        """Raise 40001 if a row that was read at a timestamp may have left its key unnoted."""
+        if self._manager.moves.is_complete(key, since) or self._transaction.is_snapshot:
+            return
+        if self._routed is not None:
+            _on_own_fiber(self._look_up(key))
+        timestamp, payload = self._versions.newest_version(key)
+        if timestamp > since or (payload is None and key not in self._transaction.writes):
+            raise lost_track()
+
+    def _follow_own(self, key: bytes, undo: int) -> bytes | None:
+        """As ``follow_own``; ProgramLimitExceeded (54000) if the row may have moved unnoted."""
+        transaction = self._transaction
+        if key not in transaction.writes:
+            return key
+        current, unnoted = (
+            follow_own(transaction.moves, key, undo),
+            unnoted_from(transaction.moves, key),
+        )
+        if current and unnoted is not None and transaction.has_emptied(current, max(undo, unnoted)):
+            raise ProgramLimitExceeded(
+                "cannot follow the row of a cursor",
+                detail="The transaction has changed too many primary keys to remember them all.",
+            )
+        return current
 
     async def _lock_moved(
         self, table: Table, key: bytes, mode: int, wait: WaitPolicy, purpose: str
@@ -448,7 +497,8 @@ class RowLocks:
         """Compare a locked row with what the statement read.
 
         Raises SerializationFailure (40001) in a snapshot transaction that does not see the row as
-        it is now, unless KEY SHARE is wanted and the keys are the same.
+        it is now, unless KEY SHARE is wanted and the keys are the same. That lock is on the row as
+        it was read at every level, as long as the statement has not waited.
         """
         write = self._transaction.writes.get(key)
         if write is not None:
@@ -474,10 +524,9 @@ class RowLocks:
         is_same_view = self._routed is None or self.before_command != COMMAND_MAX
         if timestamp <= self.timestamp and is_same_view:
             return LockedRow(row if payload is not None else None, changed=payload is None)
+        if mode == ROW_KEY_SHARE and self.renewed is None and _has_same_keys(codec, row, payload):
+            return LockedRow(row, changed=False)
         self._note_renewed(key)
-        may_have_moved = self._manager.moves.known_since > self.timestamp
-        if payload is None and may_have_moved and codec.table.is_partition:
-            raise _moved_away()
         return LockedRow(None if payload is None else codec.decode(payload), changed=True)
 
     # Keys in use
@@ -564,7 +613,7 @@ class RowLocks:
         )
 
 
-def _on_own_fiber(work: Coroutine[Any, None, bytes | None]) -> bytes | None:
+def _on_own_fiber(work: Coroutine[Any, None, _Result]) -> _Result:
     """Await something amid a plain function of a statement.
 
     The short ways get TakesLong and decline: they have no timestamp, and maybe no fiber.

@@ -19,7 +19,7 @@ from sortedcontainers import SortedList  # type: ignore[import-untyped]  # ships
 
 from nodedb.memory import STEP_BYTES, UNLIMITED, NodeMemory
 from nodedb.txn.large_buffer import COMMAND, OLDER, PAYLOAD, BufferedWrite, KeyBatch, LargeBuffer
-from nodedb.txn.moves import TRANSACTION_MOVES_MAX, RowMove
+from nodedb.txn.moves import RowMove, note_move
 from nodedb.waiter import Interrupts
 from sql.errors import OutOfMemory, QueryCanceled
 
@@ -301,8 +301,14 @@ class Transaction:
 
     def note_move(self, undo: int, key: bytes, new_key: bytes | None) -> None:
         """Note that a row left its key; ``undo`` is the length of ``undo`` before that."""
-        if len(self.moves) < TRANSACTION_MOVES_MAX:
-            self.moves.append(RowMove(undo, key, new_key))
+        note_move(self.moves, undo, key, new_key)
+
+    def has_emptied(self, key: bytes, undo: int) -> bool:
+        """Tell whether it has taken a row from a key since its undo list was so long."""
+        write, depth = self.writes.get(key), 0
+        while write is not None and write[PAYLOAD]:
+            write, depth = write[OLDER], depth + 1
+        return write is not None and depth < self.undo[undo:].count(key)
 
     def limit(self, bytes_max: int) -> None:
         """Have it write so much at most from now on."""

@@ -65,6 +65,16 @@ def test_no_more_than_the_limit_is_kept() -> None:
     assert moves.follow(b"k%d" % last, last - 1) == b"n%d" % last
 
 
+def test_of_what_is_forgotten_the_table_is_remembered() -> None:
+    moves = Moves()
+    moves.record(moved((b"table1a", b"table1b")), 10, 0)
+    moves.record([], 20, 15)
+    assert moves
+    assert not moves.is_complete(b"table1c", 9)
+    assert moves.is_complete(b"table1c", 10)
+    assert moves.is_complete(b"table2a", 9)
+
+
 @pytest.mark.parametrize("seed", range(20))
 def test_followed_like_rows_in_a_dictionary(seed: int) -> None:
     """Random moves, deletions and insertions; each row knows who it is."""
