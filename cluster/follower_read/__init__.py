@@ -15,7 +15,8 @@ Limits and differences: Stale reads and AS OF SYSTEM TIME
 * AS OF SYSTEM TIME stands behind FROM, once in a statement, or in BEGIN, SET TRANSACTION and SET
   SESSION CHARACTERISTICS. It takes a timestamp, nanoseconds since 1970, a negative interval, or one
   of the two functions. Times count to the millisecond, by the clock of the metadata group's leader.
-  A time in the future is 22023, a write 25006.
+  A time in the future is 22023, a write 25006, and a time before the last 48 restarts or changes of
+  that leader 72000.
 * A table that was dropped since is not found. In the few milliseconds in which a transaction that
   creates and fills a table commits, a time chosen by hand may show it empty.
 * After a restart of a node by itself, what others committed beside a large commit counts as

@@ -22,6 +22,8 @@ COUNTER_MASK: Final = (1 << COUNTER_BITS) - 1
 PHYSICAL_BITS: Final = 46
 WINDOW_MS: Final = 3_000
 LEAD_MS_MAX: Final = 5_000
+START_SLOWNESS: Final = 16
+"""While the clock catches up with a new oracle, it goes so many times as fast."""
 
 
 def pack_timestamp(physical_ms: int, counter: int = 0) -> int:
@@ -44,6 +46,23 @@ class Allocation(NamedTuple):
     reserve_until: int | None
 
 
+class OracleStart(NamedTuple):
+    """At ``clock_ms`` an oracle began to give timestamps from ``first_ms`` on."""
+
+    clock_ms: int
+    first_ms: int
+
+    @property
+    def caught_up_ms(self) -> int:
+        """From this time on the timestamps follow the clock."""
+        return self.first_ms + (self.first_ms - self.clock_ms) // (START_SLOWNESS - 1) + 1
+
+    def place(self, clock_ms: int) -> int:
+        """Return the lowest timestamp that the oracle gives at a time of the clock, or later."""
+        passed = pack_timestamp(clock_ms - self.clock_ms) // START_SLOWNESS
+        return max(pack_timestamp(self.first_ms) + passed, pack_timestamp(clock_ms))
+
+
 class TimestampOracle:
     """Hands out timestamps.
 
@@ -63,6 +82,14 @@ class TimestampOracle:
         # The highest wall time so far. The window's end counts as seen, for the clock may be an
         # hour behind it, and that must not stop anybody.
         self._seen = pack_timestamp(physical_ms(reserved_until))
+        self._start = OracleStart(0, 0)
+        self._caught_up_ms = 0
+
+    def start_at(self, now_ms: int) -> OracleStart:
+        """Have the timestamps tell the time from now on, even while they are ahead of the clock."""
+        self._start = OracleStart(now_ms, max(physical_ms(self.last + COUNTER_MASK), now_ms))
+        self._caught_up_ms = self._start.caught_up_ms
+        return self._start
 
     def allocate(self, now_ms: int, count: int = 1) -> Allocation:
         """Return the first of the next ``count`` timestamps.
@@ -73,6 +100,8 @@ class TimestampOracle:
         timestamp = now_ms << COUNTER_BITS
         if timestamp > self._seen:  # noqa: PLR1730  max() costs four times as much
             self._seen = timestamp
+        if now_ms < self._caught_up_ms:
+            timestamp = self._start.place(now_ms)
         if timestamp <= self.last:
             timestamp = self.last + 1
         self.last = timestamp + count - 1

@@ -37,6 +37,8 @@ YIELDS_BECAUSE: Final = "yields_because"
 """Why a node would rather have others lead (``nodedb.member.yielding``)."""
 TIMESTAMPS_AHEAD: Final = "timestamps_ahead"
 """How timestamps went on after a clock was ahead (``cluster.metadata.time_line``)."""
+ORACLE_STARTS: Final = "oracle_starts"
+"""When oracles began ahead of the clock (``cluster.metadata.oracle_starts``)."""
 LACKS_PROCESSOR: Final = "lacks_processor"
 """What a node says of itself that gets too little time (``nodedb.member.processor``)."""
 PROMISES_VERSION: Final = 5
@@ -44,7 +46,14 @@ PROMISES_VERSION: Final = 5
 as the voters say, not as all are supposed to have it."""
 BACKUP_SLOT: Final = "backup_slot"
 """The replication slot of the cluster's own archiver (``nodedb.cron.backups``)."""
-WRITTEN_BY_NODES: Final = (YIELDS_BECAUSE, TIMESTAMPS_AHEAD, LACKS_PROCESSOR, MACHINE, BACKUP_SLOT)
+WRITTEN_BY_NODES: Final = (
+    YIELDS_BECAUSE,
+    TIMESTAMPS_AHEAD,
+    ORACLE_STARTS,
+    LACKS_PROCESSOR,
+    MACHINE,
+    BACKUP_SLOT,
+)
 """Nobody else sets or resets these, and they are not listed."""
 SYSTEM_PREFIX: Final = "system:"
 """Before the name of a session variable: its default, as ALTER SYSTEM has written it."""

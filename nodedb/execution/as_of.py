@@ -6,7 +6,8 @@ variable ``nodedb.as_of_system_time`` for all transactions of a session. What ma
 
 Times are those of the timestamp oracle, to the millisecond; it follows the wall clock of the node
 that leads the metadata group, or a line of its own after that was ahead
-(``cluster.metadata.time_line``). A node whose replicas have the time closed answers by itself
+(``cluster.metadata.time_line``) or the oracle has begun ahead of it
+(``cluster.metadata.oracle_starts``). A node whose replicas have the time closed answers by itself
 (``nodedb.gateway.stale_reads``). Elsewhere the leader does: it waits for commits on their way that
 may come to lie below the time, and refuses one that is still to come (PROTOCOL rule 12).
 """
@@ -17,6 +18,7 @@ from typing import TYPE_CHECKING, Final
 
 from cluster.follower_read import BoundedStaleness
 from cluster.metadata.oracle import LEAD_MS_MAX, WINDOW_MS, pack_timestamp, physical_ms
+from cluster.metadata.oracle_starts import oracle_starts_of
 from cluster.metadata.time_line import time_line_of
 from nodedb.execution import admission
 from nodedb.gateway.stale_reads import AsOf
@@ -26,6 +28,7 @@ from sql.errors import (
     ActiveSqlTransaction,
     FeatureNotSupported,
     InvalidParameterValue,
+    SnapshotTooOld,
 )
 from sql.types.calendar import UNIX_EPOCH_USECS
 from sql.types.catalog import TIMESTAMPTZ
@@ -55,19 +58,25 @@ def text_of(session: SessionContext, statement: Statement | None) -> str:
 
 def wanted(session: SessionContext, statement: Statement | None) -> AsOf | BoundedStaleness | None:
     """Return the same as a value, None for the present. Raises 22023."""
+    asked = _asked(session, statement)
+    return AsOf(_place(session, asked.timestamp)) if isinstance(asked, AsOf) else asked
+
+
+def _asked(session: SessionContext, statement: Statement | None) -> AsOf | BoundedStaleness | None:
+    """Return what ``wanted`` does, with a time as the clock has it."""
     text = text_of(session, statement)
-    if not text:
-        return None
-    now_us = session.node.clock.wall_us()
-    as_of = read_time(text, now_us, session.settings.format)
-    if isinstance(as_of, BoundedStaleness):
-        return as_of
+    return read_time(text, session.node.clock.wall_us(), session.settings.format) if text else None
+
+
+def _place(session: SessionContext, time: int) -> int:
+    """Return where a time of the clock lies among the timestamps, if this node can tell."""
     cluster = session.node.metadata.cluster
-    line = time_line_of(cluster)
-    ahead_ms = physical_ms(cluster.timestamp_window) - line.at(now_us // 1000)
+    line, starts = time_line_of(cluster), oracle_starts_of(cluster)
+    ahead_ms = physical_ms(cluster.timestamp_window) - line.at(session.node.clock.wall_us() // 1000)
     if ahead_ms > CLOCKS_AGREE_MS and not (cluster.has_lives or session.leadership.leader_term):
-        return AsOf(FOR_THE_LEADER)  # By its clock, not by this node's, which differs.
-    return AsOf(line.timestamp(as_of.timestamp))
+        return FOR_THE_LEADER  # By its clock, not by this node's, which differs.
+    time = line.timestamp(time)
+    return starts.timestamp(time) if starts.knows(physical_ms(time)) else FOR_THE_LEADER
 
 
 async def enter(session: SessionContext, statement: Statement | None) -> None:
@@ -75,7 +84,7 @@ async def enter(session: SessionContext, statement: Statement | None) -> None:
 
     Errors: 22023 bad, or in the future; 25001 too late in its block; 0A000.
     """
-    as_of = wanted(session, statement)
+    as_of = _asked(session, statement)
     if as_of is None:
         return
     is_query = not isinstance(statement, (u.Begin, u.SetTransaction))
@@ -105,17 +114,25 @@ def forbid_writes(session: SessionContext) -> None:
     session.block.follow_isolation()
 
 
-async def _settle(session: SessionContext, timestamp: int) -> int:
+async def _settle(session: SessionContext, time: int) -> int:
     """Return where to read for a time, once nothing can be committed up to there any more."""
     manager = session.node.transactions
     if manager.timestamps.is_ahead:
         await manager.timestamps.ready(session.interrupts)
     await manager.catch_up(session.interrupts)
+    # Only now is the start of the present oracle surely known here.
+    cluster, timestamp = session.node.metadata.cluster, _place(session, time)
+    if not oracle_starts_of(cluster).knows(time_line_of(cluster).at(physical_ms(time))):
+        raise SnapshotTooOld(
+            "snapshot too old",
+            detail="The leader of the metadata group has changed too often since that time.",
+        )
     newest = manager.recent_timestamp()
     if manager.timestamps.gaps.owner:
         newest = manager.timestamps.newest
     if timestamp > newest:
-        asked, now = (_shown(session, each) for each in (timestamp, newest))
+        clock = pack_timestamp(session.node.clock.wall_us() // 1000)
+        asked, now = (_shown(session, each) for each in (time, min(newest, clock)))
         raise InvalidParameterValue(
             f"AS OF SYSTEM TIME: cannot specify timestamp in the future ({asked} > {now})"
         )

@@ -3,7 +3,8 @@
 Whoever leads looks once a second: if the newest timestamp is ahead of the clock by more than they
 may count on by themselves, the clock was ahead once and is right again, or has been set back. From
 then on timestamps follow a line of their own (``cluster.metadata.time_line``), which the metadata
-group remembers. Every node also notices when its own clock is set.
+group remembers. So it does when a new oracle begins a little ahead of the clock
+(``cluster.metadata.oracle_starts``). Every node also notices when its own clock is set.
 """
 
 from __future__ import annotations
@@ -14,7 +15,8 @@ from typing import TYPE_CHECKING, Final
 from cluster.ids import METADATA_GROUP
 from cluster.metadata.command import Setting, encode_command
 from cluster.metadata.oracle import LEAD_MS_MAX, physical_ms
-from cluster.metadata.settings import TIMESTAMPS_AHEAD
+from cluster.metadata.oracle_starts import oracle_starts_of
+from cluster.metadata.settings import ORACLE_STARTS, TIMESTAMPS_AHEAD
 from cluster.metadata.time_line import time_line_of
 
 if TYPE_CHECKING:
@@ -28,6 +30,8 @@ _LOGGER: Final = logging.getLogger("nodedb.timestamps")
 LOOK_SECONDS: Final = 1.0
 SET_SECONDS: Final = 5.0
 """A clock that has moved so much more, or less, than time has passed was set."""
+START_LEAD_MS_MAX: Final = 2 * LEAD_MS_MAX
+"""An oracle that begins further ahead is left to the line, which surely takes a step then."""
 
 
 class Timekeeping:
@@ -52,6 +56,11 @@ class Timekeeping:
         self._offset_us = self._offset()
         metadata.on_cluster_change.append(self._follow)
         self._follow(metadata.cluster)
+        self._starts = ""
+        """What the metadata group has to remember because of this node's last oracle."""
+        transactions.timestamps.on_reset = self._note_start
+        if transactions.leader_term:
+            self._note_start()
 
     def run(self) -> None:
         """Look again and again."""
@@ -82,6 +91,21 @@ class Timekeeping:
         text = line_clock.line.text()
         if text != self._known:
             self._propose(Setting(0, TIMESTAMPS_AHEAD, text))
+        elif self._starts and self._starts != self._metadata.cluster.setting(ORACLE_STARTS):
+            self._propose(Setting(0, ORACLE_STARTS, self._starts))
+
+    def _note_start(self) -> None:
+        """Log a new oracle's start ahead of its first window (PROTOCOL rule 87)."""
+        timestamps, now_ms = self._transactions.timestamps, self._line_clock.wall_us() // 1000
+        starts, lead_ms = (
+            oracle_starts_of(self._metadata.cluster),
+            physical_ms(timestamps.newest) - now_ms,
+        )
+        self._starts = ""
+        if lead_ms <= START_LEAD_MS_MAX and (lead_ms > 0 or not starts.are_over(now_ms)):
+            self._starts = starts.with_start(timestamps.start_oracle()).text()
+            command = Setting(0, ORACLE_STARTS, self._starts)
+            self._transactions.replicator.propose(METADATA_GROUP, encode_command(command), command)
 
     def _offset(self) -> int:
         return self._real.wall_us() - round(self._real.monotonic() * 1_000_000)

@@ -28,7 +28,7 @@ from sql.errors import DiskFull
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from cluster.metadata.oracle import TimestampOracle
+    from cluster.metadata.oracle import OracleStart, TimestampOracle
     from nodedb.clock import Clock
     from nodedb.kv.replicator import Replicator
     from nodedb.schedule import Schedule
@@ -76,6 +76,8 @@ class LocalTimestamps:
         """The last window was refused for that: ``sample`` gives none until there is room."""
         self._followers: list[Waiter[None]] = []
         self.gaps = TimestampGaps()
+        self.on_reset: Callable[[], None] = lambda: None
+        """Told of a new oracle, before that gives a timestamp or asks for a window."""
         self.wait_count = 0
         """Commits that had to wait for the clock."""
 
@@ -92,7 +94,12 @@ class LocalTimestamps:
         """Go on with the oracle of a new leader; a window asked for by the old one is void."""
         self._oracle = oracle
         self._raising = 0
+        self.on_reset()
         self._tell_followers(leader_has_changed)
+
+    def start_oracle(self) -> OracleStart:
+        """See ``TimestampOracle.start_at``."""
+        return self._oracle.start_at(self._clock.wall_us() // 1000)
 
     def allocate(self, count: int = 1) -> int:
         """Return the first of ``count`` timestamps in a row, above all earlier ones.

@@ -1,0 +1,39 @@
+"""A time of the clock divides the timestamps, also of oracles that began ahead of the clock."""
+
+from __future__ import annotations
+
+import random
+
+import pytest
+
+from cluster.metadata.oracle import OracleStart, TimestampOracle, pack_timestamp
+from cluster.metadata.oracle_starts import STARTS_MAX, OracleStarts, read_oracle_starts
+from cluster.metadata.settings import ORACLE_STARTS
+from cluster.metadata.state import SETTING_BYTES_MAX
+
+NOW = 1_700_000_000_000
+
+
+@pytest.mark.parametrize("seed", range(10))
+def test_what_was_given_before_a_time_lies_below_its_place(seed: int) -> None:
+    chance, now_ms = random.Random(seed), NOW
+    oracle, starts = TimestampOracle(pack_timestamp(1)), OracleStarts()
+    given = []
+    for _ in range(200):
+        now_ms += chance.choice((1, 1, 5, 300, 2000))
+        if chance.random() < 0.15:
+            oracle = TimestampOracle(oracle.reserved_until)
+            starts = read_oracle_starts(starts.with_start(oracle.start_at(now_ms)).text())
+        if chance.random() < 0.7:
+            given.append((now_ms, oracle.allocate(now_ms, chance.randint(1, 1000)).timestamp))
+    for at_ms, timestamp in given:
+        places = [starts.timestamp(pack_timestamp(ms)) for ms in (at_ms - 1, at_ms + 1)]
+        assert places[0] < timestamp <= places[1]
+
+
+def test_times_before_the_starts_that_are_kept_are_unknown() -> None:
+    starts = OracleStarts()
+    for number in range(STARTS_MAX + 1):
+        starts = starts.with_start(OracleStart(NOW + number, NOW + number + 10_000))
+    assert (starts.knows(NOW), starts.knows(NOW + 1)) == (False, True)
+    assert len(ORACLE_STARTS + starts.text()) <= SETTING_BYTES_MAX
