@@ -52,6 +52,11 @@ class _Printer(QueryPrinter):
     def expressions(self, nodes: tuple[q.Expression, ...]) -> str:
         return ", ".join([self.expression(node) for node in nodes])
 
+    def operand(self, node: q.Expression, parent: q.Expression, *, is_left: bool = False) -> str:
+        """Print what stands beside an operator or key word, where precedence counts."""
+        del parent, is_left  # Here every operator brings its own parentheses.
+        return self.expression(node)
+
     def subquery(self, query: q.Query) -> str:
         return f"({self.statement(query, self.level + 1)})"
 
@@ -118,60 +123,60 @@ class _Printer(QueryPrinter):
         if name == "-" and isinstance(node.operand, q.IntegerLiteral | q.NumericLiteral):
             # Written bare, the sign would become part of the literal.
             name = "OPERATOR(-)"
-        return f"({name} {self.expression(node.operand)})"
+        return f"({name} {self.operand(node.operand, node)})"
 
     def binary(self, node: q.BinaryOp) -> str:
-        left, right = self.expression(node.left), self.expression(node.right)
+        left, right = self.operand(node.left, node, is_left=True), self.operand(node.right, node)
         return f"({left} {self.operator(node.operator)} {right})"
 
     def conjunction(self, node: q.And) -> str:
-        return f"({' AND '.join(map(self.expression, node.operands))})"
+        return f"({' AND '.join(self.operand(item, node) for item in node.operands)})"
 
     def disjunction(self, node: q.Or) -> str:
-        return f"({' OR '.join(map(self.expression, node.operands))})"
+        return f"({' OR '.join(self.operand(item, node) for item in node.operands)})"
 
     def negation(self, node: q.Not) -> str:
-        return f"(NOT {self.expression(node.operand)})"
+        return f"(NOT {self.operand(node.operand, node)})"
 
     def is_null(self, node: q.IsNull) -> str:
-        return f"({self.expression(node.operand)} IS {'NOT ' if node.negated else ''}NULL)"
+        return f"({self.operand(node.operand, node)} IS {'NOT ' if node.negated else ''}NULL)"
 
     def boolean_test(self, node: q.BooleanTest) -> str:
         test = f"IS {'NOT ' if node.negated else ''}{node.value.upper()}"
-        return f"({self.expression(node.operand)} {test})"
+        return f"({self.operand(node.operand, node)} {test})"
 
     def distinct(self, node: q.IsDistinctFrom) -> str:
         word = "IS NOT DISTINCT FROM" if node.negated else "IS DISTINCT FROM"
-        return f"({self.expression(node.left)} {word} {self.expression(node.right)})"
+        return f"({self.operand(node.left, node)} {word} {self.operand(node.right, node)})"
 
     def between(self, node: q.Between) -> str:
         word = (
             ("NOT " if node.negated else "") + "BETWEEN" + (" SYMMETRIC" if node.symmetric else "")
         )
-        low, high = self.expression(node.low), self.expression(node.high)
-        return f"({self.expression(node.operand)} {word} {low} AND {high})"
+        low, high = self.operand(node.low, node), self.operand(node.high, node)
+        return f"({self.operand(node.operand, node)} {word} {low} AND {high})"
 
     def like(self, node: q.Like) -> str:
         word = "SIMILAR TO" if node.kind == "similar" else node.kind.upper()
-        escape = f" ESCAPE {self.expression(node.escape)}" if node.escape else ""
+        escape = f" ESCAPE {self.operand(node.escape, node)}" if node.escape else ""
         negated = "NOT " if node.negated else ""
-        operand, pattern = self.expression(node.operand), self.expression(node.pattern)
+        operand, pattern = self.operand(node.operand, node), self.operand(node.pattern, node)
         return f"({operand} {negated}{word} {pattern}{escape})"
 
     def in_list(self, node: q.InList) -> str:
         word = "NOT IN" if node.negated else "IN"
-        return f"({self.expression(node.operand)} {word} ({self.expressions(node.items)}))"
+        return f"({self.operand(node.operand, node)} {word} ({self.expressions(node.items)}))"
 
     def in_subquery(self, node: q.InSubquery) -> str:
         word = "NOT IN" if node.negated else "IN"
-        return f"({self.expression(node.operand)} {word} {self.subquery(node.query)})"
+        return f"({self.operand(node.operand, node)} {word} {self.subquery(node.query)})"
 
     def quantified(self, node: q.QuantifiedComparison) -> str:
-        left = f"{self.expression(node.left)} {self.operator(node.operator)}"
+        left = f"{self.operand(node.left, node)} {self.operator(node.operator)}"
         return f"({left} {node.quantifier.upper()} ({self.expression(node.array)}))"
 
     def quantified_subquery(self, node: q.QuantifiedSubquery) -> str:
-        left = f"{self.expression(node.left)} {self.operator(node.operator)}"
+        left = f"{self.operand(node.left, node)} {self.operator(node.operator)}"
         return f"({left} {node.quantifier.upper()} {self.subquery(node.query)})"
 
     def cast(self, node: q.TypeCast) -> str:
@@ -183,7 +188,7 @@ class _Printer(QueryPrinter):
 
     def collate(self, node: q.Collate) -> str:
         name = ".".join(map(quote_identifier, node.collation))
-        return f"({self.expression(node.operand)} COLLATE {name})"
+        return f"({self.operand(node.operand, node)} COLLATE {name})"
 
     # --- sub-queries and constructors ---
 
@@ -352,15 +357,20 @@ class _Printer(QueryPrinter):
 
     def is_normalized(self, node: q.FunctionCall) -> str:
         form = f"{self._form(node.args[1])} " if len(node.args) == 2 else ""
-        return f"({self.expression(node.args[0])} IS {form}NORMALIZED)"
+        return f"({self.operand(node.args[0], node)} IS {form}NORMALIZED)"
 
     def at_time_zone(self, node: q.FunctionCall) -> str:
         zone, source = node.args
-        return f"({self.expression(source)} AT TIME ZONE {self.expression(zone)})"
+        return f"({self.operand(source, node)} AT TIME ZONE {self.operand(zone, node)})"
 
     def overlaps(self, node: q.FunctionCall) -> str:
         left, right = self.expressions(node.args[:2]), self.expressions(node.args[2:])
         return f"(({left}) OVERLAPS ({right}))"
+
+    def xml(self, node: q.FunctionCall) -> str:
+        if node.name[-1] == "is_document":
+            return f"({self.operand(node.args[0], node)} IS DOCUMENT)"
+        return xml_text(self.expression, node)
 
     def grouping(self, node: q.FunctionCall) -> str:
         return f"GROUPING({self.expressions(node.args)})"
@@ -377,7 +387,7 @@ _SYNTAXES: Final[dict[str, Callable[[_Printer, q.FunctionCall], str]]] = {
     "at_time_zone": _Printer.at_time_zone,
     "overlaps": _Printer.overlaps,
     "grouping": _Printer.grouping,
-    "xml": lambda printer, node: xml_text(printer.expression, node),
+    "xml": _Printer.xml,
     "xmlexists": lambda printer, node: f"XMLEXISTS({passing_text(printer.expression, node.args)})",
 }
 _METHODS: Final[dict[type[Node], Callable[[_Printer, Any], str]]] = {

@@ -50,90 +50,39 @@ def deparse_indented(expression: q.Expression, *, bare: bool, is_in_clause: bool
 
 
 class _PrettyPrinter(_Printer):
-    """Prints bare; ``_inside`` adds parentheses where the parent asks for them."""
+    """Prints bare; ``operand`` adds parentheses where the parent asks for them."""
 
     is_bare = True
 
     def expression(self, node: q.Expression) -> str:
         text = _PRETTY_METHODS[type(node)](self, node)
-        is_wrapped = isinstance(node, _WRAPPED) or _is_document_test(node)
-        if is_wrapped and text.startswith("(") and text.endswith(")"):
+        if is_operation(node) and text.startswith("(") and text.endswith(")"):
             return text[1:-1]
         return text
 
-    def _inside(self, node: q.Expression, parent: q.Expression) -> str:
+    def operand(self, node: q.Expression, parent: q.Expression, *, is_left: bool = False) -> str:
         text = self.expression(node)
-        return text if _is_simple(node, parent) else f"({text})"
+        return text if _is_simple(node, parent, is_left=is_left) else f"({text})"
 
     def _join(self, item: q.JoinRef) -> str:
         whole = super()._join(item)
-        if item.alias is not None:
-            return whole
-        text = whole[1:-1]
-        if isinstance(item.right, q.JoinRef) and item.right.alias is None:
-            right = self._from_item(item.right)
-            return text.replace(right, f"({right})", 1)
-        return text
+        return whole[1:-1] if item.alias is None else whole
 
-    def unary(self, node: q.UnaryOp) -> str:
-        if isinstance(node.operand, q.IntegerLiteral | q.NumericLiteral):
-            return super().unary(node)
-        return f"({self.operator(node.operator)} {self._inside(node.operand, node)})"
-
-    def binary(self, node: q.BinaryOp) -> str:
-        left, right = self._inside(node.left, node), self._inside(node.right, node)
-        return f"({left} {self.operator(node.operator)} {right})"
-
-    def conjunction(self, node: q.And) -> str:
-        return f"({' AND '.join(self._inside(item, node) for item in node.operands)})"
-
-    def disjunction(self, node: q.Or) -> str:
-        return f"({' OR '.join(self._inside(item, node) for item in node.operands)})"
-
-    def negation(self, node: q.Not) -> str:
-        return f"(NOT {self._inside(node.operand, node)})"
-
-    def is_null(self, node: q.IsNull) -> str:
-        return f"({self._inside(node.operand, node)} IS {'NOT ' if node.negated else ''}NULL)"
-
-    def boolean_test(self, node: q.BooleanTest) -> str:
-        test = f"IS {'NOT ' if node.negated else ''}{node.value.upper()}"
-        return f"({self._inside(node.operand, node)} {test})"
-
-    def distinct(self, node: q.IsDistinctFrom) -> str:
-        word = "IS NOT DISTINCT FROM" if node.negated else "IS DISTINCT FROM"
-        return f"({self._inside(node.left, node)} {word} {self._inside(node.right, node)})"
-
-    def quantified(self, node: q.QuantifiedComparison) -> str:
-        left = f"{self._inside(node.left, node)} {self.operator(node.operator)}"
-        return f"({left} {node.quantifier.upper()} ({self.expression(node.array)}))"
+    def _joined(self, item: q.FromItem) -> str:
+        return super()._join(item) if isinstance(item, q.JoinRef) else self._from_item(item)
 
     def cast(self, node: q.TypeCast) -> str:
-        operand = self._inside(node.operand, node)
-        return f"{operand}::{type_name_text(node.type_name)}"
-
-    def between(self, node: q.Between) -> str:
-        word = (
-            ("NOT " if node.negated else "") + "BETWEEN" + (" SYMMETRIC" if node.symmetric else "")
-        )
-        low, high = self._inside(node.low, node), self._inside(node.high, node)
-        return f"({self._inside(node.operand, node)} {word} {low} AND {high})"
-
-    def like(self, node: q.Like) -> str:
-        word = "SIMILAR TO" if node.kind == "similar" else node.kind.upper()
-        escape = f" ESCAPE {self._inside(node.escape, node)}" if node.escape else ""
-        negated = "NOT " if node.negated else ""
-        operand, pattern = self._inside(node.operand, node), self._inside(node.pattern, node)
-        return f"({operand} {negated}{word} {pattern}{escape})"
-
-    def in_list(self, node: q.InList) -> str:
-        word = "NOT IN" if node.negated else "IN"
-        return f"({self._inside(node.operand, node)} {word} ({self.expressions(node.items)}))"
+        return f"{self.operand(node.operand, node)}::{type_name_text(node.type_name)}"
 
 
 _PRETTY_METHODS: Final[dict[type, Callable[[Any, Any], str]]] = {
     kind: getattr(_PrettyPrinter, method.__name__) for kind, method in _METHODS.items()
 }
+
+
+def is_operation(node: q.Expression) -> bool:
+    """Tell whether only the plain printer puts parentheses around an expression."""
+    return isinstance(node, _WRAPPED) or _is_document_test(node)
 
 
 def _is_document_test(node: q.Expression) -> bool:
@@ -143,10 +92,10 @@ def _is_document_test(node: q.Expression) -> bool:
     )
 
 
-def _is_simple(node: q.Expression, parent: q.Expression) -> bool:
+def _is_simple(node: q.Expression, parent: q.Expression, *, is_left: bool) -> bool:
     """Tell whether a node can stand in its parent without parentheses."""
     if isinstance(node, q.BinaryOp) and isinstance(parent, q.BinaryOp):
-        return _is_lower(node, parent)
+        return _is_lower(node, parent, is_left=is_left)
     if isinstance(node, q.And | q.Not):
         return isinstance(parent, q.And | q.Or)
     if isinstance(node, q.Or):
@@ -155,12 +104,10 @@ def _is_simple(node: q.Expression, parent: q.Expression) -> bool:
         node
     ):
         return isinstance(parent, _BOOLEANS)
-    if isinstance(node, q.FunctionCall) and node.syntax in ("at_time_zone", "is_normalized"):
-        return True
     return not isinstance(node, _WRAPPED)
 
 
-def _is_lower(node: q.BinaryOp, parent: q.BinaryOp) -> bool:
+def _is_lower(node: q.BinaryOp, parent: q.BinaryOp, *, is_left: bool) -> bool:
     """Tell whether an arithmetic operator binds tighter than its parent.
 
     Or as tight, and stands left.
@@ -171,4 +118,4 @@ def _is_lower(node: q.BinaryOp, parent: q.BinaryOp) -> bool:
     if own in _HIGH and outer in _LOW:
         return True
     same = (own in _HIGH and outer in _HIGH) or (own in _LOW and outer in _LOW)
-    return same and node is parent.left
+    return same and is_left

@@ -306,7 +306,7 @@ class QueryPrinter:
 
     def _join(self, item: q.JoinRef) -> str:
         word = ("NATURAL " if item.natural else "") + _JOINS[item.kind]
-        text = self._from_item(item.left) + self._clause(f"{word} {self._from_item(item.right)}", 5)
+        text = self._from_item(item.left) + self._clause(f"{word} {self._joined(item.right)}", 5)
         if item.condition is not None:
             condition = self.expression(item.condition)
             text += f" ON ({condition})" if self.pretty and not self.is_bare else f" ON {condition}"
@@ -316,6 +316,10 @@ class QueryPrinter:
         elif item.kind != "cross" and not item.natural:
             text += " ON TRUE"
         return f"({text})" + (f" {self._alias(item.alias)}" if item.alias else "")
+
+    def _joined(self, item: q.FromItem) -> str:
+        """Print the right side of a join."""
+        return self._from_item(item)
 
     def _function(self, item: q.FunctionRef) -> str:
         calls = self.expressions(item.calls)

@@ -45,11 +45,9 @@ def passing_text(show: Show, args: Sequence[q.Expression]) -> str:
 
 
 def xml_text(show: Show, node: q.FunctionCall) -> str:
-    """Write any form but XMLEXISTS, whose arguments are a function's."""
+    """Write any form but IS DOCUMENT, and XMLEXISTS, whose arguments are a function's."""
     form, args = node.name[-1], node.args
     match form:
-        case "is_document":
-            return f"({show(args[0])} IS DOCUMENT)"
         case "xmlelement":
             end = 2 + 2 * _word(args[1])
             attributes = [f"XMLATTRIBUTES({_named(show, args[2:end])})"] if args[2:end] else []

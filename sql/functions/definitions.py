@@ -4,9 +4,10 @@ Source: PostgreSQL docs, "System Catalog Information Functions".
 """
 
 from functools import lru_cache
+from typing import Final
 
 from sql.ast.deparse_names import quote_identifier, quote_literal, quotes_all
-from sql.ast.deparse_pretty import deparse_indented
+from sql.ast.deparse_pretty import deparse_indented, is_operation
 from sql.ast.query import (
     Coalesce,
     ColumnRef,
@@ -31,6 +32,8 @@ from sql.functions.reg import RegResolver
 from sql.functions.stored_text import check_text, shown, statement_text, tree_text
 from sql.parser import parse_statements
 from sql.types.catalog import REGCLASS
+
+_BARE_KEYS: Final = (FunctionCall, ColumnRef, Coalesce, MinMax, NullIf)
 
 
 def _column_list(table: Table, positions: tuple[int, ...]) -> str:
@@ -156,7 +159,7 @@ def key_text(
     """
     if key.expression is None:
         text = quote_identifier(table.columns[key.position].name)
-    elif isinstance(key.expression, FunctionCall | ColumnRef | Coalesce | MinMax | NullIf):
+    elif isinstance(key.expression, _BARE_KEYS) and not is_operation(key.expression):
         text = tree_text(key.expression, bare=pretty)
     else:
         text = f"({tree_text(key.expression, bare=pretty)})"
