@@ -65,6 +65,11 @@ $(VENV)/.runnable: pyproject.toml
 	$(call install,.)
 	@touch $@
 
+# DuckDB as a client is another release than the one in the virtual environment. Without it its tests are skipped.
+$(VENV)/duckdb-client: tests/clients/duckdb-requirements.txt | $(VENV)/.installed
+	@rm -rf $@
+	-$(BIN)/python -m pip --disable-pip-version-check install --quiet --no-deps --only-binary :all: --target $@ -r $<
+
 # pytest rewrites the asserts of a test file once, and caches the result. In a fresh clone every worker
 # would do that for all files, so two processes do half each beforehand. The real run reports errors.
 $(VENV)/.collected: $(VENV)/.installed
@@ -79,7 +84,7 @@ run: runtime ## Start a node in the foreground (data in node-data/, no passwords
 test: $(VENV)/.collected ## What to run before a commit: unit, golden, property, corpus, isolation, simulation, smoke
 	$(TESTING) --tier=quick $(ARGS)
 
-test-e2e: setup ## Clients, drivers, commands and the manual on real nodes; ON=cluster
+test-e2e: setup $(VENV)/duckdb-client ## Clients, drivers, commands and the manual on real nodes; ON=cluster
 	$(TESTING) --tier=e2e $(ARGS)
 
 test-cluster: setup ## Clusters of several shapes, kills and other faults

@@ -66,7 +66,8 @@ async def range_size(
             count = ended.value
             break
         await let_others_run()
-    return RangeSize(round(count), round(count * key_bytes + scales.value_bytes))
+    # Among many deleted keys a sample may miss all others, and tools skip a table of size 0.
+    return RangeSize(round(count), max(1, round(count * key_bytes + scales.value_bytes)))
 
 
 def first_key_bytes(space: Space, prefix: bytes) -> float:

@@ -19,16 +19,21 @@ Limits and differences: System columns
 * ``cmin`` and ``cmax`` count the statements of the own transaction, those that only read too; for
   others' rows they are 0.
 * Whoever sees a ``ctid`` can work the key out, also through a view that hides that.
-* A ``ctid`` names no page: blocks are not counted from 0, and ``(0,1)`` is no row. Tools that
-  divide a table by ranges of pages find nothing in them.
-* Unless the key is one ``smallint`` or ``integer``, the block is far above 32 bits. Such a value
-  has no binary form (22003): drivers that ask for that need ``ctid::text``.
+* A ``ctid`` names no page, and ``ctid = '(0,1)'`` finds no row. Where ``<``, ``<=``, ``>``, ``>=``
+  or BETWEEN compares the column itself with the address of a page, all rows count as being on page
+  0. Ranges of pages therefore give each row once, all in the first range; the others read nothing.
+  A ``ctid`` that a view or a sub-query has passed on is compared as the value that it shows.
+* A ``ctid`` has a binary form only if the key is one integer from -2^31 to 2^44 - 1 (else 22003):
+  drivers that ask for that need ``ctid::text``. DuckDB updates and deletes only such rows.
 * ``ctid = value`` finds its row by the key. So do ``IN`` and ``= ANY`` if the key has one column,
-  and ranges and ORDER BY if it is one integer or the hidden one. Other conditions, and all on a
-  table with partitions or heirs, read the whole table.
+  and ranges of ctids and ORDER BY if it is one integer or the hidden one. Other conditions read the
+  whole table, as do all on a table with heirs, or with partitions and no integer primary key.
+* Two heirs with the same integer key have the same ``ctid`` if their OIDs differ by a multiple of
+  4,093; with another key they always have. As in PostgreSQL, ``tableoid`` tells them apart.
 * Views, system catalogs, and ``OLD`` and ``NEW`` of triggers and rules have none of these five
-  columns. RETURNING of a partitioned table has only ``xmin``, and ``xmax`` without ON CONFLICT. A
-  statement that names one is never a point statement, and takes longer. Why: ADR 0076.
+  columns. RETURNING of a partitioned table has only ``xmin``, ``xmax`` without ON CONFLICT, and
+  ``ctid`` with an integer primary key. A statement that names one is never a point statement, and
+  takes longer. Why: ADRs 0076 and 0102.
 """
 
 from __future__ import annotations
@@ -48,6 +53,7 @@ from sql.binder.bound import (
     SubqueryExpr,
 )
 from sql.binder.operators import EQUALS, make_operator
+from sql.binder.page_bounds import with_page_bound
 from sql.binder.state import note_column, var_of
 from sql.binder.targets import TargetEntry
 from sql.binder.tree import called_function, expression_key, walk
@@ -79,7 +85,7 @@ _LOCKED: Final = _READ | {
     "cmin": calls.NEWEST_COMMAND,
     "cmax": calls.NEWEST_COMMAND,
 }
-_FLIPPED: Final = {"=": "=", "<": ">", "<=": ">=", ">": "<", ">=": "<="}
+_BOUNDED: Final = {function: comparison for comparison, function in calls.BOUNDED.items()}
 
 
 def has_version_column(level: Scope, item: Item, name: str) -> bool:
@@ -114,8 +120,12 @@ def version_column(state: BindState, level: Scope, item: Item, name: str, span: 
     return found
 
 
+def _is_lent(function: Function, table: Table) -> bool:
+    return function is calls.CTID and calls.lends_ctids(table)
+
+
 def _of_scan(function: Function, scan: Scan, alias: str, name: str, span: Span) -> CallExpr:
-    if not isinstance(scan, HierarchyScan):
+    if not isinstance(scan, HierarchyScan) or _is_lent(function, scan.table):
         return _call(function, scan.table, scan.columns, alias, name, span)
     args = tuple(
         ColumnVar(c.id, c.type, c.typmod, name, alias, span) for c in (scan.origin, scan.key)
@@ -147,7 +157,8 @@ def _of_written(level: Scope, item: Item, name: str, span: Span) -> BoundExpr:
         if name == "xmax" and not item.may_conflict:
             return Const(0, XID, span=span)
         function = calls.UPSERTED_XMAX if name == "xmax" else function
-    if len(columns) > len(table.columns):  # The row's key is that of some member.
+    is_of_member = len(columns) > len(table.columns)
+    if is_of_member and not _is_lent(function, table):
         raise FeatureNotSupported("cannot retrieve a system column in this context", span=span)
     return _call(function, table, columns, item.alias, name, span)
 
@@ -198,12 +209,13 @@ def by_keys(state: BindState, condition: BoundExpr) -> BoundExpr:
     if type(condition) is BoolExpr and condition.kind == "and":
         operands = tuple([by_keys(state, each) for each in condition.operands])
         found = None if operands == condition.operands else replace(condition, operands=operands)
-    elif type(condition) is CallExpr and condition.operator and len(condition.args) > 1:
-        (left, right), comparison = condition.args, condition.operator.comparison
-        if _is_ctid(right) and not _is_ctid(left):
-            left, right, comparison = right, left, _FLIPPED.get(comparison, "")
-        if type(left) is CallExpr and _is_ctid(left) and comparison in _FLIPPED:
-            found = _compared(state, condition, left, comparison, right)
+    elif type(condition) is CallExpr and len(condition.args) == 2:
+        condition = with_page_bound(state, condition)
+        if condition.function in _BOUNDED:
+            found = _bounded(state, condition, _BOUNDED[condition.function])
+        elif condition.operator is not None and condition.operator.comparison == "=":
+            left, right = condition.args
+            found = _equal(state, left, right) if _is_ctid(left) else _equal(state, right, left)
     elif type(condition) is ScalarArrayExpr and _is_ctid(condition.left):
         found = _listed(state, condition)
     elif type(condition) is SubqueryExpr and len(condition.equalities) == 1:
@@ -211,8 +223,12 @@ def by_keys(state: BindState, condition: BoundExpr) -> BoundExpr:
     return condition if found is None else found
 
 
-def _part(ctid: CallExpr, place: int, tid: BoundExpr) -> CallExpr:
-    function = calls.key_part(ctid.args[place + 1].type.base)
+def _is_packed(state: BindState, ctid: CallExpr) -> bool:
+    return calls.integer_key(_table_of(state, ctid)) is None
+
+
+def _part(state: BindState, ctid: CallExpr, place: int, tid: BoundExpr) -> CallExpr:
+    function = calls.key_part(ctid.args[place + 1].type.base, is_packed=_is_packed(state, ctid))
     return CallExpr(function, (ctid.args[0], Const(place, INT4), tid), function.return_type)
 
 
@@ -228,22 +244,29 @@ def _may_repeat(value: BoundExpr) -> bool:
     )
 
 
-def _compared(
-    state: BindState, condition: BoundExpr, ctid: CallExpr, comparison: str, value: BoundExpr
-) -> BoundExpr | None:
-    key = ctid.args[1:]
-    if comparison == "=":
-        if len(key) > 1 and not _may_repeat(value):
-            return None
-        parts = (_part(ctid, place, value) for place in range(len(key)))
-        pairs = zip(key, parts, strict=True)
-        return _all([make_operator(state, EQUALS, column, part, NO_SPAN) for column, part in pairs])
-    key_type = calls.integer_key(_table_of(state, ctid))
-    if key_type is None or not _may_repeat(value):
+def _equal(state: BindState, ctid: BoundExpr, value: BoundExpr) -> BoundExpr | None:
+    if type(ctid) is not CallExpr or not _is_ctid(ctid):
         return None
-    bound = CallExpr(calls.nearest_key(key_type), (ctid.args[0], value), key_type)
-    name = OperatorName(comparison[0] + "=")
-    return _all([make_operator(state, name, key[0], bound, NO_SPAN), condition])
+    key = ctid.args[1:]
+    if len(key) > 1 and not _may_repeat(value):
+        return None
+    parts = (_part(state, ctid, place, value) for place in range(len(key)))
+    pairs = zip(key, parts, strict=True)
+    return _all([make_operator(state, EQUALS, column, part, NO_SPAN) for column, part in pairs])
+
+
+def _bounded(state: BindState, condition: CallExpr, comparison: str) -> BoundExpr | None:
+    """Add what spares the scan: a test of the bound alone, and a range of an integer key."""
+    ctid, value = condition.args
+    assert type(ctid) is CallExpr
+    if not _may_repeat(value):
+        return None
+    tests: list[BoundExpr] = [CallExpr(calls.LEAVES_ROWS[comparison], (value,), BOOL)]
+    if _is_ctid(ctid) and (key_type := calls.integer_key(_table_of(state, ctid))) is not None:
+        bound = CallExpr(calls.nearest_key(key_type), (ctid.args[0], value), key_type)
+        name = OperatorName(comparison[0] + "=")
+        tests.append(make_operator(state, name, ctid.args[1], bound, NO_SPAN))
+    return _all([*tests, condition])
 
 
 def _listed(state: BindState, condition: ScalarArrayExpr) -> BoundExpr | None:
@@ -254,12 +277,14 @@ def _listed(state: BindState, condition: ScalarArrayExpr) -> BoundExpr | None:
         return None
     if len(key) > 1 and not _may_repeat(condition.array):
         return None
-    test = make_operator(state, EQUALS, key[0], _part(ctid, 0, ctid), NO_SPAN)
+    test = make_operator(state, EQUALS, key[0], _part(state, ctid, 0, ctid), NO_SPAN)
     array_type = key[0].type.base.array
     if type(test) is not CallExpr or test.operator is None or array_type is None:
         return None
     args = ctid.args[0], Const(0, INT4), condition.array
-    keys = CallExpr(calls.key_parts(array_type), args, array_type)
+    keys = CallExpr(
+        calls.key_parts(array_type, is_packed=_is_packed(state, ctid)), args, array_type
+    )
     listed = ScalarArrayExpr(test.operator, test.args[0], keys, use_any=True, type=BOOL)
     return listed if len(key) == 1 else _all([listed, condition])
 
@@ -269,7 +294,7 @@ def _selected(state: BindState, condition: SubqueryExpr) -> BoundExpr | None:
     if type(ctid) is not CallExpr or not _is_ctid(ctid):
         return None
     key = ctid.args[1:]
-    parts = tuple(_part(ctid, place, selected) for place in range(len(key)))
+    parts = tuple(_part(state, ctid, place, selected) for place in range(len(key)))
     columns = tuple(state.new_column("ctid", part.type, part.typmod) for part in parts)
     tests, equalities = [], []
     for column, output in zip(key, columns, strict=True):

@@ -7,8 +7,6 @@ Limits and differences: Partitions
 * ATTACH locks the parent if it has a default partition.
 * A table's whole row is no key (0A000). A foreign table can be a partition; its server alone keeps
   its rows within the bounds.
-* A ``REPEATABLE READ`` transaction loses sight of a partition that is detached concurrently, also
-  if its snapshot is older.
 * Adding a partition rewrites the list of all, so the thousandth takes a few times as long as the
   first (ADR 0071).
 * A query of a parent locks all partitions unless it looks one row up by its key. A write locks
@@ -21,7 +19,7 @@ Limits and differences: Partitions
 * ``constraint_exclusion = on`` does what ``partition`` does. Heirs are ruled out by parameters too.
 * Tables whose bounds differ are not joined by partition.
 * ``RETURNING`` gives ``tableoid`` and ``xmin`` of a row written through its parent, but no
-  ``ctid``, ``cmin`` or ``cmax`` (0A000).
+  ``cmin`` or ``cmax``, and ``ctid`` only with an integer primary key (0A000).
 * A row that ``MERGE`` moves is in the transition tables of ``UPDATE`` triggers.
 * ``EXPLAIN`` lists the partitions that are read, not those that are written.
 * A superuser may make a hash operator class for partition keys. It has the type's own ``=``, is in

@@ -1,32 +1,38 @@
 """System columns as functions of a table's id and a row's clustering key (ADR 0076).
 
-A ``ctid`` is that key as one number, whose lowest 16 bits are the offset. Of a key that is one
-integer it keeps the order. A key with a NULL is that of no row: the far side of an outer join.
+A ``ctid`` is that key as one number (``sql.functions.row_addresses``). Of a key that is one integer
+it keeps the order. A key with a NULL is that of no row: the far side of an outer join.
 
 Those that need the store are coroutines, waiting or not: point plans have none, and leave these.
 """
 
 from __future__ import annotations
 
-from functools import cache
+import operator
+from functools import cache, partial
 from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 
+from sql.errors import NumericValueOutOfRange
+from sql.functions import row_addresses as addresses
 from sql.functions.registry import Function
 from sql.types.array import ArrayValue
-from sql.types.catalog import ANY, CID, INT2, INT4, INT8, OID, TID, XID
+from sql.types.catalog import ANY, BOOL, CID, INT2, INT4, INT8, OID, TID, XID
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
 
     from sql.catalog.descriptor import Table
     from sql.functions.context import ExecutionContext
+    from sql.functions.row_addresses import Tid
     from sql.types.base import Datum, Row, SqlType
 
-Tid = tuple[int, int]
-_WIDE: Final = 1 << 64
-_BIASES: Final = {INT2: 1 << 31 | 1, INT4: 1 << 31 | 1, INT8: _WIDE}
-"""Added to a key: no row is at (0,0), and no block is near the greatest of PostgreSQL."""
 _BITS: Final = {INT2: 16, INT4: 32, INT8: 64}
+_ORDERS: Final = {
+    "<": ("lt", operator.lt),
+    "<=": ("le", operator.le),
+    ">": ("gt", operator.gt),
+    ">=": ("ge", operator.ge),
+}
 
 
 class RowFacts(Protocol):
@@ -70,28 +76,59 @@ def _table(context: ExecutionContext, table_id: int) -> Table:
 def integer_key(table: Table) -> SqlType | None:
     """Return the type of a clustering key that is one integer."""
     key_type = table.columns[table.clustering_key[0]].type.base
-    return key_type if len(table.clustering_key) == 1 and key_type in _BIASES else None
+    return key_type if len(table.clustering_key) == 1 and key_type in _BITS else None
+
+
+def lends_ctids(table: Table) -> bool:
+    """Tell whether a table has an integer key that gives the rows of all its partitions a ctid."""
+    return table.partitioning is not None and bool(table.primary_name and integer_key(table))
+
+
+def _numbering(context: ExecutionContext, table_id: int) -> tuple[Table, int, int]:
+    """Return a table, the bits of its key if that is one integer, and its zone of addresses."""
+    found = context.cache.get((_numbering, table_id))
+    if found is None:
+        table = top = _table(context, table_id)
+        while top.parent_ids and lends_ctids(parent := _table(context, top.parent_ids[0])):
+            top = parent
+        zone = 1 + top.id % addresses.ZONE_COUNT if top.parent_ids else 0
+        key_type = integer_key(table)
+        found = table, 0 if key_type is None else _BITS[key_type], zone
+        context.cache[_numbering, table_id] = found
+    return cast("tuple[Table, int, int]", found)
 
 
 async def _ctid(context: ExecutionContext, table_id: int, *key: Datum) -> Tid:
-    table = _table(context, table_id)
-    if (key_type := integer_key(table)) is not None:
-        number = key[0] + _BIASES[key_type]
-    else:
-        number = _WIDE + int.from_bytes(_versions(context).packed_key(table, key), "big")
-    return number >> 16, number & 0xFFFF
+    table, bits, zone = _numbering(context, table_id)
+    if bits:
+        return addresses.address_of(key[0], zone)
+    packed = _versions(context).packed_key(table, key)
+    return addresses.tid_of(addresses.WIDE + int.from_bytes(packed, "big"))
+
+
+def _unpacked(context: ExecutionContext, table: Table, number: int) -> Row | None:
+    if number <= 0:
+        return None
+    data = number.to_bytes((number.bit_length() + 7) // 8, "big")
+    return _versions(context).unpacked_key(table, data)
 
 
 def _key_part(context: ExecutionContext, table_id: int, place: int, tid: Tid) -> Datum:
-    table, number = _table(context, table_id), tid[0] << 16 | tid[1]
-    if (key_type := integer_key(table)) is not None:
-        number -= _BIASES[key_type]
-        return number if number == _within(number, key_type) else None
-    if (number := number - _WIDE) <= 0:
-        return None
-    data = number.to_bytes((number.bit_length() + 7) // 8, "big")
-    key = _versions(context).unpacked_key(table, data)
-    return None if key is None else key[place]
+    table, bits, zone = _numbering(context, table_id)
+    if bits:
+        found = addresses.key_at(tid, zone, bits)
+        is_cut = bits > 32 and addresses.looks_cut(tid)
+    else:
+        number = addresses.number_of(tid)
+        key = _unpacked(context, table, number - addresses.WIDE)
+        found = None if key is None else key[place]
+        is_cut = key is None and _unpacked(context, table, number) is not None
+    if is_cut:
+        raise NumericValueOutOfRange(
+            f'ctid ({tid[0]},{tid[1]}) of table "{table.name}" has lost its leading digits',
+            hint="This table's ctids do not fit into 64 bits. Name the row by its key.",
+        )
+    return found
 
 
 def _key_parts(context: ExecutionContext, table_id: int, place: int, tids: ArrayValue) -> Datum:
@@ -100,14 +137,18 @@ def _key_parts(context: ExecutionContext, table_id: int, place: int, tids: Array
 
 
 def _nearest_key(context: ExecutionContext, table_id: int, tid: Tid) -> int:
-    key_type = integer_key(_table(context, table_id))
-    assert key_type is not None
-    return _within((tid[0] << 16 | tid[1]) - _BIASES[key_type], key_type)
+    _, bits, zone = _numbering(context, table_id)
+    return addresses.within(addresses.key_near(tid, zone), bits)
 
 
-def _within(number: int, key_type: SqlType) -> int:
-    limit = 1 << _BITS[key_type] - 1
-    return max(-limit, min(number, limit - 1))
+def _is_bounded(holds: Callable[[Any, Any], bool], ctid: Tid, bound: Tid) -> bool:
+    if addresses.is_page(bound):
+        return holds(addresses.side_of_rows(bound), 0)
+    return holds(ctid, bound)
+
+
+def _leaves_rows(holds: Callable[[Any, Any], bool], bound: Tid) -> bool:
+    return not addresses.is_page(bound) or holds(addresses.side_of_rows(bound), 0)
 
 
 async def _xmin(context: ExecutionContext, table_id: int, *key: Datum) -> int | None:
@@ -179,6 +220,16 @@ UPSERTED_XMAX: Final = _function("xmax", XID, _upserted_xmax)
 COMMAND: Final = _function("cmin", CID, _command, is_async=True)
 NEWEST_COMMAND: Final = _function("cmin", CID, _newest_command, is_async=True)
 ROW_ID: Final = _function("row_id", INT8, _row_id, volatility="volatile", is_async=True)
+BOUNDED: Final = {
+    comparison: Function(0, f"ctid_{name}", (TID, TID), BOOL, partial(_is_bounded, holds))
+    for comparison, (name, holds) in _ORDERS.items()
+}
+"""``f(ctid, bound)`` for each comparison by order, where the bound may name a page."""
+LEAVES_ROWS: Final = {
+    comparison: Function(0, f"any_ctid_{name}", (TID,), BOOL, partial(_leaves_rows, holds))
+    for comparison, (name, holds) in _ORDERS.items()
+}
+"""``f(bound)``: false where the same comparison holds for no row of any table."""
 
 
 @cache
@@ -193,16 +244,28 @@ def of_member(function: Function) -> Function:
     )
 
 
-@cache
-def key_part(sql_type: SqlType) -> Function:
-    """Return ``f(table id, place, tid)``: one column of the key; NULL where the tid has none."""
-    return _function("ctid_key", sql_type, _key_part)
+def _of_tids(
+    name: str, result: SqlType, code: Callable[..., Datum], *, is_packed: bool
+) -> Function:
+    async def with_store(*arguments: Any) -> Datum:
+        return code(*arguments)
+
+    return _function(name, result, with_store if is_packed else code, is_async=is_packed)
 
 
 @cache
-def key_parts(array_type: SqlType) -> Function:
+def key_part(sql_type: SqlType, *, is_packed: bool) -> Function:
+    """Return ``f(table id, place, tid)``: one column of the key; NULL where the tid has none.
+
+    ``is_packed``: the key is not one integer, so only the store can read it.
+    """
+    return _of_tids("ctid_key", sql_type, _key_part, is_packed=is_packed)
+
+
+@cache
+def key_parts(array_type: SqlType, *, is_packed: bool) -> Function:
     """Return the same for an array of tids."""
-    return _function("ctid_keys", array_type, _key_parts)
+    return _of_tids("ctid_keys", array_type, _key_parts, is_packed=is_packed)
 
 
 @cache

@@ -420,6 +420,8 @@ def bytea_escape_out(value: bytes) -> str:
     )
 
 
+_TID_NUMBER: Final = r"(?:[ \t-\r]*([+-]?[0-9]{1,20000}))?"
+_TID: Final = re.compile(rf"[^(),]*[(,]{_TID_NUMBER},{_TID_NUMBER}\)")
 _UUID_GROUPS: Final = re.compile(r"(\{)?[0-9a-fA-F]{4}(?:-?[0-9a-fA-F]{4}){7}(?(1)\})")
 
 
@@ -437,12 +439,20 @@ def uuid_out(value: bytes) -> str:
 
 
 def tid_in(text: str) -> tuple[int, int]:
-    """Read ``(block,offset)``; the block of a ``ctid`` may be far beyond 32 bits (ADR 0076)."""
-    match = re.fullmatch(r"\([ \t\n]*(-?\d{1,10}|\d{15,20000}),[ \t\n]*(\d{1,5})\)[ \t\n]*", text)
-    block = 0 if match is None else int(Decimal(match[1]))
-    if match is None or 1 << 32 <= block < 1 << 46 or int(match[2]) >= 1 << 16:
+    """Read ``(block,offset)``; the block of a ``ctid`` may be far beyond 32 bits (ADR 0102).
+
+    As PostgreSQL 15 does, this passes over what stands around it, and takes no digits for 0.
+    """
+    match = _TID.match(text)
+    if match is None:
         raise invalid_syntax("tid", text)
-    return block if block >= 0 else block % (1 << 32), int(match[2])
+    block, offset = (int(Decimal(number or 0)) for number in match.groups())
+    if -(1 << 31) <= block < 0:
+        block += 1 << 32
+    is_wide = block >= 1 << 47 or -(1 << 49) <= block <= -(1 << 48)
+    if not (is_wide or 0 <= block < 1 << 32) or not 0 <= offset < 1 << 16:
+        raise invalid_syntax("tid", text)
+    return block, offset
 
 
 def tid_out(value: tuple[int, int]) -> str:

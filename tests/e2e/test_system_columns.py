@@ -9,6 +9,7 @@ import psycopg
 import pytest
 
 from tests.lib.cluster_process import query, running_cluster, wait_for
+from tests.lib.keyed_tables import KEYED_TABLES
 from tests.lib.node_process import NodeProcess
 
 if TYPE_CHECKING:
@@ -140,8 +141,62 @@ def test_pages_by_ctid_meet_each_row_once_without_a_sort(node: NodeProcess) -> N
             last = rows[-1][0]
             seen += [key for _, key in rows]
         assert seen == [i * 70000 for i in range(-999, 1001)]
+        assert len(connection.execute("SELECT ctid FROM paged", binary=True).fetchall()) == 2000
+        connection.execute("INSERT INTO paged VALUES (1::bigint << 44)")
         with pytest.raises(psycopg.errors.NumericValueOutOfRange):
             connection.execute("SELECT ctid FROM paged", binary=True)
+
+
+@pytest.mark.parametrize("kind", KEYED_TABLES)
+def test_ranges_of_pages_give_each_row_once(node: NodeProcess, kind: str) -> None:
+    members = """SELECT oid::regclass::text, pg_relation_size(oid) / 8192 FROM pg_class
+        WHERE relname IN ('t', 't0', 't1') AND relkind = 'r'"""
+    ranges = (
+        ("ctid BETWEEN %s::tid AND %s::tid", "({0},0)", "({0},65535)"),
+        ("ctid >= %s::tid AND ctid < %s::tid", "({0},0)", "({1},0)"),
+        ("%s::tid < ctid AND %s::tid >= ctid", "({0},0)", "({1},0)"),
+        ("ctid >= %s::tid AND ctid < %s::tid", "({0},1)", "({1},1)"),
+    )
+    with node.connect() as connection:
+        connection.execute(KEYED_TABLES[kind].statements(1000))
+        sizes = connection.execute(members).fetchall()
+        assert min(pages for _, pages in sizes) > 1
+        for tables in ([(f"ONLY {name}", pages) for name, pages in sizes], [("t", 3)]):
+            for condition, *ends in ranges:
+                seen = []
+                for table, pages in tables:
+                    for page in range(pages):
+                        bounds = [end.format(page, page + 1) for end in ends]
+                        statement = f"SELECT n FROM {table} WHERE {condition}"
+                        seen += connection.execute(statement, bounds).fetchall()
+                assert sorted(seen) == [(n,) for n in range(1, 1001)]
+        later = "EXPLAIN ANALYZE SELECT n FROM t WHERE ctid >= '(1,0)' AND ctid < '(2,0)'"
+        scans = [line for (line,) in connection.execute(later) if "Scan" in line]
+        assert all("never executed" in line for line in scans), scans
+
+
+@pytest.mark.parametrize("kind", KEYED_TABLES)
+def test_ranges_between_ctids_give_each_row_once(node: NodeProcess, kind: str) -> None:
+    tiles = """SELECT min(ctid)::text, max(ctid)::text
+        FROM (SELECT ctid, ntile(4) OVER (ORDER BY ctid) FROM t) s GROUP BY ntile"""
+    between = "SELECT n FROM t WHERE ctid BETWEEN %s::tid AND %s::tid"
+    with node.connect() as connection:
+        connection.execute(KEYED_TABLES[kind].statements(40))
+        parts = [connection.execute(between, ends).fetchall() for ends in query(node, tiles)]
+        assert [len(part) for part in parts] == [10] * 4
+        assert sorted(n for part in parts for (n,) in part) == list(range(1, 41))
+        for ctid, n in query(node, "SELECT ctid::text, n FROM t"):
+            assert query(node, f"SELECT n FROM t WHERE ctid = '{ctid}'") == [(n,)]
+        if kind not in ("inherited", "partitioned_without_key"):
+            plan = query(node, f"EXPLAIN SELECT n FROM t WHERE ctid = '{ctid}'")
+            assert "Index Cond" in str(plan)
+
+
+def test_a_ctid_that_an_earlier_release_gave_finds_its_row(node: NodeProcess) -> None:
+    for key_type, ctid in (("int", "(32768,2)"), ("bigint", "(281474976710656,1)")):
+        query(node, f"DROP TABLE IF EXISTS kept; CREATE TABLE kept (id {key_type} PRIMARY KEY)")
+        query(node, "INSERT INTO kept VALUES (0), (1), (2)")
+        assert query(node, f"SELECT id FROM kept WHERE ctid = '{ctid}'") == [(1,)]
 
 
 def test_a_snapshot_lists_whose_rows_it_does_not_see(standalone: NodeProcess) -> None:
