@@ -12,11 +12,11 @@ from typing import Any, Final
 from sql.catalog.modules import Module
 from sql.catalog.operator_classes import OperatorClass
 from sql.functions.builtin import REGISTRY
-from sql.functions.strings import lower, upper
 from sql.functions.tables import SIGNATURE_BY_KEY
 from sql.types.catalog import TEXT
 from sql.types.io import binary_input
 from sql.types.methods import Order, TypeMethods, bytes_key
+from sql.types.unicode import lower, upper
 
 
 def _folded(value: str) -> str:

@@ -1,12 +1,13 @@
 """Which characters the C library takes for letters and digits; extensions make words of those.
 
-That is Unicode's property Alphabetic, and the decimal digits. Python has no test for it: the marks
+That is Unicode's property Alphabetic, and the decimal digits. Our tables do not have it: the marks
 that have it are told by their combining class, which is wrong for some of rare scripts.
 """
 
 import re
-import unicodedata
 from typing import Final
+
+from sql.types import unicode
 
 _LETTERS: Final = frozenset(("Lu", "Ll", "Lt", "Lm", "Lo", "Nl", "Nd"))
 _VOWEL_CLASSES: Final = frozenset((0, *range(10, 37), 84, 91, 103, 118, 129, 130, 132, 240))
@@ -20,7 +21,7 @@ _NO_VOWELS: Final = re.compile(
 
 def is_alphanumeric(char: str) -> bool:
     """Tell whether a character belongs to a word."""
-    category = unicodedata.category(char)
+    category = unicode.category(char)
     if category in ("Mn", "Mc"):
-        return unicodedata.combining(char) in _VOWEL_CLASSES and not _NO_VOWELS.match(char)
-    return category in _LETTERS or (category == "So" and (char.isupper() or char.islower()))
+        return unicode.combining(char) in _VOWEL_CLASSES and not _NO_VOWELS.match(char)
+    return category in _LETTERS or (category == "So" and unicode.has_case(char))

@@ -15,7 +15,7 @@ from typing import Any, Final
 
 from sql.errors import IndeterminateCollation
 from sql.functions.patterns import like_matcher
-from sql.functions.regex_translate import RegexFlags, compile_regex
+from sql.functions.regex_translate import AsciiPattern, RegexFlags, compile_regex
 from sql.functions.registry import AggregateFunction, Function, Operator
 from sql.types.array import ArrayValue
 from sql.types.base import Datum, SqlType
@@ -198,6 +198,10 @@ def _ascii_regex_any_case(value: str, pattern: str) -> bool:
     return compile_regex(pattern, _ASCII_ANY_CASE).search(value) is not None
 
 
+def _with_ascii_pattern(plain: Callable[..., Any]) -> Callable[..., Any]:
+    return lambda value, pattern, *rest: plain(value, AsciiPattern(pattern), *rest)
+
+
 def _negated(test: Callable[[Any, Any], bool]) -> Callable[[Any, Any], bool]:
     return lambda value, pattern: not test(value, pattern)
 
@@ -221,6 +225,8 @@ for _prefix in ("text", "bpchar", "name"):
 def under_c(function: Function) -> Function:
     """Return the function as it is under a collation that knows ASCII only."""
     implementation = _ASCII_IMPLEMENTATIONS.get(function.name)
+    if implementation is None and _needed_for(function) == REGEX:
+        implementation = _with_ascii_pattern(function.implementation)
     if implementation is None or function.arg_types[0].category != "S":
         return function
     return replace(function, implementation=implementation, inline="")

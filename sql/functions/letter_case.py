@@ -5,12 +5,12 @@ Annex 29, "Word Boundaries".
 """
 
 import re
-import unicodedata
 from collections.abc import Callable
 from functools import cache
 from typing import Final
 
-from sql.functions import strings
+from sql.functions.regex_unicode import pinned
+from sql.types import unicode
 from sql.types.locales import SIMPLE
 
 Change = Callable[[str], str]
@@ -21,7 +21,7 @@ _WORD: Final = (
     rf"(?:[^\W{_IDEOGRAPHS}]|[{_MARKS}]|(?<={_LETTER})[.'\u2019\xb7](?={_LETTER})"
     r"|(?<=\d)[.,;'](?=\d))+"
 )
-_SIMPLE_WORD: Final = re.compile(r"[^\W_]+")
+_SIMPLE_WORD: Final = pinned(r"[^\W_]+")
 _ACCENTED_GREEK: Final = re.compile(f"([\u0391-\u03a9])([{_MARKS}]+)")
 _DOTTED_BELOW_ACCENT: Final = re.compile("([IJ\u012e])(?=[\u0300-\u0314])")
 _LITHUANIAN: Final = str.maketrans(
@@ -42,23 +42,24 @@ def _greek_upper(text: str) -> str:
     def bare(letter: re.Match[str]) -> str:
         return letter[1] + "\u0308" * ("\u0308" in letter[2])
 
-    spelled = unicodedata.normalize("NFD", text.upper())
+    capitals = unicode.full_upper(text)
+    spelled = unicode.normalize("NFD", capitals)
     plain = _ACCENTED_GREEK.sub(bare, spelled)
-    return text.upper() if plain == spelled else unicodedata.normalize("NFC", plain)
+    return capitals if plain == spelled else unicode.normalize("NFC", plain)
 
 
 def _lithuanian_lower(text: str) -> str:
     """Keep the dot of an i below an accent."""
-    return _DOTTED_BELOW_ACCENT.sub("\\1\u0307", text).translate(_LITHUANIAN).lower()
+    return unicode.full_lower(_DOTTED_BELOW_ACCENT.sub("\\1\u0307", text).translate(_LITHUANIAN))
 
 
 @cache
 def case_functions(case: str) -> dict[str, Change]:
     """Return lower, upper and initcap for a ``Locale.case`` other than ASCII and the plain one."""
     language, is_simple = case.rpartition(" ")[2], case.startswith(SIMPLE)
-    lower: Change = strings.lower if is_simple else str.lower
-    upper: Change = strings.upper if is_simple else str.upper
-    title: Change = upper if is_simple else str.title
+    lower: Change = unicode.lower if is_simple else unicode.full_lower
+    upper: Change = unicode.upper if is_simple else unicode.full_upper
+    title: Change = upper if is_simple else unicode.full_title
     if language in ("tr", "az"):
         lower, upper = _turkish(lower, upper)
         title = _turkish(lower, title)[1]
@@ -75,5 +76,5 @@ def case_functions(case: str) -> dict[str, Change]:
         # The whole word tells whether its last letter is a final one.
         return head + title(word[:1]) + lower(word)[len(lower(word[:1])) :]
 
-    words = _SIMPLE_WORD if is_simple else re.compile(_WORD)
+    words = _SIMPLE_WORD if is_simple else pinned(_WORD)
     return {"lower": lower, "upper": upper, "initcap": lambda text: words.sub(capitalized, text)}

@@ -13,8 +13,8 @@ from sql.functions.context import ExecutionContext
 from sql.functions.implementation import implements, register
 from sql.functions.prepared import prepares
 from sql.functions.regex_translate import RegexFlags, compile_matcher, compile_regex, parse_flags
-from sql.functions.strings import lower
 from sql.types.array import ArrayValue
+from sql.types.unicode import lower
 
 _WILDCARD: Final = re.compile(r"[%_\\]")
 
@@ -260,7 +260,7 @@ def _substring_regex(value: str, pattern: str) -> str | None:
 
 @implements("substring(text,text,text)")
 def _substring_similar(value: str, pattern: str, escape: str) -> str | None:
-    return _substring_regex(value, similar_to_escape(pattern, escape))
+    return _substring_regex(value, type(pattern)(similar_to_escape(pattern, escape)))
 
 
 def _without_global(flags: str, function: str, hint: str = "") -> RegexFlags:
@@ -301,7 +301,7 @@ def _replacement(template: str) -> Callable[[re.Match[str]], str]:
     r"""Return the function behind ``\1`` and ``\&`` in a replacement text."""
     if "\\" not in template:
         return lambda _match: template
-    pieces = re.split(r"\\(\d|&|\\)", template)
+    pieces = re.split(r"\\([0-9&\\])", template)
 
     def expand(match: re.Match[str]) -> str:
         parts = [pieces[0]]

@@ -17,9 +17,12 @@ from operator import getitem
 from re import _compiler, _constants, _parser  # type: ignore[attr-defined]
 from typing import TYPE_CHECKING, Any, Final
 
+from sql.functions.regex_unicode import PinnedRegex
+
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
+Compiled = re.Pattern[str] | PinnedRegex
 STEPS_MAX: Final = 1_000_000
 """Ways that a match may try, estimated, before the automaton is asked."""
 NESTED: Final = 100
@@ -48,10 +51,10 @@ class GuardedRegex:
 
     def __init__(
         self,
-        pattern: re.Pattern[str],
+        pattern: Compiled,
         parsed: Any,
         degree: int,
-        before_last: re.Pattern[str] | None = None,
+        before_last: Compiled | None = None,
     ) -> None:
         self._pattern = pattern
         self._parsed = parsed
@@ -64,7 +67,12 @@ class GuardedRegex:
         if len(text) - start <= self._length_max:
             return True
         if self._automaton is None:
-            self._automaton = _Automaton(self._parsed, self._pattern.flags)
+            pattern = self._pattern
+            self._automaton = (
+                _Automaton(*pattern.spelled_out())
+                if isinstance(pattern, PinnedRegex)
+                else _Automaton(self._parsed, pattern.flags)
+            )
         return self._automaton.finds(text, start)
 
     def search(self, text: str, start: int = 0) -> re.Match[str] | None:
@@ -112,10 +120,10 @@ class GuardedRegex:
         return "".join((*parts, text[end:]))
 
 
-Regex = re.Pattern[str] | GuardedRegex
+Regex = Compiled | GuardedRegex
 
 
-def guarded(pattern: re.Pattern[str], before_last: re.Pattern[str] | None = None) -> Regex:
+def guarded(pattern: Compiled, before_last: Compiled | None = None) -> Regex:
     """Return the pattern, with an automaton if it could take long to fail."""
     parsed = _parser.parse(pattern.pattern, pattern.flags)
     degree = _degree(parsed, inside=False)

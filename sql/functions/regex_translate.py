@@ -17,6 +17,8 @@ from typing import Final
 from sql.errors import FeatureNotSupported, InvalidParameterValue, InvalidRegularExpression
 from sql.functions.regex_guard import Regex, guarded
 from sql.functions.regex_tree import Branch, Piece, outline, render, variants, wants_longest
+from sql.functions.regex_unicode import pinned
+from sql.types import unicode
 
 REPETITIONS_MAX: Final = 255
 _CLASSES: Final = {
@@ -26,14 +28,15 @@ _CLASSES: Final = {
     "cntrl": r"\x00-\x1f\x7f-\x9f",
     "digit": r"\d",
     "graph": r"^\s\x00-\x1f\x7f-\x9f",
-    "lower": "a-zß-öø-ÿа-яёα-ω",
     "print": r"^\x00-\x1f\x7f-\x9f",
     "punct": r"!-/:-@\[-`{-~¡-¿",
     "space": r"\s",
-    "upper": "A-ZÀ-ÖØ-ÞА-ЯЁΑ-Ω",
     "xdigit": "0-9a-fA-F",
     "word": r"\w",
 }
+_CASES: Final = {"lower": "l", "upper": "ut"}
+_DIGRAPHS: Final = "\u01c5\u01c8\u01cb\u01f2"
+"""A capital and a small letter in one: they have both cases."""
 _ASCII_CLASSES: Final = {
     **_CLASSES,
     "cntrl": r"\x00-\x1f\x7f",
@@ -47,8 +50,9 @@ _SIMPLE_ESCAPES: Final = {
     "a": "\a", "b": "\b", "B": "\\", "e": "\x1b", "f": "\f", "n": "\n", "r": "\r", "t": "\t", "v": "\v",  # noqa: E501
 }  # fmt: skip
 _CONSTRAINTS: Final = {
-    "A": r"\A", "Z": r"\Z", "m": r"\b(?=\w)", "M": r"\b(?<=\w)", "y": r"\b", "Y": r"\B",
+    "A": r"\A", "Z": r"\Z", "m": r"\b(?=\w)", "M": r"\b(?<=\w)", "y": r"\b", "Y": r"(?!\b)",
 }  # fmt: skip
+_DIGITS: Final = frozenset("0123456789")
 _CLASS_ESCAPES: Final = frozenset("dswDSW")
 
 
@@ -69,6 +73,12 @@ class RegexFlags:
 
 
 DEFAULT_FLAGS: Final = RegexFlags()
+
+
+class AsciiPattern(str):
+    """A pattern under the C collation: it is read with ``ascii_only``, whatever its flags are."""
+
+    __slots__ = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -170,14 +180,14 @@ def parse_flags(text: str) -> tuple[RegexFlags, bool]:
     return flags, is_global
 
 
-@lru_cache(maxsize=1024)
+@lru_cache(maxsize=1024, typed=True)
 def compile_regex(pattern: str, flags: RegexFlags = DEFAULT_FLAGS) -> Regex:
     """Compile; 2201B for a pattern that PostgreSQL refuses."""
     branches, flags = parse_regex(pattern, flags)
     return _compile(render(branches), flags, outline(branches))
 
 
-@lru_cache(maxsize=1024)
+@lru_cache(maxsize=1024, typed=True)
 def compile_matcher(pattern: str, flags: RegexFlags = DEFAULT_FLAGS) -> Matcher:
     """Compile for finding matches of the length that PostgreSQL takes; 2201B as above."""
     branches, flags = parse_regex(pattern, flags)
@@ -192,6 +202,8 @@ def compile_matcher(pattern: str, flags: RegexFlags = DEFAULT_FLAGS) -> Matcher:
 
 def parse_regex(pattern: str, flags: RegexFlags) -> tuple[list[Branch], RegexFlags]:
     """Return the alternatives, and the flags with those that the pattern sets; 2201B."""
+    if isinstance(pattern, AsciiPattern):
+        flags = replace(flags, ascii_only=True)
     if flags.kind != "q":
         pattern, flags = _read_prefix(pattern, flags)
     if flags.kind == "q":
@@ -205,8 +217,8 @@ def _compile(text: str, flags: RegexFlags, referring: str | None = None) -> Rege
         options |= re.ASCII if flags.ascii_only else re.NOFLAG
         before_last = f"(?:{referring})(?=(?s:.)\\Z)" if referring is not None else None
         return guarded(
-            re.compile(text, options),
-            None if before_last is None else re.compile(before_last, options),
+            pinned(text, options),
+            None if before_last is None else pinned(before_last, options),
         )
     except re.error as error:
         if "look-behind" in str(error):
@@ -337,7 +349,7 @@ class _Translator:
             return char in ("*", r"\{")
         if char == "{":
             # In advanced syntax a brace not followed by a digit is an ordinary character.
-            return self._peek(2)[1:].isdigit() or self._flags.kind == "e"
+            return self._peek(2)[1:] in _DIGITS or self._flags.kind == "e"
         return char in ("*", "+", "?")
 
     def _group(self, depth: int, length: int) -> bool:
@@ -378,7 +390,7 @@ class _Translator:
         piece = self._out[-1]
         char = self._peek()
         if char in "{\\":
-            match = re.compile(r"\\?\{(\d+)(,(\d*))?(\\?\})").match(self._pattern, self._at)
+            match = re.compile(r"\\?\{([0-9]+)(,([0-9]*))?(\\?\})").match(self._pattern, self._at)
             if match is None:
                 closed = "}" in self._pattern[self._at :]
                 raise regex_error(
@@ -417,7 +429,7 @@ class _Translator:
             self._emit("\\" + char)
             return True
         if char in "123456789":
-            reference = re.compile(r"\d+").match(self._pattern, self._at)
+            reference = re.compile("[0-9]+").match(self._pattern, self._at)
             assert reference is not None
             number = int(reference[0])
             if number < 10 or number <= len(self._groups):
@@ -448,7 +460,7 @@ class _Translator:
             if code > 0x10FFFF:
                 raise regex_error("invalid escape \\ sequence")
             return chr(code)
-        if char.isalnum() or not char:
+        if (char.isascii() and char.isalnum()) or not char:
             raise regex_error("invalid escape \\ sequence")
         self._at += 1
         return char
@@ -492,6 +504,8 @@ class _Translator:
         if self._peek(2) == "[:":
             name = self._delimited(":")
             members = (_ASCII_CLASSES if self._flags.ascii_only else _CLASSES).get(name)
+            if members is None and name in _CASES:
+                members = unicode.members(unicode.of_case(_CASES[name])) + _DIGRAPHS
             if members is None:
                 raise regex_error("invalid character class")
             (complements if members.startswith("^") else parts).append(members)

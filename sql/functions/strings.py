@@ -6,7 +6,6 @@ Source: PostgreSQL docs, "String Functions and Operators".
 """
 
 import re
-import unicodedata
 from collections.abc import Callable, Iterator
 from typing import Any, Final
 
@@ -27,30 +26,17 @@ from sql.functions.context import (
 from sql.functions.implementation import implements, register
 from sql.functions.inline import inline_global
 from sql.functions.long_text import concatenated, repeated
+from sql.functions.regex_unicode import pinned
 from sql.types.array import EMPTY_ARRAY, ArrayValue
 from sql.types.base import Datum, SqlType
 from sql.types.catalog import BOOL, BPCHAR, INET
 from sql.types.io import text_output
 from sql.types.network import cidr_out
-
-
-def lower(value: str) -> str:
-    """Lower case, character by character."""
-    if value.isascii():
-        return value.lower()
-    return "".join([low if len(low := char.lower()) == 1 else char for char in value])
-
-
-def upper(value: str) -> str:
-    """Upper case, character by character."""
-    if value.isascii():
-        return value.upper()
-    return "".join([up if len(up := char.upper()) == 1 else char for char in value])
-
+from sql.types.unicode import lower, normalize, upper
 
 register("lower(text)", lower)
 register("upper(text)", upper)
-_WORD: Final = re.compile(r"[^\W_]+")
+_WORD: Final = pinned(r"[^\W_]+")
 
 
 @implements("initcap(text)")
@@ -429,12 +415,12 @@ def _form(name: str) -> Any:
 
 @implements("normalize(text,text)")
 def _normalize(value: str, form: str = "NFC") -> str:
-    return unicodedata.normalize(_form(form), value)
+    return normalize(_form(form), value)
 
 
 @implements("is_normalized(text,text)")
 def _is_normalized(value: str, form: str = "NFC") -> bool:
-    return unicodedata.is_normalized(_form(form), value)
+    return normalize(_form(form), value) == value
 
 
 _UNICODE_ESCAPE: Final = re.compile(
@@ -469,7 +455,7 @@ def _unistr(value: str) -> str:
         raise SqlSyntaxError("invalid Unicode surrogate pair") from None
 
 
-_IDENTIFIER: Final = re.compile(r'\s*(?:"((?:[^"]|"")*)"|([^\W\d][\w$]*))\s*(\.|$)')
+_IDENTIFIER: Final = pinned(r'\s*(?:"((?:[^"]|"")*)"|([^\W\d][\w$]*))\s*(\.|$)')
 
 
 @implements("parse_ident(text,bool)")
@@ -490,7 +476,7 @@ def _parse_ident(value: str, strict: bool = True) -> ArrayValue:  # noqa: FBT001
         at = match.end()
         if not match[3]:
             return ArrayValue(tuple(parts))
-    loose = re.compile(r'\s*(?:"((?:[^"]|"")*)"|([^\W\d][\w$]*))').match(value, at)
+    loose = pinned(r'\s*(?:"((?:[^"]|"")*)"|([^\W\d][\w$]*))').match(value, at)
     if loose is not None and not strict:
         quoted = loose[1]
         parts.append(lower(loose[2]) if quoted is None else quoted.replace('""', '"'))

@@ -23,6 +23,7 @@ from sql.types.json import jsonb_tree
 from sql.types.methods import ExtensionType
 from sql.types.network import address_of, masklen_of
 from sql.types.record import record_types
+from sql.types.unicode import full_lower
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -153,7 +154,7 @@ _PLAIN: Final[dict[str, Hasher]] = {
     ),
 }
 _OF_EXTENSIONS: Final[dict[str, Hasher]] = {
-    "citext": lambda value, seed: _text(value.lower(), seed),
+    "citext": lambda value, seed: _text(full_lower(value), seed),
 }
 
 

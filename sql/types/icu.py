@@ -10,12 +10,12 @@ from __future__ import annotations
 
 import importlib
 import re
-import unicodedata
-from functools import lru_cache, partial
+from functools import cache, lru_cache, partial
 from itertools import product
 from typing import TYPE_CHECKING, Any, Final
 from zlib import crc32
 
+from sql.types import unicode
 from sql.types.icu_alphabet import Alphabet, alphabet_for
 from sql.types.icu_call import rows_of
 
@@ -33,7 +33,6 @@ _LEVEL_END: Final = b"\x01"
 _PRINTABLE: Final = "".join(map(chr, range(0x20, 0x7F)))
 _OF_THREE: Final = ("br",)
 """Languages with a letter of three characters of which no two are one: pairs do not show it."""
-_DIGITS: Final = re.compile(r"\d+")
 _UMLAUTS: Final = {
     ord(umlaut): f"{pair}\u0362"
     for umlaut, pair in zip("äöüÄÖÜ", ("ae", "oe", "ue", "Ae", "Oe", "Ue"), strict=True)
@@ -75,9 +74,14 @@ def _library_tag(tag: str) -> str:
     return tag.replace("-kn-true", "").replace("-co-phonebk", "").removesuffix("-u")
 
 
+@cache
+def _digits() -> re.Pattern[str]:
+    return re.compile(f"[{unicode.members(unicode.of_category('Nd'))}]+")
+
+
 def _counted(digits: re.Match[str]) -> str:
     """Put its length before a number, so that digit by digit is by value."""
-    plain = "".join([str(unicodedata.digit(each)) for each in digits[0]]).lstrip("0")
+    plain = "".join([str(int(each)) for each in digits[0]]).lstrip("0")
     return f"{len(plain):010d}{plain}"
 
 
@@ -102,8 +106,8 @@ class SortKeys:
     def _spelled(self, text: str) -> str:
         """Return a text written so that the library follows the options that it does not know."""
         if self._is_phone_book and not text.isascii():
-            text = unicodedata.normalize("NFC", text).translate(_UMLAUTS)
-        return _DIGITS.sub(_counted, text) if self._is_numeric else text
+            text = unicode.normalize("NFC", text).translate(_UMLAUTS)
+        return _digits().sub(_counted, text) if self._is_numeric else text
 
     def key(self, text: str) -> bytes:
         """Return a key without zero bytes; texts that the order holds equal have the same."""
@@ -113,7 +117,7 @@ class SortKeys:
             key = self._composed(spelled) or library_keys(self._tag, [spelled])[0]
             self._keep({spelled: key})
         if self._is_identical:
-            return key + _LEVEL_END + unicodedata.normalize("NFD", text).encode()
+            return key + _LEVEL_END + unicode.normalize("NFD", text).encode()
         return key
 
     def prepare(self, texts: Iterable[str]) -> None:

@@ -11,8 +11,9 @@ Service Architecture".
 from __future__ import annotations
 
 import re
-import unicodedata
 from typing import TYPE_CHECKING, Final, NamedTuple
+
+from sql.types import unicode
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -124,7 +125,7 @@ class Alphabet:
 
     def _may_learn(self, character: str) -> bool:
         """Rule out marks, which act on more than their neighbour."""
-        is_mark = unicodedata.category(character).startswith("M")
+        is_mark = unicode.category(character).startswith("M")
         return character < _FIRST_IDEOGRAPH and not is_mark and character not in self._refused
 
     def _weigh(self, character: str, single: bytes, double: bytes) -> None:

@@ -23,8 +23,8 @@ from sql.extensions.ltree.lquery import QueryLevel, levels_of
 from sql.extensions.ltree.ltxtquery import postfix_of
 from sql.extensions.ltree.paths import elements_of, labels_of
 from sql.extensions.ltree.words import LabelWord
-from sql.functions.strings import lower
 from sql.types.array import ArrayValue
+from sql.types.unicode import lower
 
 PATH_BYTES_MAX: Final = 200
 LEVELS_ASKED_MAX: Final = 16

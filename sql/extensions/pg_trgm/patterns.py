@@ -13,6 +13,7 @@ from sql.catalog.tokens import TokenQuery, all_of, any_of
 from sql.extensions.pg_trgm.trigrams import compact, fold
 from sql.functions.regex_translate import RegexFlags, parse_regex
 from sql.functions.regex_tree import Branch, Piece
+from sql.types.unicode import other_cases
 
 SPELLINGS_MAX: Final = 27
 """Of three places; more are not asked for."""
@@ -27,15 +28,8 @@ _ANY: Final = ""
 _Run = list[str]
 _LIKE_ITEM: Final = re.compile(r"[%_]|\\?(.)", re.DOTALL)
 _BLANKS: Final = frozenset((r"\A", r"\Z", "(?m:^)", "(?m:$)", r"\s"))
-_PLAIN_BRACKET: Final = re.compile(r"\[(?!\^)((?:\\\W|[^\\\]])+)\]")
+_PLAIN_BRACKET: Final = re.compile(r"\[(?!\^)((?:\\[^A-Za-z0-9]|[^\\\]])+)\]")
 _MEMBERS: Final = re.compile(r"\\?(.)(?:-\\?(.))?", re.DOTALL)
-_OTHER_CASES: Final = (
-    "i\u0131s\u017f\u00b5\u03bc\u0345\u03b9\u1fbe\u0390\u1fd3\u03b0\u1fe3\u03b2\u03d0"
-    "\u03b5\u03f5\u03b8\u03d1\u03ba\u03f0\u03c0\u03d6\u03c1\u03f1\u03c3\u03c2\u03c6\u03d5\u0432"
-    "\u1c80\u0434\u1c81\u043e\u1c82\u0441\u1c83\u0442\u1c84\u1c85\u044a\u1c86\u0463\u1c87\ua64b"
-    "\u1c88\u1e61\u1e9b\ufb05\ufb06"
-)
-"""Small letters that share their capital, so that a match in any case takes one for the other."""
 
 
 def like_query(pattern: str) -> TokenQuery:
@@ -109,7 +103,8 @@ def _choices(piece: Piece, flags: RegexFlags, depth: int) -> list[_Run]:
 
 def _place(characters: str, flags: RegexFlags) -> str:
     if flags.ignore_case and characters:
-        characters += "".join(re.findall(f"(?i)[{re.escape(characters)}]", _OTHER_CASES))
+        others = other_cases(tuple((ord(char), ord(char)) for char in characters))
+        characters += "".join(chr(code) for low, high in others for code in range(low, high + 1))
     return "".join(sorted(set(map(fold, characters))))
 
 

@@ -13,6 +13,7 @@ from functools import lru_cache
 from typing import Final
 
 from sql.extensions.letters import is_alphanumeric
+from sql.types.unicode import full_lower
 
 KEPT_WORDS_MAX: Final = 50_000
 KEPT_WORD_BYTES_MAX: Final = 24
@@ -24,7 +25,7 @@ _CRC_TABLE: Final = [zlib.crc32(bytes((byte,)), 0xFFFFFFFF) ^ 0xFFFFFFFF for byt
 
 def fold(char: str) -> str:
     """Return a character as trigrams hold it: in lower case, or a blank if it is of no word."""
-    return char.lower()[0] if is_alphanumeric(char) else " "
+    return full_lower(char)[0] if is_alphanumeric(char) else " "
 
 
 def compact(characters: str) -> bytes:

@@ -6,7 +6,6 @@ Source: PostgreSQL docs, "unaccent".
 from __future__ import annotations
 
 import re
-import unicodedata
 from functools import cache
 from typing import TYPE_CHECKING, Final
 
@@ -17,6 +16,7 @@ from sql.extensions.unaccent.rule_table import DECOMPOSED, REPLACED
 from sql.functions.text_search.dictionaries import Dictionary, DictionaryOptions, Lexeme, Lexemes
 from sql.functions.text_search.files import lines_of
 from sql.functions.text_search.loading import dictionary_of
+from sql.types import unicode
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -34,8 +34,8 @@ def _standard_rules() -> dict[str, str]:
     for written in DECOMPOSED.split():
         first, _, last = written.partition("-")
         for char in map(chr, range(int(first, 16), int(last or first, 16) + 1)):
-            parts = unicodedata.normalize("NFKD", char)
-            rules[char] = "".join(p for p in parts if unicodedata.category(p)[0] != "M")
+            parts = unicode.normalize("NFKD", char)
+            rules[char] = "".join(p for p in parts if unicode.category(p)[0] != "M")
     for written in REPLACED.split():
         code, _, replacement = written.partition(":")
         rules[chr(int(code, 16))] = replacement

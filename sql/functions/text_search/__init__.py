@@ -12,7 +12,7 @@ Limits and differences: Text search
   and the rules ``unaccent`` are built in, and files of these names are not read. As in PostgreSQL,
   changing a configuration or a dictionary changes no stored vector or index: update the rows, or
   REINDEX.
-* Stems are those of Snowball 2.2.
+* Stems are those of Snowball 2.2. Letters and their cases are those of Unicode 14.
 * A lexeme: 2,046 bytes; ``to_tsvector`` skips longer words with a notice.
 * A vector: 1 MB of lexemes and positions.
 * Positions: up to 16,383, and 256 of one lexeme.
@@ -20,9 +20,8 @@ Limits and differences: Text search
 * A word of an ``ispell`` dictionary: 256 characters, 1,023 lexemes.
 * Built-in configurations and dictionaries cannot be altered (0A000) or dropped: make a copy with
   ``COPY =``.
-* ``nodedb restore`` gives users' configurations and dictionaries new OIDs, also in ``regconfig``
-  and ``regdictionary`` columns and arrays; but not inside composite values, nor in rows that got
-  their value from the default of an ADD COLUMN and were never updated.
+* ``nodedb restore`` gives users' configurations and dictionaries new OIDs, also in stored values of
+  ``regconfig`` and ``regdictionary``.
 * Parsers and templates can be made of the built-in functions only, and a thesaurus cannot be
   another's subdictionary.
 * A ``tsquery`` literal without lexemes sends no notice. The notice about a long word has no detail.

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from sql.catalog.text_search import LANGUAGES
 from sql.errors import InvalidParameterValue, SqlSyntaxError, UndefinedObject
-from sql.functions import strings
 from sql.functions.text_search.files import lines_of
 from sql.functions.text_search.stemmers import stemmer_of
+from sql.types import unicode
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -25,7 +25,7 @@ _TRUTHS: Final = {"true": True, "on": True, "false": False, "off": False}
 
 def lower(text: str) -> str:
     """Return lower case as the C library has it, in which the Turkish dotted I becomes i."""
-    return text.lower() if text.isascii() else strings.lower(text.replace("\u0130", "i"))
+    return text.lower() if text.isascii() else unicode.lower(text.replace("\u0130", "i"))
 
 
 class Lexeme(NamedTuple):

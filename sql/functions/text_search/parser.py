@@ -7,10 +7,11 @@ Source: PostgreSQL docs, "Parsers", and what ``ts_parse`` answers.
 """
 
 import re
-import unicodedata
 from collections.abc import Iterator
 from functools import cache
 from typing import Final, NamedTuple
+
+from sql.types import unicode
 
 Token = tuple[int, str]
 """Its type and its text."""
@@ -65,7 +66,7 @@ class _Outlines(dict[int, str]):
 
     def __missing__(self, code: int) -> str:
         char = chr(code)
-        category = unicodedata.category(char)
+        category = unicode.category(char)
         if char.isascii():
             found = char
         elif category[0] == "L" or category in ("Nd", "Nl", "Mc") or _CIRCLED.match(char):

@@ -9,6 +9,7 @@ import re
 from itertools import groupby
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from sql.functions.regex_unicode import pinned
 from sql.types.tsquery import (
     AND,
     NEXT,
@@ -33,7 +34,7 @@ _IGNORED: Final = f"!&|()<{SPACES}"
 _WEB_OPERAND: Final = re.compile(
     rf'[{_IGNORED}]*+(?:(-)|"([^"]*)"?|(.[^":{_IGNORED}]*))?', re.DOTALL
 )
-_WEB_OPERATOR: Final = re.compile(rf"[{_IGNORED}]*+([oO][rR](?=[^-\w][{SPACES}]*+.))?", re.DOTALL)
+_WEB_OPERATOR: Final = pinned(rf"[{_IGNORED}]*+([oO][rR](?=[^-\w][{SPACES}]*+.))?", re.DOTALL)
 
 
 def _whole(text: str) -> Iterator[Item]:

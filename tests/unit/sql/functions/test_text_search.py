@@ -57,6 +57,13 @@ def test_stemmers_in_python_give_the_same_stems():
         assert list(map(stem, words)) == list(map(pure, words)), language
 
 
+def test_dutch_stems_in_python_are_those_of_postgresql():
+    words = ["ène", "èlen", "ößheden", "ußenheden", "ane", "alen"]
+    stems = ["èn", "èl", "oßheid", "uß", "ane", "alen"]
+    assert list(map(pure_stemmer_of("dutch"), words)) == stems
+    assert list(map(stemmer_of("dutch"), words)) == stems
+
+
 def finds(query, tokens):
     match query:
         case TokenRange(start, end):

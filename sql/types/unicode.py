@@ -1,0 +1,207 @@
+"""Characters as Unicode 14 has them, whichever version the interpreter knows (ADR 0101).
+
+Whatever can reach a stored key asks here, and not ``str``, ``unicodedata`` or ``re``.
+A character of a later version is unassigned: it is no letter, and has no case or decomposition.
+The tables are read when the first text beyond ASCII needs them.
+
+Source: The Unicode Standard, "Default Case Algorithms"; "Unicode Character Encoding Stability
+Policies".
+"""
+
+from __future__ import annotations
+
+import re
+import sys
+import unicodedata
+from bisect import bisect_left, bisect_right
+from functools import cache
+from typing import TYPE_CHECKING, Final, Literal
+
+from sql.types import unicode_table as table
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+
+VERSION: Final = 14
+Ranges = tuple[tuple[int, int], ...]
+"""Of codes, each with its last one."""
+NormalForm = Literal["NFC", "NFD", "NFKC", "NFKD"]
+_SIGMA: Final = re.compile("\u03a3")
+_BASIC_MAX: Final = 0xFFFF
+_PICTOGRAPHS: Final = 0x1F300, 0x1F64F
+"""All are assigned, and none is a letter."""
+
+
+@cache
+def _runs(written: str) -> tuple[list[int], list[str]]:
+    pairs = [each.split(":") for each in written.split()]
+    return [int(first, 16) for first, _ in pairs], [value for _, value in pairs]
+
+
+def _value(written: str, char: str) -> str:
+    firsts, values = _runs(written)
+    return values[bisect_right(firsts, ord(char)) - 1]
+
+
+def _ranges(written: str, is_wanted: Callable[[str], bool]) -> Ranges:
+    firsts, values = _runs(written)
+    runs = zip(firsts, [*firsts[1:], sys.maxunicode + 1], values, strict=True)
+    return joined((first, end - 1) for first, end, value in runs if is_wanted(value))
+
+
+def joined(ranges: Iterable[tuple[int, int]]) -> Ranges:
+    """Return ranges in order, and as one where they touch."""
+    found: list[tuple[int, int]] = []
+    for first, last in sorted(ranges):
+        if found and first <= found[-1][1] + 1:
+            found[-1] = found[-1][0], max(last, found[-1][1])
+        else:
+            found.append((first, last))
+    return tuple(found)
+
+
+def members(ranges: Ranges) -> str:
+    """Return ranges as they stand in the brackets of a regular expression."""
+    return "".join(f"\\U{first:08x}-\\U{last:08x}" for first, last in ranges)
+
+
+# Classes
+
+
+def category(char: str) -> str:
+    """Return the general category, such as "Lu"."""
+    return _value(table.CATEGORIES, char)
+
+
+def has_case(char: str) -> bool:
+    """Tell whether a character is in upper, lower or title case."""
+    return not _value(table.CASES, char).startswith("-")
+
+
+def combining(char: str) -> int:
+    """Return the canonical combining class, which never changes once it is assigned."""
+    return 0 if category(char) == "Cn" else unicodedata.combining(char)
+
+
+@cache
+def of_category(prefix: str) -> Ranges:
+    """Return the characters whose category begins so."""
+    return _ranges(table.CATEGORIES, lambda value: value.startswith(prefix))
+
+
+@cache
+def of_case(letters: str) -> Ranges:
+    """Return the characters of some cases: "u" is upper, "l" lower and "t" title case."""
+    return _ranges(table.CASES, lambda value: value[0] in letters)
+
+
+@cache
+def word_characters() -> Ranges:
+    r"""Return what ``\w`` matches."""
+    return joined((*of_category("L"), *_ranges(table.NUMBERS, "1".__eq__), (ord("_"), ord("_"))))
+
+
+@cache
+def _unsettled() -> re.Pattern[str]:
+    basic = [each for each in of_category("Cn") if each[1] <= _BASIC_MAX]
+    # A class with few ranges beyond the basic plane is tested in constant time.
+    beyond = (_BASIC_MAX + 1, _PICTOGRAPHS[0] - 1), (_PICTOGRAPHS[1] + 1, sys.maxunicode)
+    return re.compile(f"[{members((*basic, *beyond))}]")
+
+
+def is_settled(text: str) -> bool:
+    """Tell quickly that no later version has added any of a text's characters; False if unsure."""
+    return text.isascii() or _unsettled().search(text) is None
+
+
+# Cases
+
+
+@cache
+def _mapping(*written: str) -> dict[int, str]:
+    pairs = [each.split(":") for each in " ".join(written).split()]
+    return {
+        int(code, 16): "".join([chr(int(each, 16)) for each in to.split("+")]) for code, to in pairs
+    }
+
+
+@cache
+def _one_to_one(written: str) -> dict[int, str]:
+    # ``translate`` is slow at what it does not find, so the usual alphabets are there whole.
+    usual = {code: chr(code) for code in range(0x530)}
+    return usual | {code: to for code, to in _mapping(written).items() if len(to) == 1}
+
+
+def lower(text: str) -> str:
+    """Return the lower case, one character for each."""
+    return text.lower() if text.isascii() else text.translate(_one_to_one(table.LOWER))
+
+
+def upper(text: str) -> str:
+    """Return the upper case, one character for each."""
+    return text.upper() if text.isascii() else text.translate(_one_to_one(table.UPPER))
+
+
+def full_lower(text: str) -> str:
+    """Return the lower case, which may be longer, and has a final sigma at the end of a word."""
+    if text.isascii():
+        return text.lower()
+
+    def is_cased(places: range) -> bool:
+        cases = (_value(table.CASES, text[at]) for at in places)
+        return next((case for case in cases if not case.endswith("i")), "-") != "-"
+
+    def sigma(found: re.Match[str]) -> str:
+        before, behind = range(found.start() - 1, -1, -1), range(found.end(), len(text))
+        return "\u03c2" if is_cased(before) and not is_cased(behind) else found[0]
+
+    return _SIGMA.sub(sigma, text).translate(_mapping(table.LOWER))
+
+
+def full_upper(text: str) -> str:
+    """Return the upper case, which may be longer."""
+    return text.upper() if text.isascii() else text.translate(_mapping(table.UPPER))
+
+
+def full_title(text: str) -> str:
+    """Return the title case of a word's first letter, and the lower case of the rest."""
+    return text[:1].translate(_mapping(table.UPPER, table.TITLE)) + full_lower(text[1:])
+
+
+@cache
+def _case_groups() -> tuple[list[int], list[list[int]]]:
+    """Return the codes that have a case in order, and for each all that are the same letter."""
+    codes = sorted(_mapping(table.LOWER, table.UPPER))
+    letters = [full_upper(full_lower(chr(code))[0]) for code in codes]
+    groups: dict[str, list[int]] = {}
+    for code, letter in zip(codes, letters, strict=True):
+        groups.setdefault(letter, []).append(code)
+    return codes, [groups[letter] for letter in letters]
+
+
+def other_cases(ranges: Ranges) -> Ranges:
+    """Return the characters that a match in any case takes for some of these."""
+    codes, groups = _case_groups()
+    return joined(
+        (code, code)
+        for first, last in ranges
+        for group in groups[bisect_left(codes, first) : bisect_right(codes, last)]
+        for code in group
+    )
+
+
+# Normalization
+
+
+@cache
+def _unassigned() -> re.Pattern[str]:
+    return re.compile(f"([{members(of_category('Cn'))}]+)")
+
+
+def normalize(form: NormalForm, text: str) -> str:
+    """Return a normal form. That of assigned characters is the same in every later version."""
+    if is_settled(text):
+        return unicodedata.normalize(form, text)
+    parts = _unassigned().split(text)
+    parts[::2] = [unicodedata.normalize(form, part) for part in parts[::2]]
+    return "".join(parts)
