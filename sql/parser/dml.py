@@ -8,6 +8,7 @@ from sql.ast.keywords import TYPE_FUNC_NAME
 from sql.ast.query import (
     Alias,
     Assignment,
+    Collate,
     ColumnRef,
     ConflictTarget,
     CurrentOf,
@@ -166,10 +167,11 @@ class DmlParser(QueryParser):
         return ConflictTarget(expressions, where, span=self.span(start))
 
     def _conflict_element(self) -> Expression:
-        """Parse index_elem of an inference; collation and operator class are dropped."""
+        """Parse index_elem of an inference; its operator class is dropped."""
         expression = self.parse_index_expression()
         if self.accept("collate"):
-            self.parse_any_name()
+            at = self.pos - 1
+            expression = Collate(expression, self.parse_any_name(), self.token_span(at))
         if self.kinds[self.pos] in COL_ID:
             self.parse_any_name()
         return expression
