@@ -9,14 +9,18 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeVar
 import msgspec
 from msgspec.structs import astuple, replace
 
+from nodedb.storage.row_codec import decode_stored, encode_stored
 from sql.ast.query import StringLiteral, TypeCast
 from sql.catalog.collations import renumbered_reference
-from sql.catalog.descriptor import Index
+from sql.catalog.descriptor import Column, Index
 from sql.catalog.trees import constant_oid
+from sql.types.catalog import REGCONFIG, REGDICTIONARY, known_type
 from sql.types.collated import renewed_ordering
 
 if TYPE_CHECKING:
     from collections.abc import Callable
+
+    from sql.types.base import SqlType
 
 ValueT = TypeVar("ValueT")
 _Holds = Literal["", "oids", "places", "dependencies", "column", "collation"]
@@ -58,6 +62,35 @@ def renumbered(
     return result
 
 
+def holds_search_ids(column: Column) -> bool:
+    """Tell whether a column's values may name text search configurations or dictionaries."""
+    oids = [each.type_oid for layout in column.layouts for each in layout.attributes]
+    bases = (known_type(oid).base for oid in (column.type_oid, *filter(None, oids)))
+    return any((base.element or base).base in (REGCONFIG, REGDICTIONARY) for base in bases)
+
+
+def with_search_ids(column: Column, form: Any, id_of: Callable[[int], int]) -> Any:
+    """Return a column's stored value with ``id_of`` applied to the OIDs of those, at any depth."""
+    layouts = {layout.type_oid: layout.attributes for layout in column.layouts}
+
+    def moved(form: Any, sql_type: SqlType) -> Any:
+        base = sql_type.base
+        if base in (REGCONFIG, REGDICTIONARY) and isinstance(form, int):
+            return id_of(form)
+        if not isinstance(form, list):
+            return form
+        if base.element is not None:  # Its elements, then its shape.
+            return [[moved(each, base.element) for each in form[0]], *form[1:]]
+        if base.oid not in layouts:
+            return form
+        return [
+            value if field.dropped else moved(value, known_type(field.type_oid))
+            for value, field in zip(form, layouts[base.oid], strict=False)
+        ]
+
+    return moved(form, column.type)
+
+
 class _Renumbering(NamedTuple):
     id_of: Callable[[int], int]
     place_of: Callable[[int], int]
@@ -84,6 +117,14 @@ class _Renumbering(NamedTuple):
         if isinstance(old, Index) and not self.keeps_entries:
             keys = (replace(key, ordering=renewed_ordering(key.ordering)) for key in old.keys)
             old = replace(old, keys=tuple(keys))
+        if (
+            isinstance(old, Column)
+            and old.missing_value
+            and not self.keeps_entries
+            and holds_search_ids(old)
+        ):
+            form = with_search_ids(old, decode_stored(old.missing_value)[0], self.id_of)
+            old = replace(old, missing_value=encode_stored((form,)))
         changes = {}
         for (name, holds), had in zip(_fields(old.__struct_fields__), astuple(old), strict=True):
             if had and (holds or isinstance(had, _NESTED)):

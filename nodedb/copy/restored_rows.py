@@ -7,13 +7,14 @@ or ``OLD=ID`` when a live one stands in for it. Then an enum's labels are called
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from itertools import starmap
+from typing import TYPE_CHECKING, Any
 
+from nodedb.catalog.renumber import holds_search_ids, with_search_ids
 from nodedb.catalog.restored_tables.descriptors import moved_form
 from nodedb.storage.row_codec import decode_stored, encode_stored
 from sql.catalog.descriptor import Enum
 from sql.catalog.text_search import TextSearchObject
-from sql.types.catalog import REGCONFIG, REGDICTIONARY
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -36,11 +37,15 @@ def with_other_ids(
     }
     if not moved:
         return list(rows)
+    searching = {at for at in moved if holds_search_ids(staged.columns[at])}
+
+    def converted(at: int, form: Any) -> Any:
+        if at in searching:
+            return with_search_ids(staged.columns[at], form, lambda old: moved[at].get(old, old))
+        return moved_form(form, moved[at]) if at in moved else form
+
     return [
-        encode_stored(
-            tuple(moved_form(v, moved[at]) if at in moved else v for at, v in enumerate(row))
-        )
-        for row in map(decode_stored, rows)
+        encode_stored(tuple(starmap(converted, enumerate(row)))) for row in map(decode_stored, rows)
     ]
 
 
@@ -48,7 +53,7 @@ def _pairs(snapshot: CatalogSnapshot, staged: Table, column: Column) -> list[tup
     """Return the old and the new numbers of what a column may hold."""
     base = column.type.base
     base = (base.element or base).base
-    if base in (REGCONFIG, REGDICTIONARY):
+    if holds_search_ids(column):
         own = (
             each for each in snapshot.all(TextSearchObject) if each.schema_id == staged.schema_id
         )
