@@ -28,8 +28,9 @@ USES = (
     "SELECT count(CASE WHEN {} > 5 THEN 1 ELSE 1 END) FROM t",
     "SELECT count(*) FILTER (WHERE {} > 5) FROM t",
     "SELECT count(*) FROM (SELECT {} FROM t ORDER BY 1) q",
-    "SELECT {} FROM t ORDER BY j, id LIMIT 2",
 )
+LIMITED = "SELECT {} FROM t ORDER BY j, id LIMIT 2"
+"""It fails on one node. In a cluster the groups choose the first rows, and only these are computed."""
 SPARED = {
     "SELECT count(*) FROM t WHERE 10 / z > 1 AND z <> 0": 5,
     "SELECT count(*) FROM t WHERE z = 0 OR 10 / z > 1": 6,
@@ -55,6 +56,8 @@ def test_columns_and_rows_fail_alike(connection: psycopg.Connection) -> None:
     connection.execute(FILL)
     expected = {use.format(each): state for each, state in FAILING.items() for use in USES} | SPARED
     expected["SELECT count(*) FROM t WHERE d = timestamp 'infinity'"] = 1
+    connection.execute("SET nodedb.columns = off")
+    expected |= outcomes(connection, list(map(LIMITED.format, FAILING)))
     for way in ("off", "always"):
         connection.execute(f"SET nodedb.columns = {way}")
         assert outcomes(connection, list(expected)) == expected, way
