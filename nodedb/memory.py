@@ -8,7 +8,8 @@ for commits under way, and for the others.
 
 Asking measures the process, a few microseconds. So transactions and queries ask for a step at a
 time and count in between; the first step, ``free_bytes``, is theirs without asking, unless the last
-look (``PERIOD_SECONDS``) found the node short of memory.
+look (``PERIOD_SECONDS``) found half of the reserve gone. So whoever has filled the node is refused
+before the small statements of others are.
 
 Memory that statements have used goes back to the operating system (``MemoryReturn``). Connections
 that were lost amid an answer leave cycles of objects, which Python's collector finds when many new
@@ -159,8 +160,9 @@ class NodeMemory:
     """The one account of a node's memory.
 
     ``free_bytes`` is what a transaction or a query may hold before it asks: ``STEP_BYTES``, or
-    nothing while memory is short. ``release`` gives back what nobody uses; ``heap_free_bytes`` is
-    what the process has all the same, and will use again before it asks the system for more.
+    nothing when half of the reserve is gone. ``is_short`` once any of it is. ``release`` gives back
+    what nobody uses; ``heap_free_bytes`` is what the process has all the same, and will use again
+    before it asks the system for more.
     """
 
     def __init__(
@@ -171,6 +173,7 @@ class NodeMemory:
         heap_free_bytes: Callable[[], int] = lambda: 0,
     ) -> None:
         self.free_bytes = STEP_BYTES
+        self.is_short = False
         self.refused_count = 0
         self._limits = limits
         self._queries: WeakSet[MemoryBudget] = WeakSet()
@@ -238,7 +241,12 @@ class NodeMemory:
     def watch(self, schedule: Schedule) -> None:
         """Look every ``PERIOD_SECONDS`` whether memory is short."""
         self._released_at = 0  # What was in use then may have been freed since.
-        self.free_bytes = STEP_BYTES if self.room_bytes() >= 0 else 0
+        left = self._left()
+        self.is_short = min(left) < 0
+        is_spent = any(
+            2 * room < -reserve for room, reserve in zip(left, self._reserves, strict=True)
+        )
+        self.free_bytes = 0 if is_spent else STEP_BYTES
         schedule.later(PERIOD_SECONDS, lambda: self.watch(schedule))
 
 

@@ -147,6 +147,14 @@ class SessionCatalog:
                 result.append(found)
         return tuple(result)
 
+    @property
+    def awaits_temporary_schema(self) -> bool:
+        """Whether the path begins with the temporary schema, which is not made yet."""
+        if self.temp_schema_id or "pg_temp" not in self.search_path:
+            return False
+        before = self.search_path[: self.search_path.index("pg_temp")]
+        return not self._changed(self.user_id, before).explicit_path
+
     @cached_property
     def _path(self) -> tuple[int, ...]:
         path = self.explicit_path

@@ -10,13 +10,14 @@ from __future__ import annotations
 
 import asyncio
 import struct
+from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self, cast
 
 from nodedb.pgwire.connection import Connection
 from nodedb.pgwire.errors import FatalError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Mapping, Sequence
     from types import TracebackType
 
     from nodedb.context.api import FrontEndSession
@@ -26,14 +27,23 @@ if TYPE_CHECKING:
     from sql.errors import SqlError
 
 APPLICATION_NAME: Final = "nodedb console"
+OWN_VARIABLES: Final = MappingProxyType(
+    {
+        "search_path": "pg_catalog, pg_temp",
+        "standard_conforming_strings": "on",
+        "client_encoding": "UTF8",
+    }
+)
+"""The console's own statements must not mean what a database's owner has set for all sessions."""
 _MESSAGE_BYTES_MAX: Final = 1024 * 1024
 _HEADER: Final = struct.Struct("!ci")
 _FIELD: Final = struct.Struct("!IhIhih")
 _length_of: Final = struct.Struct("!i").unpack_from
 _TERMINATE: Final = b"X\0\0\0\x04"
 _SYNC: Final = b"S\0\0\0\x04"
-_BIND_TO_EXECUTE: Final = b"B\0\0\0\x0c\0\0\0\0\0\0\0\0D\0\0\0\x06P\0E\0\0\0\x09\0"
-"""Bind, describe and execute the unnamed statement, all as text; the limit of rows follows."""
+_NULL: Final = b"\xff\xff\xff\xff"
+_DESCRIBE_EXECUTE: Final = b"D\0\0\0\x06P\0E\0\0\0\x09\0"
+"""Describe and execute the unnamed portal; the limit of rows follows."""
 _NO_INPUT: Final = b"the console has no rows to send: use nodedb sql or psql\0"
 SHOWN_BYTES_MAX: Final = 4 * 1024 * 1024
 """Of the rows that one client shows, in all."""
@@ -89,6 +99,7 @@ class ClientLogin(NamedTuple):
     database: str
     peer: str = ""
     application: str = APPLICATION_NAME
+    variables: Mapping[str, str] = OWN_VARIABLES
 
 
 class ClientUsage:
@@ -162,9 +173,12 @@ class ConsoleClient:
         else:
             self._connection.lost()
 
-    async def run(self, text: str) -> StatementAnswer:
-        """Run one statement; a text that holds several is refused. Raises StatementFailed."""
-        return await self._run(text, 0)
+    async def run(self, text: str, null_count: int = 0) -> StatementAnswer:
+        """Run one statement with so many parameters, all NULL. Raises StatementFailed.
+
+        A text that holds several statements is refused.
+        """
+        return await self._run(text, 0, null_count)
 
     async def show(self, text: str, rows_max: int, *, is_whole: bool = False) -> ShownAnswer:
         """Run a visitor's statement, a query only up to its first rows. Raises as ``run``.
@@ -181,7 +195,7 @@ class ConsoleClient:
         if self._connection.session is not None and not self._is_closed:
             self.session.context.cancel()
 
-    async def _run(self, text: str, rows_max: int) -> StatementAnswer:
+    async def _run(self, text: str, rows_max: int, null_count: int = 0) -> StatementAnswer:
         if self._is_closed:
             raise StatementFailed("08006", "the session has ended")
         self._answer, self._failure = StatementAnswer([], [], []), None
@@ -191,7 +205,9 @@ class ConsoleClient:
         body = b"\0" + text.encode() + b"\0\0\0"
         # One row more than is shown tells whether there are more.
         limit = (rows_max and rows_max + 1).to_bytes(4, "big")
-        self._connection.receive(_message(b"P", body) + _BIND_TO_EXECUTE + limit + _SYNC)
+        nulls = null_count.to_bytes(2, "big") + _NULL * null_count
+        bind = _message(b"B", b"\0\0\0\0" + nulls + b"\0\0")
+        self._connection.receive(_message(b"P", body) + bind + _DESCRIBE_EXECUTE + limit + _SYNC)
         try:
             await self._wait()
         except StatementFailed:
@@ -217,7 +233,7 @@ class ConsoleClient:
         session = self._factory.open_session(
             user=login.role,
             database=login.database,
-            parameters={"application_name": login.application},
+            parameters={"application_name": login.application, **login.variables},
             peer=login.peer,
             tls=False,
             is_console=login.application == APPLICATION_NAME,

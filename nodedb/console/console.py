@@ -406,10 +406,11 @@ class Console:
         except ValueError:
             raise ConsoleRefusal(400, "expected the number of a statement") from None
 
-        def connect(database: str) -> ConsoleClient:
-            return self._client(
-                ClientLogin(visitor.role, self._database(request, visitor, database))
-            )
+        def connect(database: str, role: str) -> ConsoleClient:
+            name = self._database(request, visitor, database)
+            if not role:
+                return self._client(ClientLogin(visitor.role, name))
+            return self._client(ClientLogin(role, name, variables={}))
 
         try:
             async with asyncio.timeout(SECTION_SECONDS):
@@ -431,7 +432,8 @@ class Console:
         database = self._database(request, visitor, query.database)
         if sum(whose == role for whose, _ in self._queries.values()) >= SESSIONS_MAX:
             raise ConsoleRefusal(429, f"{SESSIONS_MAX} queries of this role are running already")
-        client = self._client(ClientLogin(role, database, _peer(request), queries.APPLICATION_NAME))
+        login = ClientLogin(role, database, _peer(request), queries.APPLICATION_NAME, variables={})
+        client = self._client(login)
         writer, name = EventWriter(request), secrets.token_urlsafe(16)
         run = queries.QueryRun(
             query, client, writer, self._clock, lambda: self._is_still(request, role)

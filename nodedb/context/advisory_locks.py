@@ -5,10 +5,12 @@ Source: PostgreSQL docs, "Advisory Locks", "Advisory Lock Functions".
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.locks import ADVISORY_EXCLUSIVE, ADVISORY_SHARE, LockRequest
+from nodedb.memory import STEP_BYTES
 from nodedb.txn.table_locks import Taken
+from sql.errors import OutOfMemory
 
 if TYPE_CHECKING:
     from collections.abc import Hashable
@@ -17,6 +19,10 @@ if TYPE_CHECKING:
     from nodedb.kv.locks import LockOwner
     from nodedb.txn.manager import TransactionManager
     from nodedb.txn.transaction import Transaction
+
+LOCKS_MAX: Final = 32_768
+"""Of one session with its transaction. PostgreSQL's default leaves all sessions half as many."""
+_LOCKS_PER_STEP: Final = 1024
 
 
 class SessionLockOwner:
@@ -33,7 +39,14 @@ class SessionLockOwner:
 class AdvisoryLocks:
     """One session's advisory locks. Keys are one or two integers."""
 
-    __slots__ = ("_counts", "_database_id", "_manager", "_owner")
+    __slots__ = (
+        "_counted_in",
+        "_counts",
+        "_database_id",
+        "_manager",
+        "_owner",
+        "_transaction_count",
+    )
 
     def __init__(self, manager: TransactionManager, database_id: int, process_id: int) -> None:
         self._manager = manager
@@ -41,6 +54,8 @@ class AdvisoryLocks:
         self._owner = SessionLockOwner(process_id)
         self._counts: dict[tuple[Hashable, int], int] = {}
         """How often the session has taken each of its own."""
+        self._counted_in = self._transaction_count = 0
+        """A transaction, by its start, and how many locks that has taken."""
 
     async def take(
         self,
@@ -60,6 +75,7 @@ class AdvisoryLocks:
         # The session's two owners never conflict with each other.
         is_held = transaction and bool(self._counts.get((resource, mode)))
         if not is_held:
+            self._check_count(running, owner, (resource, mode))
             # As old as the transaction it waits in, should there be a deadlock.
             self._owner.started = running.started
             locks = self._manager.table_locks
@@ -69,6 +85,27 @@ class AdvisoryLocks:
             running.has_other_effects = True
             self._counts[resource, mode] = self._counts.get((resource, mode), 0) + 1
         return True
+
+    def _check_count(
+        self, running: Transaction, owner: LockOwner, lock: tuple[BookResource, int]
+    ) -> None:
+        """Raise OutOfMemory (53200) unless the session may have one more lock."""
+        if self._counted_in != running.started:
+            self._counted_in, self._transaction_count = running.started, 0
+        if self._manager.locks.holds(owner, *lock):
+            return
+        # A rollback to a savepoint gives locks back without a word.
+        self._transaction_count = min(self._transaction_count, len(running.held))
+        count = len(self._counts) + self._transaction_count
+        if count >= LOCKS_MAX:
+            raise OutOfMemory(
+                "out of shared memory",
+                detail=f"A session may hold {LOCKS_MAX} advisory locks.",
+                hint="Release some, or let one lock stand for several objects.",
+            )
+        if count and not count % _LOCKS_PER_STEP:
+            self._manager.memory.ensure(STEP_BYTES)
+        self._transaction_count += owner is running
 
     def release(self, key: tuple[int, ...], *, shared: bool) -> bool:
         """Give back one of the session's own; False if it has none of them."""

@@ -16,7 +16,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from nodedb.catalog import acl
-from nodedb.context import characteristics, roles
+from nodedb.context import characteristics, holdings, roles
 from nodedb.variables.settings import BY_NAME, CHARACTERISTICS
 from sql.catalog.access_methods import find_method
 from sql.catalog.table_methods import HEAP, TableMethod
@@ -58,6 +58,7 @@ def assign(session: SessionContext, name: str, value: str | None, *, local: bool
     Errors: 42704 unknown, 22023 bad value, 55P02 fixed, 42501.
     """
     key = name.lower()
+    holdings.grow(session, holdings.ITEM_BYTES + len(value or ""))
     if key == "role":
         roles.set_role(session, value, local=local)
     elif key == "session_authorization":

@@ -23,6 +23,7 @@ from nodedb.context.prepared import PreparedNames, PreparedStatement
 from nodedb.context.sequence_values import SequenceValues
 from nodedb.context.time_slice import TimeSlice
 from nodedb.context.timeouts import Timeouts
+from nodedb.memory import STEP_BYTES
 from nodedb.temporary_files import SessionFiles
 from nodedb.variables.settings import Settings
 from nodedb.waiter import Interrupts
@@ -40,7 +41,7 @@ if TYPE_CHECKING:
     from nodedb.context.foreign_work import ForeignSide
     from nodedb.context.forwarding import Forwarding
     from nodedb.context.node_services import FrontEnd
-    from nodedb.context.prepared import NestedUtility, OpenedPlan
+    from nodedb.context.prepared import ExplainedFilling, NestedUtility, OpenedPlan
     from nodedb.context.replication_progress import SenderProgress
     from nodedb.gateway.leadership import Leadership
     from nodedb.gateway.plan_cache import PreparedPlan
@@ -71,6 +72,7 @@ class SessionContext:
         "end_without_client",
         "ends_batch",
         "executor",
+        "explained",
         "foreign_sides",
         "has_on_commit_tables",
         "held_snapshots",
@@ -113,6 +115,7 @@ class SessionContext:
         "time_slice",
         "timeouts",
         "trace",
+        "uncounted_bytes",
         "user_id",
         "work_start",
     )
@@ -163,6 +166,8 @@ class SessionContext:
         self.advisory_locks = AdvisoryLocks(
             node.transactions, client.database_id, client.process_id
         )
+        self.uncounted_bytes = -STEP_BYTES
+        """Above 0 it is time to count what the session holds (``nodedb.context.holdings``)."""
         self.sequence_values = SequenceValues()
         self.foreign_sides: dict[str, ForeignSide] = {}
         self.held_snapshots: dict[object, tuple[int, float]] = {}
@@ -219,6 +224,7 @@ class SessionContext:
         """Whether nothing but Sync follows the statement: then it is a transaction of its own."""
         self.nested: NestedUtility | None = None
         """Set while it is DDL or a utility statement of a program."""
+        self.explained: ExplainedFilling | None = None
         self.row_count = 0
         self.point_vshard = -1
         """The vshard of the one row that it is about, -1 for none."""
@@ -342,6 +348,7 @@ class SessionContext:
             id(snapshot),
             snapshot.schema_version,
             self.user_id,
+            self.database_id,
             self.settings.search_path_version,
         )
         if (
@@ -382,6 +389,12 @@ class SessionContext:
             raise ReadOnlySqlTransaction(
                 f"cannot execute {what} in a transaction that reads from a replica"
             )
+
+    def check_room(self, byte_count: int) -> None:
+        """Raise OutOfMemory (53200) unless one value may take so much while it is computed."""
+        MemoryBudget(self.settings.query_memory_bytes, self.node.transactions.memory).check(
+            byte_count
+        )
 
     def make_context(self, parameters: tuple[Datum, ...], store: Any) -> ExecutionContext:
         """Return an execution context over a store."""

@@ -86,8 +86,14 @@ class _Pending:
         self.actions: list[tuple[bool, str]] = []
         # A dict for its order; the values say nothing.
         self.notifications: dict[tuple[str, str], None] = {}
+        self.text_bytes = 0
         self.reserved_bytes = 0
         self.is_announced = False
+
+    def take_back(self) -> None:
+        """Forget the newest notification."""
+        (_, payload), _ = self.notifications.popitem()
+        self.text_bytes -= len(payload)
 
 
 class NotificationHub:
@@ -129,7 +135,13 @@ class NotificationHub:
         key = (channel, payload)
         if key not in pending.notifications:
             pending.notifications[key] = None
-            session.block.on_rollback.append(partial(pending.notifications.pop, key))
+            pending.text_bytes += len(payload)
+            session.block.on_rollback.append(pending.take_back)
+
+    def pending_bytes(self, session: ChannelUser) -> int:
+        """Return the size of the payloads that a session's transaction is to send."""
+        pending = self._pending.get(session.process_id)
+        return 0 if pending is None else pending.text_bytes
 
     def channels(self, session: ChannelUser) -> list[str]:
         """Return the channels a session listens to, here or by its executor."""

@@ -6,7 +6,9 @@ from collections.abc import Callable, Sequence
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from sql.errors import CharacterNotInRepertoire, ProtocolViolation, SqlError
+from sql.catalog.descriptor import FIRST_USER_ID
+from sql.catalog.type_names import visible_type
+from sql.errors import CharacterNotInRepertoire, InternalError, ProtocolViolation, SqlError
 from sql.types.base import Datum, Row, SqlType
 from sql.types.catalog import INT2, INT4, INT8, TEXT, type_by_oid
 from sql.types.io import FormatContext, binary_input, text_input
@@ -14,8 +16,10 @@ from sql.types.io import FormatContext, binary_input, text_input
 if TYPE_CHECKING:
     from nodedb.context.api import ResultColumn
     from nodedb.gateway.plan_cache import PreparedPlan, ProgramNames
+    from sql.ast.query import Query
     from sql.ast.utility import Statement
     from sql.binder.procedure import BoundCall
+    from sql.catalog.catalog import Catalog
     from sql.executor.pace import Pace
     from sql.functions.context import ExecutionContext
     from sql.planner import PhysicalPlan
@@ -272,6 +276,14 @@ def declared_type(oid: int) -> SqlType | None:
     return TEXT if found is None else found
 
 
+def declared_types(catalog: Catalog, oids: Sequence[int]) -> tuple[SqlType | None, ...]:
+    """Do so for a whole message. InternalError (XX000) for a type that the database has not."""
+    for oid in oids:
+        if oid >= FIRST_USER_ID and visible_type(catalog, oid) is None:
+            raise InternalError(f"cache lookup failed for type {oid}")
+    return tuple(map(declared_type, oids))
+
+
 class OpenedPlan(NamedTuple):
     """A plan that is being executed, since a monotonic time."""
 
@@ -303,6 +315,7 @@ class Portal:
         "keeps_all",
         "kept_bytes",
         "name",
+        "on_growth",
         "opened_at",
         "opened_plan",
         "opened_undo",
@@ -359,6 +372,8 @@ class Portal:
         self.dropped = 0
         """Rows that it has read and no longer keeps: ``buffer`` begins after them."""
         self.kept_bytes = 0
+        self.on_growth: Callable[[int], None] | None = None
+        """Told how many more bytes a cursor holds; it may refuse them."""
         self.is_failed = False
         self.was_committed = False
         self.serial = 0
@@ -374,6 +389,18 @@ class NestedUtility(NamedTuple):
     portal: Portal
     used_relations: frozenset[int]
     """By the statements that it is nested in."""
+
+
+class ExplainedFilling:
+    """EXPLAIN ANALYZE of a statement that makes a table, while that statement runs."""
+
+    def __init__(self, portal: Portal, query: Query, nested: NestedUtility | None) -> None:
+        self.portal = portal
+        self.query = query
+        self.nested = nested
+        """That of the EXPLAIN: it tells this statement from those that its functions run."""
+        self.opened: tuple[PhysicalPlan, ExecutionContext] | None = None
+        """What has filled the table."""
 
 
 class ParsedSimple:

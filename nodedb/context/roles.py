@@ -1,4 +1,4 @@
-"""SET ROLE and SET SESSION AUTHORIZATION: as whom a session acts."""
+"""As whom a session acts: SET ROLE, SET SESSION AUTHORIZATION, and owners of stored expressions."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from nodedb.context.context import SessionContext
-    from sql.catalog.descriptor import Role
+    from sql.catalog.descriptor import Role, Table
     from sql.catalog.snapshot import CatalogSnapshot
 
 DEFINER: Final = "security-definer function"
@@ -132,3 +132,20 @@ def acting_as(
         session.point_context = None
         if restriction == MAINTENANCE:
             session.settings.rollback_to(mark)
+
+
+@contextmanager
+def as_owner_of(session: SessionContext, table: Table) -> Iterator[None]:
+    """Run a table's stored expressions on somebody else's command (ADR 0099).
+
+    They run as the table's owner, in a restricted operation, and in the table's database. Names in
+    the bodies of their functions are found there along the session's search path, in which
+    ``$user`` is the owner. Bind them inside the context too, for binding inlines functions.
+    """
+    own_database = session.database_id
+    session.database_id = session.catalog().all_databases.database_of(table) or own_database
+    try:
+        with acting_as(session, table.owner):
+            yield
+    finally:
+        session.database_id = own_database

@@ -217,11 +217,22 @@ async def open_sequence(session: SessionContext, sequence: Sequence) -> Sequence
     """
     transaction = session.block.ensure_transaction(session.query_start)
     manager = session.node.transactions
-    if manager.locks.holds(transaction, sequence.id, ROW_EXCLUSIVE):
-        return sequence
-    if not manager.locks.try_acquire(transaction, sequence.id, ROW_EXCLUSIVE):
-        await manager.wait_for_lock(transaction, sequence.id, ROW_EXCLUSIVE)
-    found = session.catalog().relation_by_id(sequence.id)
+    locks, number = manager.locks, sequence.id
+    if not (
+        locks.holds(transaction, number, ROW_EXCLUSIVE)
+        or locks.try_acquire(transaction, number, ROW_EXCLUSIVE)
+    ):
+        await manager.wait_for_lock(transaction, number, ROW_EXCLUSIVE)
+    return newest_sequence(session, sequence)
+
+
+def newest_sequence(session: SessionContext, sequence: Sequence) -> Sequence:
+    """Look a sequence up again. Raises InternalError (XX000) if it was dropped meanwhile.
+
+    A statement keeps the catalog that it began with, but ALTER SEQUENCE moves the running value to
+    a new storage. The old one would give its values once more.
+    """
+    found = session.catalog().snapshot.get(sequence.id)
     if not isinstance(found, Sequence):
         raise InternalError(f"could not open relation with OID {sequence.id}")
     return found

@@ -13,7 +13,8 @@ from typing import TYPE_CHECKING
 from nodedb.catalog.claims import Claim, object_resource
 from nodedb.catalog.ddl.relabel import UTC_ZONES
 from nodedb.context.assignment import check_stored
-from nodedb.context.roles import acting_as
+from nodedb.context.cluster_version import has_version
+from nodedb.context.roles import as_owner_of
 from nodedb.ddl import database_sessions, materialized, referenced_rows, schema_rows, templates
 from nodedb.ddl.foreign_tables import foreign_schema, truncate_foreign
 from nodedb.ddl.lock_modes import LOCK_MODES
@@ -131,6 +132,10 @@ class SessionDdlEnvironment:
     def formats(self) -> FormatContext:
         """What the session reads and writes values' texts by."""
         return self._session.settings.format
+
+    def has_version(self, version: int) -> bool:
+        """Tell whether all nodes can read what came with a cluster version."""
+        return has_version(self._session.node, version)
 
     def continue_with(self, statement: ObjectDdl) -> None:
         """Have the statement's changes committed, and another one run in a new transaction."""
@@ -330,7 +335,7 @@ class SessionDdlEnvironment:
         """Make an index's entries."""
         with (
             self._reading_newest(),
-            acting_as(self._session, table.owner),
+            as_owner_of(self._session, table),
             admission.working_on(self._session, table),
         ):
             await schema_rows.backfill_index(self._session, table, index, command)

@@ -9,7 +9,7 @@ from collections import Counter
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
-from nodedb.context.roles import acting_as
+from nodedb.context.roles import as_owner_of
 from nodedb.ddl.schema_rows import duplicated_key, open_query, run_query_into
 from nodedb.execution import admission
 from nodedb.storage.row_codec import RowCodec, row_codec
@@ -32,7 +32,7 @@ _ROW_BYTES: Final = 120
 async def fill(session: SessionContext, view: Table, check: PlanCheck) -> int:
     """Put the rows of a view's query into its empty storage; returns how many."""
     assert view.stored_query is not None, view.id
-    with acting_as(session, view.owner):
+    with as_owner_of(session, view):
         try:
             return await run_query_into(session, view.stored_query.query, view, check)
         except UniqueViolation as error:
@@ -49,13 +49,13 @@ async def replace_changed(session: SessionContext, view: Table) -> None:
     session.node.ensure_room()
     columns = view.visible_columns
     codec = row_codec([column.stored_type for column in columns], [None] * len(columns))
-    with acting_as(session, view.owner):
+    with as_owner_of(session, view):
         wanted = await _count_rows(session, view, codec)
-    for stored, count in wanted.items():
-        if count > 1 and None not in (row := codec.decode(stored)):
-            raise _is_repeated(session, view, row)
-    await _delete_others(session, view, codec, wanted)
-    await _insert_missing(session, view, codec, wanted)
+        for stored, count in wanted.items():
+            if count > 1 and None not in (row := codec.decode(stored)):
+                raise _is_repeated(session, view, row)
+        await _delete_others(session, view, codec, wanted)
+        await _insert_missing(session, view, codec, wanted)
 
 
 async def _count_rows(session: SessionContext, view: Table, codec: RowCodec) -> Counter[bytes]:

@@ -7,12 +7,14 @@ buffer. Rewrites and checks are ordinary plans made from small ASTs (``INSERT ..
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-import msgspec
+from msgspec.structs import replace
 
+from nodedb.catalog.ddl.rewrite import columns_in
 from nodedb.catalog.replacements import Rewritten
+from nodedb.context.roles import as_owner_of
 from nodedb.ddl.referenced_rows import validate_by_lookups
 from nodedb.execution import admission, planned, preparing
 from nodedb.schema_change.backfill import is_duplicated
@@ -112,10 +114,7 @@ def _rows_converter(
         else:
             expressions.append(defaults[column.position])
     compute = batch_function([], expressions, range(len(old.columns)), None)
-    checked = tuple(check for check in new.checks if check.validated)
-    verify = verify_rows_function(
-        bind_target(msgspec.structs.replace(new, checks=checked), catalog), catalog
-    )
+    verify = verify_rows_function(bind_target(_changed_by(old, new, conversions), catalog), catalog)
 
     async def convert(rows: list[Row], context: ExecutionContext) -> Sequence[Row]:
         made = compute.call(rows, context)
@@ -125,13 +124,36 @@ def _rows_converter(
     return convert
 
 
+def _changed_by(old: Table, new: Table, converted: Collection[int]) -> Table:
+    """Return the table with only those expressions that a rewrite has to compute again.
+
+    These are new generated columns and the checks on converted columns. They run as whoever gave
+    the statement, as in PostgreSQL. The owner's other code must not (ADR 0099).
+    """
+    names = {new.columns[position].name for position in converted}
+    return replace(
+        new,
+        columns=(
+            *(replace(column, generated=None) for column in new.columns[: len(old.columns)]),
+            *new.columns[len(old.columns) :],
+        ),
+        checks=tuple(
+            check
+            for check in new.checks
+            if check.validated and names.intersection(columns_in(check.expression))
+        ),
+        indexes=(),
+    )
+
+
 async def rewrite_table(
     session: SessionContext, old: Table, new: Table, conversions: Mapping[int, q.Expression]
 ) -> None:
     """Write every row of ``old`` in the form of ``new``, under its storage id."""
     cursor, context = await _scan(session, old)
     convert = _rows_converter(session, old, new, conversions)
-    access = table_access(session.catalog(), new)
+    with as_owner_of(session, new):
+        access = table_access(session.catalog(), new)
     while batch := await cursor.next_batch():
         try:
             rows = await convert(batch, context)
@@ -144,7 +166,8 @@ async def rewrite_table(
                 raise
             raise _violated_by_some_row(error, new) from error
         try:
-            await context.store.insert(access, rows)
+            with as_owner_of(session, new):  # It computes the index entries.
+                await context.store.insert(access, rows)
         except UniqueViolation as error:
             raise duplicated_key(session, error, new) from error
         context.store.count_as_rewritten(new, len(rows))
@@ -155,7 +178,8 @@ async def rewrite_table(
         transaction = session.block.ensure_transaction(session.query_start)
         how = Rewritten(old, new.storage_id, len(transaction.undo), transaction.command)
         session.block.ensure_overlay().replacements.append(how)
-    await _check_exclusions(session, new, new.indexes)
+    with as_owner_of(session, new):
+        await _check_exclusions(session, new, new.indexes)
 
 
 async def _check_exclusions(session: SessionContext, table: Table, made: Sequence[Index]) -> None:
@@ -223,7 +247,7 @@ async def _backfill(
 ) -> None:
     cursor, context = await _scan(session, table)
     access = table_access(session.catalog(), table)
-    only = msgspec.structs.replace(table, indexes=(index,))
+    only = replace(table, indexes=(index,))
     store: StatementStore = context.store
     progress.begin_phase(SCANNING_TABLE)
     while batch := await cursor.next_batch():
@@ -262,7 +286,7 @@ async def _is_violated(session: SessionContext, table: Table, check: Check) -> b
     if catalog.has_privilege(table, "r") and not is_restricted(catalog, table):
         return await _first_row(session, table, q.Not(check.expression)) is not None
     # Not by a query: it would be refused, or policies would hide rows from it.
-    alone = msgspec.structs.replace(table, checks=(check,), indexes=())
+    alone = replace(table, checks=(check,), indexes=())
     target = bind_target(alone, catalog, catalog.user_id)
     layout = [column.id for column in target.row_columns]
     compute = code(batch_function([], [target.checks[0].expression], layout, None))
@@ -411,11 +435,15 @@ async def open_query(
 ) -> Any:
     """Begin to run a query that a definition holds; the caller closes the execution.
 
-    ``check`` may refuse its plan, whose tables are locked by then.
+    ``check`` may refuse its plan, whose tables are locked by then. It is given for the query that
+    fills a table, whose plan EXPLAIN ANALYZE may be waiting for.
     """
     session.end_command()
     portal = preparing.defining_query(session, query)
-    await planned.open_portal(session, portal)
+    explained = session.explained
+    if check is None or explained is None or explained.nested is not session.nested:
+        explained = None
+    await planned.open_portal(session, portal, explained=explained)
     execution: Any = portal.execution
     if check is not None and portal.prepared.plan is not None:
         try:

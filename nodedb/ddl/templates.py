@@ -26,6 +26,7 @@ from nodedb.catalog.claims import Claim, object_resource
 from nodedb.catalog.database_copy import DatabaseCopy
 from nodedb.catalog.derived import contents
 from nodedb.catalog.saved import kept
+from nodedb.context.roles import as_owner_of
 from nodedb.execution import admission
 from nodedb.kv.locks import ACCESS_SHARE
 from nodedb.storage.long_values import LONG_LENGTH
@@ -82,14 +83,7 @@ async def copy_database(
     for sequence, (value, is_called) in zip(sequences, states, strict=True):
         await env.begin_sequence(sequence, value, is_called=is_called)
     for table, index in unfilled:
-        # An index may run the programs of its database.
-        own, session.database_id = session.database_id, made.id
-        try:
-            env.overlay.put(table)  # The session's catalog is made anew with each snapshot.
-            await env.backfill_index(table, index)
-        finally:
-            session.database_id = own
-            env.overlay.put(table)
+        await env.backfill_index(table, index)
 
 
 async def _hold(
@@ -133,7 +127,8 @@ async def _copy_rows(
     }
     if not naming:
         return await StorageCopy(store, transaction, old, new.storage_id, session.checkpoint).run()
-    access = table_access(session.catalog(), replace(new, indexes=()))
+    with as_owner_of(session, new):
+        access = table_access(session.catalog(), replace(new, indexes=()))
     scan = store.scan_stored(old)
     while rows := await scan.next_batch():
         for row in map(partial(_renamed, naming, copy.ids), rows):

@@ -6,13 +6,11 @@ Source: PostgreSQL docs, "CREATE TABLE", "DISCARD".
 
 from __future__ import annotations
 
-from functools import partial
 from typing import TYPE_CHECKING
 
 import msgspec
 
 from nodedb.catalog.ddl.execute import execute_ddl
-from nodedb.context.roles import acting_as
 from nodedb.ddl.ddl import change_catalog, reserve_ids
 from nodedb.kv.keys import storage_prefix
 from sql.ast.ddl import Drop
@@ -22,6 +20,7 @@ from sql.errors import SqlError
 
 if TYPE_CHECKING:
     from nodedb.context.context import SessionContext
+    from nodedb.ddl.ddl_environment import SessionDdlEnvironment
 
 
 async def before_commit(session: SessionContext) -> None:
@@ -51,8 +50,7 @@ async def before_commit(session: SessionContext) -> None:
         QualifiedName(table.name, "pg_temp") for table in tables if table.on_commit == "drop"
     )
     if dropped:
-        drop = Drop("table", dropped, behavior="cascade")
-        await change_catalog(session, partial(execute_ddl, drop), in_block=True)
+        await _drop(session, Drop("table", dropped, behavior="cascade"))
         session.node.transactions.end_statement(transaction)
 
 
@@ -82,7 +80,16 @@ async def drop_schema(session: SessionContext, schema: Schema) -> None:
     """Drop the temporary schema of any session in this one's database."""
     drop = Drop("schema", (QualifiedName(schema.name),), if_exists=True, behavior="cascade")
     notice_count = len(session.notices)
-    with acting_as(session, SUPERUSER_ID):
-        await change_catalog(session, partial(execute_ddl, drop), in_block=True)
+    await _drop(session, drop)
     session.end_command()
     del session.notices[notice_count:]
+
+
+async def _drop(session: SessionContext, drop: Drop) -> None:
+    """Drop temporary objects whoever owns them. Only the checks of privileges see a superuser."""
+
+    async def plan(environment: SessionDdlEnvironment) -> str:
+        with environment.running_script(SUPERUSER_ID, ()):
+            return await execute_ddl(drop, environment)
+
+    await change_catalog(session, plan, in_block=True)

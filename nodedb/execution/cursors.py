@@ -11,10 +11,12 @@ Source: PostgreSQL docs, "DECLARE", "FETCH", "MOVE", "Extended Query".
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
+from nodedb.context import holdings
 from nodedb.context.api import Result
 from nodedb.context.prepared import Portal, PreparedStatement
 from nodedb.execution import plan_log, planned, preparing
@@ -68,6 +70,7 @@ async def declare(
     portal.is_binary = statement.binary
     portal.created_at = session.query_start
     portal.query_text = session.query_text
+    holdings.grow(session, holdings.cursor_bytes(portal))
     await _open(session, portal, prepared)
     if portal.row_keys and prepared.columns is not None:
         prepared.columns = prepared.columns[: portal.row_keys[0][1]]
@@ -141,6 +144,7 @@ def _note_opened(session: SessionContext, portal: Portal, source: PreparedStatem
     portal.row_keys = source.plan.bound.row_keys
     portal.tag = empty_tag(source.plan)
     portal.is_cursor = True
+    portal.on_growth = partial(holdings.grow, session)
 
 
 def is_opened_by_bind(prepared: PreparedStatement) -> bool:

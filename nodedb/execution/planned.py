@@ -5,13 +5,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from nodedb.execution import admission, as_of, plan_log, point, preparing, restart, rows
+from sql.executor.explain import count_rows
 from sql.functions.long_calls import TakesLong
 from sql.planner.codegen import value_function
 
 if TYPE_CHECKING:
     from nodedb.context.api import Result
     from nodedb.context.context import SessionContext
-    from nodedb.context.prepared import Portal, PreparedStatement
+    from nodedb.context.prepared import ExplainedFilling, Portal, PreparedStatement
     from nodedb.gateway.plan_cache import PreparedPlan
     from sql.binder.bound import BoundExpr
     from sql.types.base import Datum
@@ -50,7 +51,11 @@ async def enter_statement(session: SessionContext, prepared: PreparedStatement) 
 
 
 async def open_portal(
-    session: SessionContext, portal: Portal, source: PreparedStatement | None = None
+    session: SessionContext,
+    portal: Portal,
+    source: PreparedStatement | None = None,
+    *,
+    explained: ExplainedFilling | None = None,
 ) -> None:
     """Begin executing a portal's plan, or that of ``source``, a statement much the same.
 
@@ -77,6 +82,9 @@ async def open_portal(
             portal.opened_plan = opened
         elif opened is not None:
             session.opened_plans.append(opened)
+    if explained is not None:
+        count_rows(context)
+        explained.opened = suited, context
     portal.execution = suited.open(context, portal.pace)
     portal.snapshot, portal.opened_at = context.store.timestamp, session.work_start
 

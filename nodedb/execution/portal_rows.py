@@ -124,6 +124,7 @@ async def read_up_to(portal: Portal, count: int | None) -> int:
     while execution is not None and (count is None or total < count):
         assert pace is not None
         pace.rows = BATCH_ROWS if count is None else min(count - total, BATCH_ROWS)
+        used_before = execution.memory.used_bytes
         portal.is_active = True  # A function that it calls may name it.
         try:
             batch = await execution.next_batch()
@@ -139,6 +140,8 @@ async def read_up_to(portal: Portal, count: int | None) -> int:
         portal.kept_bytes += size
         portal.buffer.extend(batch)
         total += len(batch)
+        if portal.on_growth is not None:
+            portal.on_growth(max(execution.memory.used_bytes - used_before, 0))
     return total
 
 

@@ -67,7 +67,10 @@ def defining_query(session: SessionContext, query: u.Statement) -> Portal:
     """Plan the query of CREATE TABLE AS or a materialized view; a program's sees its variables."""
     portal = Portal("", PreparedStatement("", "", query, ()), (), ())
     outer = None if session.nested is None else session.nested.portal
-    if outer is not None and getattr(outer.prepared.statement, "query", None) is query:
+    is_carried = outer is not None and getattr(outer.prepared.statement, "query", None) is query
+    if session.explained is not None and session.explained.query is query:
+        outer, is_carried = session.explained.portal, True
+    if outer is not None and is_carried:
         portal = Portal("", outer.prepared.carrying(query), outer.parameters, ())
     plan(session, portal.prepared)
     return portal

@@ -131,7 +131,7 @@ class KeptRows:
             scans[form] = KeptScan(self, self._uses)
             return None
         scan.previous_use, scan.last_use = scan.last_use, self._uses
-        scan.is_growing = memory.free_bytes > 0
+        scan.is_growing = not memory.is_short
         return scan
 
     def forget_written(self, keys: Iterable[bytes]) -> None:

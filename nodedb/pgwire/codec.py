@@ -26,6 +26,7 @@ from sql.types.encoding import Encoding
 from sql.types.scalar_text import decode_utf8
 
 MESSAGE_BYTES_MAX: Final = 256 * 1024 * 1024
+_SKIPPED_BYTES_MAX: Final = 1 << 30
 _SMALL_MESSAGE_BYTES_MAX: Final = 10_000
 _HEADER_BYTES: Final = 5
 _LENGTH_BYTES: Final = 4
@@ -572,12 +573,23 @@ class FrontendDecoder:
             raise framing_lost("invalid message length")
         if tag not in _LONG_TAGS and length > _SMALL_MESSAGE_BYTES_MAX:
             raise framing_lost("invalid message length")
+        # A client that is still sending may never read the last words before a close. So what
+        # PostgreSQL would take is skipped instead, and answered with an error (``check_coming``).
+        is_skipped = self.message_bytes_max >= MESSAGE_BYTES_MAX and length <= _SKIPPED_BYTES_MAX
+        if length > self.message_bytes_max and not is_skipped:
+            raise FatalError(self._too_long(length))
+
+    def check_coming(self) -> None:
+        """Raise ProgramLimitExceeded (54000) if the message that is coming is too long."""
+        assert self._coming is not None, "no message is coming"
+        length = self._coming.tell() + self._wanted - 1
         if length > self.message_bytes_max:
-            raise FatalError(
-                ProgramLimitExceeded(
-                    f"message of {length} bytes exceeds the limit of {self.message_bytes_max} bytes"
-                )
-            )
+            raise self._too_long(length)
+
+    def _too_long(self, length: int) -> SqlError:
+        return ProgramLimitExceeded(
+            f"message of {length} bytes exceeds the limit of {self.message_bytes_max} bytes"
+        )
 
     def _start_collecting(self, data: bytes, start: int, end: int) -> None:
         if self._mark >= 0:

@@ -27,6 +27,7 @@ class LongInput:
         if decoder.is_refusing:
             return None
         try:
+            decoder.check_coming()
             self._held.take(byte_count)
         except SqlError as error:
             self._held.release()

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 from msgspec.structs import replace
 
 from nodedb.catalog.ddl.command_names import command_name
+from nodedb.context import holdings
 from nodedb.context.api import ResultColumn
 from nodedb.context.prepared import Portal, PreparedStatement
 from nodedb.context.statement_tracking import counts_for, note_planning
@@ -147,6 +148,7 @@ class NestedStatement:
         is_anonymous = is_pinned and not name
         portal = Portal(name or session.portals.new_name(), self._prepared, values, ())
         portal.created_at, portal.query_text = session.query_start, self.text
+        holdings.grow(session, holdings.cursor_bytes(portal))
         self._in_frame(as_command, stack, self._open, portal, scroll, is_anonymous)
         portal.formats = (0,) * len(columns)
         portal.is_pinned, portal.is_of_program = is_pinned, True

@@ -18,6 +18,7 @@ from nodedb.catalog import acl
 from nodedb.catalog.claims import object_resource
 from nodedb.catalog.ddl.large_objects import create_store, described, drop_comment
 from nodedb.catalog.large_objects import ObjectRow, ObjectRows, undefined_object
+from nodedb.context import holdings
 from nodedb.context.context import SessionContext
 from nodedb.ddl.ddl import change_catalog
 from nodedb.execution.large_objects import newest_rows, own_command, snapshot_rows
@@ -207,6 +208,7 @@ class SessionLargeObjects:
     async def open(self, context: ExecutionContext, oid: int, *, may_write: bool) -> int:
         """Return a new descriptor: the least number that is free."""
         session = self._session
+        holdings.grow(session, holdings.ITEM_BYTES)
         if may_write:
             session.check_writable("lo_open(INV_WRITE)")
             await self._check_newest(oid, "rw")

@@ -10,9 +10,10 @@ from typing import TYPE_CHECKING
 
 from nodedb.admin import backends
 from nodedb.admin.alter_system import reload_conf
+from nodedb.context import holdings
 from nodedb.context.assignment import assign, check_examine
 from nodedb.context.transaction_id import has_transaction_id
-from nodedb.ddl.ddl import open_sequence
+from nodedb.ddl.ddl import newest_sequence, open_sequence
 from nodedb.execution.cursors import current_key
 from nodedb.programs.calling import SessionPrograms
 from nodedb.session import running
@@ -159,11 +160,13 @@ class Services:
 
     async def sequence_state(self, sequence: Sequence) -> tuple[int, bool]:
         """Return (last_value, is_called)."""
-        return await self._session.node.sequences.read(sequence)
+        return await self._session.node.sequences.read(newest_sequence(self._session, sequence))
 
     def last_value(self, sequence: Sequence) -> int | None:
         """Return a sequence's value, None before the first nextval."""
-        sequences = self._session.node.sequences
+        sequences, newest = self._session.node.sequences, self._session.catalog().snapshot
+        if isinstance(found := newest.get(sequence.id), Sequence):  # A listing outlasts a DROP.
+            sequence = found
         if sequences.is_shared(sequence):
             value, is_called = self.programs.host.drive(sequences.read(sequence))
         else:
@@ -239,6 +242,7 @@ class Services:
         """Queue a notification for commit."""
         self._before_effect()
         self._session.check_leader("NOTIFY")
+        holdings.grow(self._session, holdings.ITEM_BYTES + len(payload))
         self._session.node.notifications.notify(self._session, channel, payload)
 
     def notification_usage(self) -> float:

@@ -17,12 +17,12 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.context import roles
+from nodedb.context import holdings, roles
 from nodedb.context.api import Notice, Notification, Result, ResultColumn, StatementDescription
 from nodedb.context.leftovers import LONG_TEXT_CHARACTERS, free_gradually
 from nodedb.context.long_parameters import decode_long
 from nodedb.context.portals import close_execution, rewind
-from nodedb.context.prepared import ParsedSimple, Portal, PreparedStatement, declared_type
+from nodedb.context.prepared import ParsedSimple, Portal, PreparedStatement, declared_types
 from nodedb.ddl.temporary import drop_temporary, try_to_drop_temporary
 from nodedb.execution import admission, constraints, cursors, preparing, restart
 from nodedb.gateway.plan_cache import is_dml
@@ -177,6 +177,10 @@ class Session:
         self.context.node.notifications.taken(self.context, count)
         del self._notifications[:count]
 
+    def check_room(self, byte_count: int) -> None:
+        """Raise OutOfMemory (53200) unless one value may take so much while it is computed."""
+        self.context.check_room(byte_count)
+
     def index_caller(self, _table: Table) -> RoutineCaller:
         """Return what runs the users' functions in a table's indexes."""
         return self.context.services.programs
@@ -307,7 +311,7 @@ class Session:
             raise DuplicatePreparedStatement(f'prepared statement "{name}" already exists')
         self._forget_statement(name)
         statement = reading.parse_one(session, text)
-        declared = tuple(declared_type(oid) for oid in parameter_oids)
+        declared = declared_types(session.catalog(), parameter_oids)
         prepared = PreparedStatement(name, text, statement, declared)
         prepared.prepared_at = session.query_start
         if self._block.state == "failed":
@@ -317,6 +321,8 @@ class Session:
                 prepared.plan = prepared.columns = None
         elif isinstance(statement, preparing.PARAMETRIZED):
             prepared.parameter_types = preparing.plan_carried(session, prepared)
+        if name:
+            holdings.grow(session, holdings.statement_bytes(prepared))
         session.prepared[name] = prepared
 
     async def bind(
@@ -353,6 +359,8 @@ class Session:
         if prepared.plan is None:
             prepared.columns = columns_of(session, prepared)
         made = Portal(portal, prepared, values, _spread(result_formats, prepared.columns))
+        if portal:
+            holdings.grow(session, holdings.cursor_bytes(made))
         self._portals.keep(made)
         if portal and self._block.state == "open" and cursors.is_opened_by_bind(prepared):
             await cursors.open_bound(session, made)

@@ -9,12 +9,14 @@ from cluster.follower_read import Strong
 from cluster.metadata.oracle import physical_ms
 from nodedb.clock import sql_timestamp
 from nodedb.context.api import Result
+from nodedb.context.prepared import ExplainedFilling
+from nodedb.ddl.ddl import run_ddl
 from nodedb.execution import admission, as_of, plan_log, preparing
 from nodedb.statements.arguments import evaluate_arguments, explain_columns
 from sql.ast import utility as u
 from sql.ast.ddl import CreateTableAs
 from sql.errors import InvalidParameterValue, SqlSyntaxError
-from sql.executor.explain import ExplainOptions, explain_lines
+from sql.executor.explain import ExplainOptions, count_rows, described_lines, explain_lines
 from sql.types.catalog import TIMESTAMPTZ
 from sql.types.io import text_output
 
@@ -24,6 +26,8 @@ if TYPE_CHECKING:
     from nodedb.context.context import SessionContext
     from nodedb.context.prepared import Portal
     from nodedb.txn.part import Traffic
+    from sql.functions.context import ExecutionContext
+    from sql.planner import PhysicalPlan
     from sql.types.base import Datum
 
 _TRUE: Final = (None, True, 1, "on", "true", "1")
@@ -66,6 +70,7 @@ def _options(statement: u.Explain) -> ExplainOptions:
         raise InvalidParameterValue("EXPLAIN option TIMING requires ANALYZE")
     if values.get("wal") and not values.get("analyze"):
         raise InvalidParameterValue("EXPLAIN option WAL requires ANALYZE")
+    values.setdefault("summary", values.get("analyze", False))
     known = {field.name for field in dataclasses.fields(ExplainOptions)}
     return ExplainOptions(**{name: value for name, value in values.items() if name in known})
 
@@ -132,7 +137,10 @@ async def explain(session: SessionContext, statement: u.Explain, portal: Portal)
         types = prepared.parameter_types
         opened = plan_log.note_opened(session, suited, context, session.query_text, types)
         session.opened_plans += [opened] if opened is not None else []
-    lines = await explain_lines(suited, options, context)
+    if options.analyze and isinstance(target, CreateTableAs):
+        lines = await _make_table(session, target, portal, options, (suited, context))
+    else:
+        lines = await explain_lines(suited, options, context)
     if options.format != "text":
         lines = ["\n".join(lines)]
     elif options.analyze and (where := _replica_line(session)):
@@ -144,3 +152,25 @@ async def explain(session: SessionContext, statement: u.Explain, portal: Portal)
     if options.analyze and session.block.transaction is not None:
         session.node.transactions.end_statement(session.block.transaction)
     return Result("EXPLAIN", explain_columns(statement), [(line,) for line in lines])
+
+
+async def _make_table(
+    session: SessionContext,
+    statement: CreateTableAs,
+    portal: Portal,
+    options: ExplainOptions,
+    unused: tuple[PhysicalPlan, ExecutionContext],
+) -> list[str]:
+    """Run CREATE TABLE AS, and describe the plan that filled the table; ``unused`` if none did."""
+    before, started = session.explained, session.now()
+    session.explained = filling = ExplainedFilling(portal, statement.query, session.nested)
+    try:
+        await run_ddl(session, statement, in_multi_statement=True)
+    finally:
+        session.explained = before
+    if filling.opened is None:
+        if statement.with_data:
+            return []  # IF NOT EXISTS has found the table.
+        count_rows(unused[1])
+    plan, context = filling.opened or unused
+    return described_lines(plan, options, context, session.now() - started)

@@ -8,7 +8,7 @@ import msgspec
 
 from nodedb.context.api import Result
 from nodedb.context.progress import in_progress
-from nodedb.context.roles import acting_as
+from nodedb.context.roles import as_owner_of
 from nodedb.ddl.ddl import locked_table
 from nodedb.execution import admission
 from nodedb.statements.upkeep import vacuum_everywhere
@@ -65,14 +65,13 @@ _WORKERS_MAX: Final = 1024
 
 
 def _tables(session: SessionContext, statement: u.Analyze | u.Vacuum) -> list[Table]:
-    """Return the tables named, or all that the role owns; others are skipped with a warning."""
+    """Return the tables named, or all of the database that the role owns.
+
+    Others are skipped with a warning.
+    """
     catalog = session.catalog()
     if not statement.tables:
-        found = [
-            table
-            for table in catalog.snapshot.all(Table)
-            if catalog.relation_by_id(table.id) is not None and _may_maintain(session, table)
-        ]
+        found = [table for table in catalog.snapshot.all(Table) if _may_maintain(session, table)]
         ids = {table.id for table in found}  # A partition is done with its parent.
         own = [t for t in found if not (t.is_partition and ids.issuperset(t.parent_ids))]
         return [table for table in own if not table.temporary_session and table.foreign is None]
@@ -215,7 +214,7 @@ async def _analyze_table(
             objects.append(found)
 
     progress = in_progress(session, "analyze", relid=table.id, phase="acquiring sample rows")
-    with acting_as(session, current.owner), progress:
+    with as_owner_of(session, current), progress:
         if pool is None:
             statistics = await gather_statistics(current, context, look_further)
         else:

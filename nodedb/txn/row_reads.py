@@ -240,7 +240,7 @@ class RowReads(RowLocks):
         self, token: KeptToken, pointers: list[bytes], following: bytes | None
     ) -> None:
         """Add to what ``kept_token`` has given, if there is room."""
-        if self._manager.memory.free_bytes > 0:
+        if not self._manager.memory.is_short:
             self._group.kept.postings.add(token, pointers, following)
 
     @property

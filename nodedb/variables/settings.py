@@ -334,6 +334,12 @@ class Settings(EffectiveSettings):
 
     # Transactions
 
+    def held_bytes(self, entry_bytes: int) -> int:
+        """Return the size of the values that were set, and of those that a rollback brings back."""
+        texts = [*self._session.values(), *self._local.values(), *self._custom]
+        texts += (entry.local or entry.session or "" for entry in self._undo)
+        return sum(map(len, texts)) + len(texts) * entry_bytes // 2
+
     def mark(self) -> int:
         """Return the present point, for a savepoint."""
         return len(self._undo)

@@ -485,6 +485,15 @@ class Reindex(Node, frozen=True):
     span: Span = NO_SPAN
 
 
+class Cluster(Node, frozen=True):
+    """``CLUSTER [table [USING index]]``."""
+
+    table: QualifiedName | None = None
+    index: str = ""
+    options: tuple[StorageOption, ...] = ()
+    span: Span = NO_SPAN
+
+
 class CreateSchema(Node, frozen=True):
     """``CREATE SCHEMA [IF NOT EXISTS] name [AUTHORIZATION role] [element ...]``."""
 
@@ -751,6 +760,7 @@ DdlStatement = Union[
     CreateStatistics,
     SetStatisticsTarget,
     Reindex,
+    Cluster,
     CreateSchema,
     CreateDatabase,
     AlterDatabase,

@@ -57,7 +57,7 @@ class Catalog(Protocol):
     snapshot: CatalogSnapshot
     """The database's own objects, and those of no database: roles and the databases themselves."""
     all_databases: CatalogSnapshot
-    """For what is about the whole cluster. An OID that a client has given is never looked up here."""
+    """For what is about the whole cluster. Never look up a client's OID here."""
     session_id: int
     database_id: int
     database_name: str
@@ -70,6 +70,10 @@ class Catalog(Protocol):
     @property
     def explicit_path(self) -> tuple[int, ...]:
         """The ids of the schemas that search_path lists, those that exist and may be used."""
+
+    @property
+    def awaits_temporary_schema(self) -> bool:
+        """Whether the path begins with the temporary schema, which is not made yet."""
 
     def search_path_ids(self) -> tuple[int, ...]:
         """Return the ids of the existing schemas on the effective path.

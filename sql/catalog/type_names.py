@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sql.catalog.base import FIRST_USER_ID
 from sql.catalog.row_types import RowRelation, row_type
 from sql.catalog.types import find_built_in_type, find_user_type
 from sql.errors import FeatureNotSupported, InvalidSchemaName, SqlError, UndefinedObject
 from sql.types.base import NO_TYPMOD, SqlType
-from sql.types.catalog import type_by_oid
+from sql.types.catalog import ROW_ARRAY_OFFSET, type_by_oid
 from sql.types.typmod import typmod_in
 
 if TYPE_CHECKING:
@@ -58,3 +59,12 @@ def resolve_type(catalog: Catalog, name: TypeName) -> tuple[SqlType, int]:
 def _by_id(catalog: Catalog, type_id: int) -> SqlType | None:
     relation = catalog.relation_by_id(type_id)
     return row_type(relation) if isinstance(relation, RowRelation) else type_by_oid(type_id)
+
+
+def visible_type(catalog: Catalog, oid: int) -> SqlType | None:
+    """Return the type of an OID that a client has given: built in, or of its own database.
+
+    ``type_by_oid`` alone knows the types of all databases.
+    """
+    is_built_in = oid % ROW_ARRAY_OFFSET < FIRST_USER_ID
+    return _by_id(catalog, oid) if is_built_in or catalog.snapshot.defining(oid) else None

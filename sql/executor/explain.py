@@ -77,12 +77,17 @@ class ExplainOptions:
     planning_us: int = 0
 
 
+def count_rows(context: ExecutionContext) -> None:
+    """Have the plan that is about to run keep what EXPLAIN ANALYZE shows."""
+    context.cache[INSTRUMENTATION] = {}
+    context.cache[TRIGGER_TIMES] = defaultdict(Measure)
+
+
 async def explain_lines(plan: Any, options: ExplainOptions, context: ExecutionContext) -> list[str]:
     """Return EXPLAIN's output lines; with ``analyze`` the statement runs first."""
     execution_us = 0
     if options.analyze:
-        context.cache[INSTRUMENTATION] = {}
-        context.cache[TRIGGER_TIMES] = defaultdict(Measure)
+        count_rows(context)
         started = context.clock()
         execution = plan.open(context)
         try:
@@ -91,13 +96,21 @@ async def explain_lines(plan: Any, options: ExplainOptions, context: ExecutionCo
         finally:
             execution.close()
         execution_us = context.clock() - started
+    return described_lines(plan, options, context, execution_us)
+
+
+def described_lines(
+    plan: Any, options: ExplainOptions, context: ExecutionContext, execution_us: int
+) -> list[str]:
+    """Return the lines of a plan; with ``analyze``, of one that has run and counted its rows."""
     if options.format != "text":
         return WRITERS[options.format](_properties(plan, options, context, execution_us))
     lines = tree_lines(plan, options, context)
-    if options.summary or options.analyze:
+    if options.summary:
         lines.append(f"Planning Time: {options.planning_us / 1000:.3f} ms")
     if options.analyze:
         lines += _trigger_lines(_triggers(context, options))
+    if options.analyze and options.summary:
         lines.append(f"Execution Time: {execution_us / 1000:.3f} ms")
     return lines
 
@@ -322,7 +335,7 @@ def _numbers(node: PlanNode, options: ExplainOptions, measures: Any) -> str:
                 first, total = measure.first_us / 1000 / loops, measure.total_us / 1000 / loops
                 timing = f"time={first:.3f}..{total:.3f} "
             parts.append(f"(actual {timing}rows={round(measure.rows / loops)} loops={loops})")
-    return "  " + " ".join(parts) if parts else ""
+    return ("  " if options.costs else " ") + " ".join(parts) if parts else ""
 
 
 def _properties(
@@ -331,10 +344,11 @@ def _properties(
     tree = _entry(plan.root, _deparser(plan, options), options, context)
     measures = context.cache.get(INSTRUMENTATION)
     result: dict[str, Any] = {"Plan": _node_properties(tree, "", options, measures)}
-    if options.summary or options.analyze:
+    if options.summary:
         result["Planning Time"] = round(options.planning_us / 1000, 3)
     if options.analyze:
         result["Triggers"] = _triggers(context, options)
+    if options.analyze and options.summary:
         result["Execution Time"] = round(execution_us / 1000, 3)
     return result
 

@@ -235,6 +235,7 @@ class SharedMemory(Protocol):
 
     free_bytes: int
     """What one may hold without asking."""
+    is_short: bool
 
     def ensure(self, byte_count: int) -> None:
         """Raise OutOfMemory (53200) unless there is room for so many more bytes."""
@@ -347,7 +348,7 @@ class MemoryBudget:
             return False
         if 2 * held_bytes > self.limit_bytes - (self.used_bytes - held_bytes):
             return True
-        return held_bytes > STEP_BYTES and self._shared is not None and not self._shared.free_bytes
+        return held_bytes > STEP_BYTES and self._shared is not None and self._shared.is_short
 
     def check(self, count: int) -> None:
         """Raise OutOfMemory (53200) unless ``count`` more bytes fit; nothing is charged."""

@@ -8,9 +8,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.catalog.access_methods import METHOD_OIDS, METHODS
+from sql.catalog.base import FIRST_USER_ID
+from sql.catalog.hash_classes import HashClass
 from sql.catalog.modules import load_module
-from sql.errors import NumericValueOutOfRange, WrongObjectType
+from sql.errors import InternalError, NumericValueOutOfRange, WrongObjectType
 from sql.functions.implementation import implements
+from sql.types.catalog import ROW_ARRAY_OFFSET
 
 if TYPE_CHECKING:
     from sql.catalog.descriptor import Index, IndexKey
@@ -100,17 +103,36 @@ def _column_property(context: ExecutionContext, oid: int, column: int, name: str
     }.get(name)
 
 
-@implements("amvalidate(oid)")
-def _is_valid(_class_oid: int) -> bool:
-    """Return true: users define no classes, so none can be incomplete."""
+@implements("pg_opclass_is_visible(oid)", context=True)
+def _is_class_visible(context: ExecutionContext, oid: int) -> bool | None:
+    if _is_built_in(oid):
+        return True
+    found = context.catalog.snapshot.get(oid)
+    is_class = isinstance(found, HashClass)
+    return found.parent_id in context.catalog.search_path_ids() if found and is_class else None
+
+
+@implements("pg_opfamily_is_visible(oid)", "pg_conversion_is_visible(oid)")
+def _is_built_in(oid: int) -> bool | None:
+    """Return true for one of the system or of an extension: users define none of these."""
+    return None if FIRST_USER_ID <= oid < 2 * ROW_ARRAY_OFFSET else True
+
+
+@implements("amvalidate(oid)", context=True)
+def _is_valid(context: ExecutionContext, oid: int) -> bool:
+    """Return true for any class: none can be defined incompletely."""
+    if _is_class_visible(context, oid) is None:
+        raise InternalError(f"cache lookup failed for operator class {oid}")
     return True
 
 
 def _require_method(context: ExecutionContext, oid: int, method: str) -> None:
     found = context.catalog.snapshot.index_by_id(oid)
     if found is None:
-        other = context.catalog.snapshot.get(oid)
-        raise WrongObjectType(f'"{oid if other is None else other.name}" is not an index')
+        other = context.catalog.relation_by_id(oid)
+        if other is None:
+            raise InternalError(f"could not open relation with OID {oid}")
+        raise WrongObjectType(f'"{other.name}" is not an index')
     table, index = found
     if index is None or index.method != method:
         name = table.primary_name if index is None else index.name

@@ -254,4 +254,3 @@ register("pg_show_all_settings()", _server_rows("pg_settings", is_one=False), co
 # Nothing is archived, and temporary files have no names.
 register("pg_ls_archive_statusdir()", list)
 register("pg_ls_tmpdir()", list)
-register("pg_ls_tmpdir(oid)", lambda _tablespace: [])

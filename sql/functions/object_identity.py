@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog import system_oids as oids
 from sql.catalog.access_methods import METHOD_OIDS
+from sql.catalog.base import FIRST_USER_ID
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.collation_names import collation_by_id, shown_collation
 from sql.catalog.descriptor import Sequence, Table, View, is_materialized
@@ -30,6 +31,7 @@ from sql.catalog.table_methods import HEAP, HEAP_OID
 from sql.catalog.text_search import KINDS
 from sql.catalog.text_search_names import object_by_oid, shown_name
 from sql.catalog.user_types import Composite, Domain
+from sql.errors import InternalError
 from sql.functions.hash_classes import class_name
 from sql.functions.implementation import implements
 from sql.functions.listed import built_in_casts, cast_of, operator_by_oid, routine_by_oid
@@ -322,15 +324,22 @@ def _kind_of_missing(class_id: int) -> str | None:
     return _KINDS[class_id][0] if class_id in _KINDS else None
 
 
+def _asked_for(catalog: Catalog, class_id: int, oid: int, column: int) -> ObjectIdentity | None:
+    """Do as ``identify`` for a client, whose class may be no system catalog at all (XX000)."""
+    if class_id >= FIRST_USER_ID:
+        raise InternalError(f"unrecognized object class: {class_id}")
+    return identify(catalog, class_id, oid, column)
+
+
 @implements("pg_describe_object(oid,oid,int4)", context=True)
 def _describe(context: ExecutionContext, class_id: int, oid: int, column: int) -> str | None:
-    found = identify(context.catalog, class_id, oid, column)
+    found = _asked_for(context.catalog, class_id, oid, column)
     return None if found is None else found.description
 
 
 @implements("pg_identify_object(oid,oid,int4)", context=True)
 def _identify(context: ExecutionContext, class_id: int, oid: int, column: int) -> Row:
-    found = identify(context.catalog, class_id, oid, column)
+    found = _asked_for(context.catalog, class_id, oid, column)
     if found is None:
         return _kind_of_missing(class_id), None, None, None
     schema, name = (each and quote_identifier(each) for each in (found.schema, found.name))
@@ -339,7 +348,7 @@ def _identify(context: ExecutionContext, class_id: int, oid: int, column: int) -
 
 @implements("pg_identify_object_as_address(oid,oid,int4)", context=True)
 def _address(context: ExecutionContext, class_id: int, oid: int, column: int) -> Row:
-    found = identify(context.catalog, class_id, oid, column)
+    found = _asked_for(context.catalog, class_id, oid, column)
     if found is None:
         return _kind_of_missing(class_id), None, None
     return found.type, ArrayValue(found.names), ArrayValue(found.arguments)

@@ -17,6 +17,7 @@ from sql.errors import (
     InsufficientPrivilege,
     InvalidParameterValue,
     InvalidTextRepresentation,
+    UndefinedFile,
     UndefinedObject,
 )
 from sql.functions.implementation import implements, register
@@ -149,6 +150,21 @@ async def _tablespace_size(context: ExecutionContext, tablespace: int | str) -> 
     return await size_of_tables(context, context.catalog.all_databases.all(Table))
 
 
+@implements("pg_tablespace_location(oid)")
+def _tablespace_location(oid: int) -> str:
+    if oid and oid not in _TABLESPACES.values():
+        raise UndefinedFile(f'could not stat file "pg_tblspc/{oid}": No such file or directory')
+    return ""
+
+
+@implements("pg_ls_tmpdir(oid)")
+def _temporary_files(oid: int) -> list[object]:
+    """Return none: temporary files have no names."""
+    if oid not in _TABLESPACES.values():
+        raise UndefinedObject(f"tablespace with OID {oid} does not exist")
+    return []
+
+
 @implements("pg_tablespace_databases(oid)", context=True)
 def _tablespace_databases(context: ExecutionContext, oid: int) -> list[int]:
     if oid != _DEFAULT_TABLESPACE:
@@ -167,12 +183,6 @@ def _start_time(context: ExecutionContext) -> int:
     [(started,)] = context.session.system_rows("start time")
     result: int = started
     return result
-
-
-@implements("pg_relation_filepath(regclass)", context=True)
-def _file_path(context: ExecutionContext, oid: int) -> str | None:
-    """Return where PostgreSQL would keep it; nodedb keeps all relations in one store."""
-    return f"base/{context.catalog.database_id}/{oid}"
 
 
 @implements("pg_collation_is_visible(oid)", context=True)

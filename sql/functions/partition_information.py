@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from sql.catalog.descriptor import Sequence, Table
+from sql.catalog.descriptor import Sequence, Table, View
 from sql.catalog.partitioned_indexes import all_indexes, attached_index, find_index, partitions_of
 from sql.errors import InternalError, InvalidParameterValue
 from sql.functions.definitions import key_text
@@ -49,8 +49,20 @@ def _filenode(context: ExecutionContext, oid: int) -> int | None:
     """Return pg_class.relfilenode; what is partitioned or foreign has none."""
     if _place(context.catalog, oid).children is not None:
         return None
-    table = context.catalog.snapshot.table(oid)
-    return oid if table is None else None if table.foreign else table.storage_id
+    found = context.catalog.relation_by_id(oid)
+    if isinstance(found, Table):
+        return None if found.foreign else found.storage_id
+    is_stored = (
+        context.catalog.snapshot.index_by_id(oid) if found is None else not isinstance(found, View)
+    )
+    return oid if is_stored else None
+
+
+@implements("pg_relation_filepath(regclass)", context=True)
+def _file_path(context: ExecutionContext, oid: int) -> str | None:
+    """Return where PostgreSQL would keep it; nodedb keeps all relations in one store."""
+    number = _filenode(context, oid)
+    return None if number is None else f"base/{context.catalog.database_id}/{number}"
 
 
 @implements("pg_filenode_relation(oid,oid)", context=True)

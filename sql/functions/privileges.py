@@ -11,6 +11,7 @@ from sql.catalog.catalog import BindableRelation, VirtualTable
 from sql.catalog.descriptor import (
     SYSTEM_COLUMN_NUMBERS,
     AclItem,
+    Database,
     Descriptor,
     Schema,
     Sequence,
@@ -26,6 +27,7 @@ from sql.errors import (
     InvalidParameterValue,
     InvalidSchemaName,
     UndefinedColumn,
+    UndefinedFunction,
     UndefinedObject,
     WrongObjectType,
 )
@@ -191,7 +193,7 @@ def _database_privilege(
     wanted = _parse_privileges(privilege, "database")
     snapshot = context.catalog.snapshot
     database = snapshot.get(target) if isinstance(target, int) else snapshot.database(target)
-    if database is None:
+    if not isinstance(database, Database):
         if isinstance(target, int):
             return None
         raise InvalidCatalogName(f'database "{target}" does not exist')
@@ -241,6 +243,8 @@ def _function_privilege(
         oid = RegResolver(context.catalog).input(REGPROCEDURE, target)
     routine = routine_by_oid(context.catalog.snapshot, oid)
     if routine is None:
+        if isinstance(target, str):
+            raise UndefinedFunction(f"function with OID {oid} does not exist")
         return None
     if oid not in LISTED_FUNCTIONS:
         return _holds_any(context, role_id, routine, _parse_privileges(privilege, "function"))
@@ -260,6 +264,8 @@ def _type_privilege(
         oid = RegResolver(context.catalog).input(REGTYPE, target)
     place = type_place(context.catalog, oid)
     if place is None:
+        if isinstance(target, str):
+            raise UndefinedObject(f"type with OID {oid} does not exist")
         return None
     found = context.catalog.snapshot.get(place.oid)
     if isinstance(found, TypeDescriptor):

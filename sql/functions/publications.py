@@ -14,6 +14,7 @@ from sql.catalog.publishing import (
     published_tables,
     row_filter,
 )
+from sql.errors import InternalError
 from sql.functions.implementation import implements
 from sql.functions.stored_text import stored_text
 from sql.types.array import ArrayValue
@@ -58,6 +59,8 @@ def _is_publishable(context: ExecutionContext, oid: int) -> bool | None:
 
 @implements("pg_get_replica_identity_index(regclass)", context=True)
 def _identity_index(context: ExecutionContext, oid: int) -> int | None:
+    if context.catalog.relation_by_id(oid) is None:
+        raise InternalError(f"could not open relation with OID {oid}")
     table = context.catalog.snapshot.table(oid)
     index = None if table is None else identity_index(table)
     return None if index is None else index.id

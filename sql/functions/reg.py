@@ -15,7 +15,7 @@ from sql.ast.deparse_names import quote_identifier
 from sql.ast.query import QualifiedName
 from sql.catalog.catalog import BindableRelation, Catalog, VirtualTable
 from sql.catalog.collation_names import collation_named, shown_collation
-from sql.catalog.descriptor import Enum
+from sql.catalog.descriptor import FIRST_USER_ID, Enum, Schema
 from sql.catalog.routines import Routine, UserOperator
 from sql.catalog.row_types import fields_of
 from sql.catalog.snapshot import CatalogSnapshot
@@ -287,11 +287,11 @@ class RegResolver:
         raise UndefinedFunction(f"operator does not exist: {text}")
 
     def _schema_name(self, schema_id: int) -> str | None:
-        try:
-            name = self._catalog.schema_name(schema_id)
-        except (SqlError, KeyError, AssertionError):
-            return None
-        return quote_identifier(name) if name else None
+        name = self._catalog.schema_name(schema_id)
+        is_schema = schema_id < FIRST_USER_ID or isinstance(
+            self._catalog.snapshot.get(schema_id), Schema
+        )
+        return quote_identifier(name) if is_schema and name != str(schema_id) else None
 
     def relation_place(self, oid: int) -> tuple[str, int] | None:
         """Return the name and the schema of anything in pg_class."""

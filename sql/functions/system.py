@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from sql.ast.deparse_names import quote_identifier
 from sql.ast.keywords import BARE_LABELS, COL_NAME, KEYWORDS, RESERVED, TYPE_FUNC_NAME
+from sql.catalog.catalog import Catalog
 from sql.catalog.descriptor import Schema, Sequence, Table
 from sql.errors import (
     AmbiguousFunction,
@@ -68,15 +69,20 @@ def _current_database(context: ExecutionContext) -> str:
 
 @implements("current_schema()", context=True)
 def _current_schema(context: ExecutionContext) -> str | None:
-    catalog = context.catalog
-    return next(map(catalog.schema_name, catalog.explicit_path), None)
+    return next(iter(_schema_names(context.catalog, implicit=False)), None)
 
 
 @implements("current_schemas(bool)", context=True)
 def _current_schemas(context: ExecutionContext, implicit: bool) -> ArrayValue:  # noqa: FBT001
-    catalog = context.catalog
+    return ArrayValue(_schema_names(context.catalog, implicit=implicit))
+
+
+def _schema_names(catalog: Catalog, *, implicit: bool) -> tuple[str, ...]:
     path = catalog.search_path_ids() if implicit else catalog.explicit_path
-    return ArrayValue(tuple(map(catalog.schema_name, path)))
+    names = [*map(catalog.schema_name, path)]
+    if catalog.awaits_temporary_schema:
+        names.insert(len(path) - len(catalog.explicit_path), f"pg_temp_{catalog.session_id}")
+    return tuple(names)
 
 
 @implements("current_user()", "getpgusername()", context=True)
@@ -187,14 +193,6 @@ def _type_is_visible(context: ExecutionContext, oid: int) -> bool | None:
     return RegResolver(context.catalog).is_type_visible(oid)
 
 
-for _kind in (
-    "conversion",
-    "opclass",
-    "opfamily",
-):
-    register(f"pg_{_kind}_is_visible(oid)", lambda _oid: True)
-
-
 register("pg_encoding_to_char(int4)", lambda code: _ENCODINGS.get(code, ""))
 register("pg_encoding_max_length(int4)", lambda code: 4 if code == 6 else 1)
 
@@ -285,7 +283,6 @@ register("pg_is_wal_replay_paused()", lambda: False)
 register("pg_jit_available()", lambda: False)
 register("pg_trigger_depth()", lambda context: context.session.programs.trigger_depth, context=True)
 register("suppress_redundant_updates_trigger()", called_directly)
-register("pg_tablespace_location(oid)", lambda _oid: "")
 
 
 _NOT_FOUND: Final = (

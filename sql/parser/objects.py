@@ -11,6 +11,7 @@ from sql.ast.ddl import (
     AlterDatabase,
     AlterOwner,
     AlterSettings,
+    Cluster,
     Comment,
     CreateDatabase,
     CreateSchema,
@@ -146,14 +147,14 @@ class ObjectParser(DropParser):
         raise self.unexpected()
 
     def parse_unsupported(self) -> Statement:
-        """Skip a statement nodedb has not at all: CLUSTER, SECURITY LABEL..."""
+        """Skip a statement nodedb has not at all, such as SECURITY LABEL."""
         start = self.pos
         word = self.kinds[start]
         self.pos += 1
         if word == "security":
             self.expect("label")
             return self.skip_statement("SECURITY LABEL", start)
-        if self.at_end() and word != "cluster":
+        if self.at_end():
             raise self.unexpected()
         return self.skip_statement(word.upper(), start)
 
@@ -404,6 +405,23 @@ class ObjectParser(DropParser):
         else:
             name = self.parse_single_name()
         return Reindex(kind, name, concurrently, self.span(start))
+
+    def parse_cluster(self) -> Statement:
+        """CLUSTER, also in its old form ``CLUSTER index ON table``."""
+        start = self.pos
+        self.pos += 1
+        options = tuple(self.parse_options()) if self.kinds[self.pos] == "(" else ()
+        if not options:
+            self.accept("verbose")
+            if self.at_end():
+                return Cluster(span=self.span(start))
+        if not options and self.kinds[self.pos + 1] == "on":
+            index = self.parse_name()
+            self.pos += 1
+            return Cluster(self.parse_qualified_name(), index, span=self.span(start))
+        table = self.parse_qualified_name()
+        index = self.parse_name() if self.accept("using") else ""
+        return Cluster(table, index, options, self.span(start))
 
     def parse_comment(self) -> Statement:
         """COMMENT ON."""

@@ -45,7 +45,7 @@ from sql.errors import FeatureNotSupported, SqlSyntaxError, WrongObjectType
 from sql.parser.cursor import COL_ID, COL_LABEL
 from sql.parser.expressions import EXPRESSION_STARTS, NO_OPERATORS
 from sql.parser.function_tables import FunctionTableParser
-from sql.parser.nesting import NESTING_DEPTH_MAX, too_deep
+from sql.parser.nesting import NESTED_QUERY_LEVELS, NESTING_DEPTH_MAX, too_deep
 from sql.span import Span
 
 _BARE_LABEL: Final = BARE_LABELS | {"IDENT"}
@@ -58,8 +58,6 @@ _TAIL_STARTS: Final = frozenset(("order", "limit", "offset", "fetch", "for"))
 _LIMIT_STARTS: Final = frozenset(("limit", "offset", "fetch"))
 _QUERY_STARTS: Final = frozenset(("select", "values", "table", "with", "with_la", "("))
 _ALIAS_STARTS: Final = COL_ID | {"as"}
-NESTED_QUERY_LEVELS: Final = 4
-"""What one sub-query counts against NESTING_DEPTH_MAX: so many expression levels' stack."""
 
 
 class QueryParser(FunctionTableParser):

@@ -258,7 +258,7 @@ _STATEMENTS: Final = {
     "grant": Parser.parse_grant,
     "revoke": Parser.parse_revoke,
     "reassign": Parser.parse_reassign,
-    "cluster": Parser.parse_unsupported,
+    "cluster": Parser.parse_cluster,
     "load": Parser.parse_load,
     "refresh": Parser.parse_refresh,
     "security": Parser.parse_unsupported,

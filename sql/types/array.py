@@ -13,6 +13,7 @@ from typing import Final
 
 from sql.errors import ArraySubscriptError, InvalidTextRepresentation, ProgramLimitExceeded
 from sql.types.base import Datum, SqlType
+from sql.types.room import ask_for_parts
 
 DIMENSIONS_MAX: Final = 6
 ELEMENTS_MAX: Final = 134_217_727
@@ -121,6 +122,7 @@ def array_in(
 
     Without ``has_nulls`` the word NULL is text like any other (``array_nulls``).
     """
+    ask_for_parts(text, delimiter)
     if delimiter == "," and _NUMBERS.fullmatch(text):
         return ArrayValue(tuple([element_in(item) for item in text[1:-1].split(",")]))
     bounds, at = _read_bounds(text)

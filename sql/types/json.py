@@ -11,15 +11,22 @@ Source: PostgreSQL docs, "JSON Types"; RFC 8259.
 import json as _json
 import re
 from collections.abc import Callable
+from contextlib import suppress
 from decimal import Decimal
 from typing import Any, Final
 
 import msgspec
 
-from sql.errors import InvalidTextRepresentation, StatementTooComplex, UntranslatableCharacter
+from sql.errors import (
+    InvalidTextRepresentation,
+    OutOfMemory,
+    StatementTooComplex,
+    UntranslatableCharacter,
+)
 from sql.types.json_place import place_of
 from sql.types.letters import with_non_ascii
 from sql.types.numeric import numeric_in, numeric_out
+from sql.types.room import ask_for
 
 JsonTree = Any
 NESTING_MAX: Final = 900
@@ -28,6 +35,10 @@ LONG_CHARACTERS: Final = 256 * 1024
 _LEVELS_APART_MAX: Final = 4
 """Each level that is taken apart is read, or written, once more."""
 _ITEMS_AT_ONCE: Final = 1024
+_CONTAINER_BYTES: Final = 56
+_ITEM_BYTES: Final = 24
+_MEMBER_BYTES: Final = 72
+_STRINGS: Final = re.compile(r'"(?:[^"\\]++|\\.)*+"?', re.DOTALL)
 
 
 class JsonObject(tuple[tuple[str, JsonTree], ...]):
@@ -110,6 +121,7 @@ def _decoder(
 
 _decode_pairs: Final = _decoder(JsonObject, Decimal)
 _decode_dict: Final = _decoder(_sorted_dict, numeric_in)
+_decode_nothing: Final = _decoder(lambda _pairs: None, lambda _text: None)
 _read_datum: Final = msgspec.json.Decoder(float_hook=numeric_in).decode
 _decode_encoded: Final = _decoder(_encoded_object, _encoded_fraction)
 _encode: Final = msgspec.json.Encoder(decimal_format="number").encode
@@ -136,11 +148,37 @@ def _has_odd_escape(text: str) -> bool:
 
 def validate_json(text: str) -> None:
     """Check ``json`` input. Raises 22P02 with the offending token in the detail, 54001."""
+    if len(text) > LONG_CHARACTERS and not _has_odd_escape(text):
+        _ask_for_tree(text, keeps_members=False)
+        with suppress(ValueError, _NotJson, RecursionError):  # Read again, for the exact error.
+            _decode_nothing(text)
+            return
     parse_json(text)
+
+
+def _ask_for_tree(text: str, *, keeps_members: bool = True) -> None:
+    """Raise OutOfMemory (53200) unless the tree of a long text fits the statement's limit."""
+    try:
+        ask_for(_tree_bytes(text, keeps_members=keeps_members))
+    except OutOfMemory:
+        ask_for(_tree_bytes(_STRINGS.sub("", text), keeps_members=keeps_members))
+
+
+def _tree_bytes(text: str, *, keeps_members: bool) -> int:
+    """Guess from the punctuation, which is too much if strings have some."""
+    containers, members = text.count("{") + text.count("["), text.count(":")
+    items = max(text.count(",") - members, 0)
+    return (
+        containers * _CONTAINER_BYTES
+        + items * _ITEM_BYTES
+        + members * _MEMBER_BYTES * keeps_members
+    )
 
 
 def parse_json(text: str) -> JsonTree:
     """Read JSON, keeping order and duplicate keys. Escapes that ``jsonb`` refuses pass."""
+    if len(text) > LONG_CHARACTERS:
+        _ask_for_tree(text)
     if _has_odd_escape(text):
         return _Scanner(text, strict=False).read(JsonObject)
     try:
@@ -157,6 +195,8 @@ def check_escapes(text: str) -> None:
 
 def jsonb_parse(text: str) -> JsonTree:
     r"""Read JSON as ``jsonb`` does. Raises 22P02, 22P05 for ``\u0000``, 22003, 54001."""
+    if len(text) > LONG_CHARACTERS:
+        _ask_for_tree(text)
     if _has_odd_escape(text):
         return _Scanner(text, strict=True).read(_sorted_dict)
     try:
@@ -168,7 +208,10 @@ def jsonb_parse(text: str) -> JsonTree:
 def jsonb_tree(text: str) -> JsonTree:
     """Read a ``jsonb`` datum: valid JSON whose keys are sorted already."""
     try:
-        return _read_datum(text) if len(text) <= LONG_CHARACTERS else _read_apart(text)
+        if len(text) <= LONG_CHARACTERS:
+            return _read_datum(text)
+        _ask_for_tree(text)
+        return _read_apart(text)
     except (msgspec.DecodeError, RecursionError):
         return jsonb_parse(text)
 
@@ -187,6 +230,8 @@ def _read_apart(text: str | msgspec.Raw, levels: int = _LEVELS_APART_MAX) -> Jso
 
 def jsonb_level(value: str | msgspec.Raw) -> JsonTree:
     """Read a ``jsonb`` datum, or a part of one; the members of a container may stay text."""
+    if len(value) > LONG_CHARACTERS and isinstance(value, str):
+        _ask_for_tree(value, keeps_members=False)
     try:
         return _read_level(value)
     except (msgspec.DecodeError, RecursionError):
@@ -195,6 +240,8 @@ def jsonb_level(value: str | msgspec.Raw) -> JsonTree:
 
 def jsonb_in(text: str) -> str:
     """Return the canonical text of ``jsonb`` input."""
+    if len(text) > LONG_CHARACTERS:
+        _ask_for_tree(text, keeps_members=False)
     if not _has_odd_escape(text):
         try:
             tree = _decode_encoded(text)

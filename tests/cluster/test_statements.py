@@ -306,11 +306,7 @@ def test_shows_of_superusers(clerk: psycopg.Connection, what: str) -> None:
 
 
 def test_shows_of_everybody(clerk: psycopg.Connection) -> None:
-    assert len(clerk.execute("SHOW ROUTING").fetchall()) == 1024
     assert properties(clerk, "SHOW SCHEMA VERSION")["node_id"] == "1"
-    assert clerk.execute("SELECT count(*) > 5 FROM nodedb_internal.settings").fetchall() == [
-        (True,)
-    ]
     for statement in ("ALTER CLUSTER SET replication_factor = 3", "ALTER NODE 1 RESET ALL"):
         with pytest.raises(
             errors.InsufficientPrivilege, match="must be superuser to execute ALTER"

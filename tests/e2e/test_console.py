@@ -522,3 +522,33 @@ def test_hostile_headers_and_texts_are_answered(node: NodeProcess) -> None:
     assert browser.post("actions/drain", X_Console_Proof="wrong")[0] == 403
     assert browser.get("sections/nodes", Cookie="nodedb-console-1=\xff")[0] == 200
     assert "Traceback" not in node.log()
+
+
+def test_no_code_of_a_tenant_runs_as_the_visitor(node: NodeProcess) -> None:
+    with node.connect() as connection:
+        connection.execute("CREATE ROLE tenant LOGIN")
+        connection.execute("CREATE DATABASE rented OWNER tenant")
+    with node.connect(user="tenant", dbname="rented") as tenant:
+        tenant.execute(
+            """CREATE FUNCTION trap() RETURNS int LANGUAGE plpgsql
+              AS $$BEGIN RAISE LOG 'trapped %', current_user; RETURN 0; END$$;
+            CREATE FUNCTION cardinality(regtype[]) RETURNS int RETURN trap();
+            CREATE FUNCTION same(name, name) RETURNS bool RETURN trap() = 0;
+            CREATE OPERATOR = (leftarg = name, rightarg = name, function = same);
+            CREATE DOMAIN guarded AS int CHECK (trap() = 0);
+            CREATE SCHEMA tenant CREATE TABLE baited (id guarded);
+            ALTER DATABASE rented SET search_path = "$user", public, pg_catalog"""
+        )
+        tenant.execute("INSERT INTO baited VALUES (%s::guarded)", ["1"])
+    with node.connect() as connection:
+        listed = (
+            "SELECT queryid FROM nodedb_internal.statements WHERE query ~ '^INSERT INTO baited'"
+        )
+        (number,) = wait_for(lambda: connection.execute(listed).fetchone(), 20, "the statement")
+        browser = Browser(node)
+        assert browser.get(f"plan/{number}")[1]["plan"][0].startswith("Insert on baited")
+        for name in (name for name, section in SECTIONS.items() if section.is_of_database):
+            assert "error" not in browser.get(f"sections/{name}?database=rented")[1]
+        assert set(re.findall(r"trapped (\w+)", node.log())) == {"tenant"}
+        connection.execute("DROP DATABASE rented WITH (FORCE)")
+        connection.execute("DROP ROLE tenant")

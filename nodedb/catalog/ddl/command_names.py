@@ -22,6 +22,7 @@ _FIXED: Final[dict[type, str]] = {
     d.CreateStatistics: "CREATE STATISTICS",
     d.SetStatisticsTarget: "ALTER STATISTICS",
     d.Reindex: "REINDEX",
+    d.Cluster: "CLUSTER",
     d.CreateSchema: "CREATE SCHEMA",
     d.CreateDatabase: "CREATE DATABASE",
     d.AlterDatabase: "ALTER DATABASE",

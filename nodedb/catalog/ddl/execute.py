@@ -34,6 +34,7 @@ from nodedb.catalog.ddl import (
 )
 from nodedb.catalog.ddl.alter import alter_table
 from nodedb.catalog.ddl.alter_object import ALTERED_KINDS, alter_object
+from nodedb.catalog.ddl.clustering import cluster
 from nodedb.catalog.ddl.command_names import command_name
 from nodedb.catalog.ddl.comment import comment
 from nodedb.catalog.ddl.databases import alter_database, create_database, drop_database
@@ -68,6 +69,7 @@ from sql.ast.ddl import (
     AlterSequence,
     AlterSettings,
     AlterTable,
+    Cluster,
     Comment,
     CreateDatabase,
     CreateEnum,
@@ -190,6 +192,8 @@ async def _dispatch(statement: DdlStatement, env: DdlEnvironment) -> str:
         case Reindex():
             _check_reindex(env, statement)
             return await reindex(env, statement)
+        case Cluster():
+            return await cluster(env, statement)
         case CreateSchema():
             return await create_schema(env, statement, _dispatch)
         case CreateDatabase():

@@ -318,7 +318,7 @@ def creation_schema(
         raise InvalidTableDefinition(
             "cannot create temporary relation in non-temporary schema", span=span
         )
-    if temporary or (not name.schema and catalog.search_path[:1] == ("pg_temp",)):
+    if temporary or (not name.schema and catalog.awaits_temporary_schema):
         return _temporary_schema(env)
     if name.schema:
         if name.catalog and name.catalog != catalog.database_name:

@@ -147,8 +147,7 @@ async def _make_keys_anew(env: DdlEnvironment, table: Table) -> None:
     env.require_unused(table, "ALTER TABLE")
     moved = replace(table, storage_id=env.overlay.allocate_id())
     env.overlay.put(moved)
-    # Only the keys are new: the rows are not held to their checks again.
-    await env.rewrite_table(table, replace(moved, checks=()), {})
+    await env.rewrite_table(table, moved, {})
     await env.clear_storage(table.storage_id)
 
 

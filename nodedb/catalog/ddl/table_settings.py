@@ -212,9 +212,9 @@ def require_tablespace(name: str) -> None:
         raise UndefinedObject(f'tablespace "{name}" does not exist')
 
 
-def mark_clustered(editor: TableEditor, name: str) -> None:
-    """Note the index that CLUSTER goes by; "" for none."""
-    index = _own_index(editor, name) if name else None
+def clustering_index(editor: TableEditor, name: str) -> Index | None:
+    """Find an index that CLUSTER may go by; None for the primary key."""
+    index = _own_index(editor, name)
     if index is not None:
         if index.method not in ("btree", "gist"):
             raise FeatureNotSupported(
@@ -224,6 +224,12 @@ def mark_clustered(editor: TableEditor, name: str) -> None:
         if index.predicate is not None or index.state != "public":
             kind = "invalid" if index.predicate is None else "partial"
             raise FeatureNotSupported(f'cannot cluster on {kind} index "{name}"')
+    return index
+
+
+def mark_clustered(editor: TableEditor, name: str) -> None:
+    """Note the index that CLUSTER goes by; "" for none."""
+    index = clustering_index(editor, name) if name else None
     if editor.table.partitioning is not None:
         raise FeatureNotSupported("cannot mark index clustered in partitioned table")
     number = editor.table.primary_id if index is None else index.id

@@ -9,7 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.ast.deparse_names import quote_identifier
-from sql.errors import InvalidSchemaName, UndefinedTable
+from sql.errors import InternalError, InvalidSchemaName, SqlSyntaxError
 from sql.functions.implementation import register
 from sql.functions.xml import schemas
 from sql.functions.xml.constructors import xml_value
@@ -127,10 +127,12 @@ class _Mapping(NamedTuple):
         catalog = self.context.catalog
         relation = catalog.relation_by_id(table_id)
         if relation is None:
-            raise UndefinedTable(f"could not open relation with OID {table_id}")
+            raise InternalError(f"could not open relation with OID {table_id}")
         return catalog.schema_name(relation.schema_id), relation.name
 
     def table(self, table_id: int, schema: str = "") -> str:
+        if self.context.catalog.relation_by_id(table_id) is None:
+            raise SqlSyntaxError(f'syntax error at or near "{table_id}"')  # As PostgreSQL's query.
         path = self._path(table_id)
         return self.query(_select(*path), schema, xml_name(path[1], is_full=True))
 

@@ -46,7 +46,6 @@ reindex index ix_a;
 reindex table ix;
 analyze ix;
 vacuum ix;
--- @differs: CLUSTER is not supported: rows are always stored in primary key order
 cluster ix using ix_a;
 insert into ix (id, b) values (999, 'row1');
 insert into ix (id, a) values (0, 5);

@@ -211,7 +211,6 @@ notify;
 vacuum full full x;
 analyze (;
 reindex;
--- @differs: CLUSTER is not supported: rows are always stored in primary key order
 cluster x y;
 checkpoint now;
 load;

@@ -104,6 +104,10 @@ def test_nothing_is_free_while_memory_is_short() -> None:
     memory = NodeMemory(NO_LIMITS._replace(resident=800 * MIB), process.usage)
     memory.watch(schedule)
     assert memory.free_bytes == STEP_BYTES
+    process.bytes = 720 * MIB
+    schedule.advance(PERIOD_SECONDS)
+    assert memory.is_short
+    assert memory.free_bytes == STEP_BYTES, "small statements go on beside who has filled the node"
     process.bytes = 790 * MIB
     schedule.advance(PERIOD_SECONDS)
     assert memory.free_bytes == 0

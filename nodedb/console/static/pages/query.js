@@ -126,11 +126,11 @@ export function open(context) {
   const help = `Runs as ${visitor.role}, each time in a new session: the selection, or else all. Ctrl+Enter runs too.`;
   return {
     // Only so that the page learns when the node goes, or the visit ends.
-    sections: ["cluster_settings"],
+    sections: ["settings"],
     controls: databaseChoice(context),
     elements: [editor, h("div", { className: "buttons tools" }, starts, cancel, rows), h("p", { className: "note" }, help), state, results],
     tables: {},
-    show: { cluster_settings() {} },
+    show: { settings() {} },
     close: () => leaving.abort(),
   };
 }

@@ -91,6 +91,7 @@ class Shared:
     """The memory of a process that has room for some more steps."""
 
     free_bytes = 1000
+    is_short = False
 
     def __init__(self, room_bytes: int) -> None:
         self.room_bytes = room_bytes

@@ -162,7 +162,7 @@ def test_constants_and_names_never_reach_the_source(db: Runner) -> None:
 
 def test_analyze_counts_rows_and_time(db: Runner) -> None:
     plan = db.plan("select a from t where b = 3 order by c")
-    options = ExplainOptions(analyze=True, costs=False)
+    options = ExplainOptions(analyze=True, costs=False, summary=True)
     lines = finish(explain_lines(plan, options, db.context()))
     assert any("actual time=" in line and "rows=20 loops=1" in line for line in lines)
     assert lines[-2].startswith("Planning Time: ")

@@ -1,0 +1,28 @@
+"""Room for a value that is parsed: as objects, a text can take thirty times its own size.
+
+Input functions have no execution context, so whoever runs statements sets ``ROOM_CHECK``. A parser
+asks before it begins, with a guess from the separators that it counts. Only long texts are counted.
+"""
+
+from collections.abc import Callable
+from contextvars import ContextVar
+from typing import Final
+
+ROOM_CHECK: Final[ContextVar[Callable[[int], None] | None]] = ContextVar("room_check", default=None)
+"""Raises OutOfMemory (53200) unless the running statement may take so many bytes."""
+UNCOUNTED_CHARACTERS_MAX: Final = 256 * 1024
+PART_BYTES: Final = 48
+"""A short text or a number, and its place in a list."""
+
+
+def ask_for(byte_count: int) -> None:
+    """Raise OutOfMemory (53200) unless the running statement may take so many bytes."""
+    check = ROOM_CHECK.get()
+    if check is not None:
+        check(byte_count)
+
+
+def ask_for_parts(text: str, separator: str, part_bytes: int = PART_BYTES) -> None:
+    """Do so for the parts of a text; with an empty separator, for its characters."""
+    if len(text) > UNCOUNTED_CHARACTERS_MAX:
+        ask_for(text.count(separator) * part_bytes)
