@@ -276,16 +276,22 @@ class LockRowsNode(PlanNode):
     Changed rows are checked again and show their newest version.
 
     ``recheck`` is the query's condition over the input's rows (None: nothing to check).
+    ``matches`` has the condition of each outer join, and the positions that are NULL if it fails.
     """
 
     name = "LockRows"
 
     def __init__(
-        self, child: PlanNode, targets: Sequence[LockTarget], recheck: LoopCode | None
+        self,
+        child: PlanNode,
+        targets: Sequence[LockTarget],
+        recheck: LoopCode | None,
+        matches: Sequence[tuple[LoopCode, frozenset[int]]] = (),
     ) -> None:
         super().__init__(child.layout, (child,))
         self._targets = tuple(targets)
         self._recheck = recheck
+        self._matches = tuple(matches)
         self.order = child.order
         self.bound: Callable[[ExecutionContext], Any] | None = None
 
@@ -317,16 +323,20 @@ class LockRowsNode(PlanNode):
         changed = [False] * len(rows)
         for target in self._targets:
             await self._lock_target(target, current, changed, context)
-        out = []
-        for row, was_changed in zip(current, changed, strict=True):
-            if row is None:
-                continue
-            if was_changed and self._recheck is not None:
-                valid = self._recheck.call(row, context)
-                if not (await valid if self._recheck.is_async else valid):
-                    continue
-            out.append(row)
-        return out
+        for at, row in enumerate(current):
+            if row is not None and changed[at]:
+                current[at] = await self._checked_again(row, context)
+        return [row for row in current if row is not None]
+
+    async def _checked_again(self, row: Row, context: ExecutionContext) -> Row | None:
+        async def holds(condition: LoopCode) -> bool:
+            valid = condition.call(row, context)
+            return bool(await valid if condition.is_async else valid)
+
+        for condition, nullable in self._matches:
+            if not await holds(condition):
+                row = tuple([None if at in nullable else value for at, value in enumerate(row)])
+        return row if self._recheck is None or await holds(self._recheck) else None
 
     async def _lock_target(
         self,

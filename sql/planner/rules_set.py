@@ -38,12 +38,15 @@ from sql.planner.walk import (
     conjuncts,
     free_columns,
     free_ctes,
+    has_correlated_subquery,
+    has_subquery,
     is_volatile,
     substitute,
     used_columns,
 )
 
 if TYPE_CHECKING:
+    from sql.executor.join import LoopCode
     from sql.executor.node import PlanNode
 
 
@@ -224,24 +227,43 @@ def plan_lock(
     if plan.locks and not any(_is_stored(lock.scan) for lock in plan.locks):
         return self.plan(plan.input, conditions, needed, want)
     # Those from above, too: of a sub-query they are tested below, on rows that may change.
-    checks = guards_of(plan.input, columns) + _recheck_conditions(plan) + conditions
-    wanted = needed | columns | used_columns(tuple(checks))
+    below_lock, outer_joins = _recheck_conditions(plan)
+    checks = guards_of(plan.input, columns) + below_lock + conditions
+    wanted = needed | columns | used_columns((*checks, *(on for on, _ in outer_joins)))
     produced = {c.id for c in plan.columns}
     child = self.plan(plan.input, conditions, wanted & produced | needed, want)
     at = {column: number for number, column in enumerate(child.layout)}
     targets = [_lock_target(lock, at) for lock in plan.locks if _is_stored(lock.scan)]
-    checks = [c for c in checks if used_columns(c) <= set(at)]
+    # Columns of outer queries are at hand too, and sub-queries make their own.
+    absent = Contents(plan.input).produced - at.keys()
+    checks = [c for c in checks if absent.isdisjoint(free_columns(c)) and not _is_drawn_once(c)]
+
+    def compiled(condition: Any) -> LoopCode:
+        row = positions(child.layout, "row")
+        return code(condition_function(condition, row, self.plan_subquery))
+
     recheck = None
     if checks:
-        condition = (
+        recheck = compiled(
             checks[0] if len(checks) == 1 else b.BoolExpr("and", tuple(checks), checks[0].type)
         )
-        recheck = code(
-            condition_function(condition, positions(child.layout, "row"), self.plan_subquery)
-        )
-    node = LockRowsNode(child, targets, recheck)
+    matches = [
+        (compiled(on), frozenset(at[c.id] for c in nullable.columns if c.id in at))
+        for on, nullable in outer_joins
+        if absent.isdisjoint(free_columns(on))
+    ]
+    node = LockRowsNode(child, targets, recheck, matches)
     self.inherit(node, child)
     return node
+
+
+def _is_drawn_once(condition: Any) -> bool:
+    """Tell whether a condition has a volatile sub-query that runs once, and may not run again."""
+    return (
+        has_subquery(condition)
+        and is_volatile(condition)
+        and not has_correlated_subquery(condition)
+    )
 
 
 def _is_stored(scan: b.Scan) -> bool:
@@ -258,33 +280,58 @@ def _lock_target(lock: b.RowLock, at: dict[int, int]) -> LockTarget:
 
 
 def _below_projection(plan: b.LockPlan) -> b.ProjectPlan | None:
-    """Lock before the select list is computed: a row that changed must show its newest version."""
+    """Lock before the select list is computed: a row that changed must show its newest version.
+
+    Volatile expressions stay below the lock if rows are sorted by them, or if they use no column.
+    """
     source: b.LogicalPlan = plan.input
     keys: tuple[b.SortItem, ...] = ()
     if isinstance(source, b.SortPlan):
         keys = source.keys
         source = source.input
-    if not isinstance(source, b.ProjectPlan) or is_volatile(source.expressions):
+    if not isinstance(source, b.ProjectPlan):
         return None
+    inner, sorted_by = source.input, used_columns(keys)
     mapping = {c.id: e for c, e in zip(source.columns, source.expressions, strict=True)}
-    inner = source.input
+    early = [
+        c
+        for c in source.columns
+        if is_volatile(mapping[c.id]) and (c.id in sorted_by or not free_columns(mapping[c.id]))
+    ]
+    if early:
+        if [c.id for c in source.columns] == [c.id for c in (*inner.columns, *early)]:
+            return None  # It was divided already.
+        kept = [b.ColumnVar(c.id, c.type, c.typmod) for c in inner.columns]
+        computed = [mapping[c.id] for c in early]
+        inner = b.ProjectPlan(inner, (*kept, *computed), (*inner.columns, *early))
+        mapping |= {c.id: b.ColumnVar(c.id, c.type, c.typmod) for c in early}
     if keys:
         inner = b.SortPlan(inner, substitute(keys, mapping))
-    return b.ProjectPlan(b.LockPlan(inner, plan.locks), source.expressions, source.columns)
+    expressions = tuple(mapping[c.id] for c in source.columns)
+    return b.ProjectPlan(b.LockPlan(inner, plan.locks), expressions, source.columns)
 
 
-def _recheck_conditions(plan: b.LockPlan) -> list[Any]:
-    """Collect the WHERE and inner join conditions below a locking clause."""
+def _recheck_conditions(plan: b.LockPlan) -> tuple[list[Any], list[tuple[Any, b.LogicalPlan]]]:
+    """Collect the WHERE and inner join conditions below a locking clause.
+
+    Also the condition and the nullable side of each outer join, the innermost first.
+    """
     found: list[Any] = []
+    outer_joins: list[tuple[Any, b.LogicalPlan]] = []
     below: list[Any] = [plan.input]
     while below:
         item = below.pop()
         if isinstance(item, b.FilterPlan):
             found += conjuncts(item.condition)
             below.append(item.input)
-        elif type(item) in {b.SortPlan, b.LimitPlan}:
+        elif type(item) in {b.SortPlan, b.LimitPlan, b.ProjectPlan}:
             below.append(item.input)
         elif isinstance(item, b.JoinPlan) and item.kind == "inner":
             found += conjuncts(item.condition)
             below += (item.left, item.right)
-    return found
+        elif isinstance(item, b.JoinPlan) and item.kind != "full":
+            kept, nullable = (item.left, item.right)[:: 1 if item.kind == "left" else -1]
+            if item.condition is not None:
+                outer_joins.insert(0, (item.condition, nullable))
+            below.append(kept)
+    return found, outer_joins
