@@ -79,6 +79,7 @@ from sql.catalog.descriptor import (
 from sql.catalog.snapshot import IndexPlace
 from sql.errors import (
     FeatureNotSupported,
+    ObjectNotInPrerequisiteState,
     UndefinedObject,
     WrongObjectType,
 )
@@ -87,6 +88,7 @@ if TYPE_CHECKING:
     from nodedb.catalog.ddl.editor import TableEditor
     from nodedb.catalog.ddl.environment import DdlEnvironment
     from nodedb.catalog.ddl.objects import AnyRelation
+    from sql.catalog.descriptor import Table
 
 _LOCK_MODES = ("share update exclusive", "share row exclusive", "access exclusive")
 _LOCKING_OPTIONS = frozenset(("user_catalog_table", DISTRIBUTE_BY, WRITER_NODE))
@@ -202,8 +204,21 @@ async def alter_table(env: DdlEnvironment, statement: AlterTable) -> str:
     mode = max(map(_lock_mode, statement.actions), key=_LOCK_MODES.index)
     await env.lock_table(table.id, mode)
     env.require_unused(table, "ALTER TABLE")
+    _refuse_pending_detach(env, table)
     await _Alteration(Family(env, table, mode, only=statement.only)).run(statement.actions)
     return tag
+
+
+def _refuse_pending_detach(env: DdlEnvironment, table: Table) -> None:
+    """Keep a partition as it is while older snapshots may still reach it through its parent."""
+    parent = env.overlay.snapshot.table(table.parent_ids[0]) if table.is_partition else None
+    pending = parent.partitioning.detaching if parent and parent.partitioning else None
+    if pending is not None and pending.table_id == table.id:
+        raise ObjectNotInPrerequisiteState(
+            f'cannot alter partition "{table.name}" with an incomplete detach',
+            hint="Use ALTER TABLE ... DETACH PARTITION ... FINALIZE to complete the pending "
+            "detach operation.",
+        )
 
 
 def _require_kind(statement: AlterTable, found: AnyRelation) -> None:
