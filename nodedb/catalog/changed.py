@@ -39,19 +39,20 @@ class ChangeTimes:
                 self._changed_at[int.from_bytes(key, "big")] = int.from_bytes(value, "big")
             start = items[-1][0] + b"\0"
 
-    def note(self, before: CatalogSnapshot, change: CatalogChange) -> None:
-        """Take note of a change that is about to be applied."""
+    def note(self, before: CatalogSnapshot, change: CatalogChange, rows_at: int = 0) -> None:
+        """Take note of a change that is about to be applied; it counts from when its rows do."""
         for relation_id in change.deletes:
             if self._changed_at.pop(relation_id, None) is not None:
                 self._space.delete(_key(relation_id))
         if not change.timestamp:
             return  # Made by a release that did not say.
+        timestamp = max(change.timestamp, rows_at)
         for descriptor in change.puts:
             if not isinstance(descriptor, (Table, View)):
                 continue
             if _is_changed(before.get(descriptor.id), descriptor):
-                self._changed_at[descriptor.id] = change.timestamp
-                self._space.put(_key(descriptor.id), change.timestamp.to_bytes(8, "big"))
+                self._changed_at[descriptor.id] = timestamp
+                self._space.put(_key(descriptor.id), timestamp.to_bytes(8, "big"))
 
     def newest_of(self, relation_ids: Iterable[int]) -> int:
         """Return since when all of these are what they are; 0: for as long as anybody knows."""

@@ -201,7 +201,8 @@ class MetadataState:
             if isinstance(descriptor, CronSchedule):
                 self.schedules[descriptor.id] = descriptor
         self.audit.note(change, index)
-        self.changed.note(self.catalog, change)
+        # Only a node by itself gives the rows a later timestamp than their change in one entry.
+        self.changed.note(self.catalog, change, 0 if self.cluster.nodes else rows_at)
         if needed_above(self.cluster) is not None:
             self.past.note(
                 self.change_count, self.catalog, change, rows_at=rows_at, awaited=awaited

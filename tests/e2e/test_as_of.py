@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 import psycopg
@@ -61,6 +62,23 @@ def test_a_select_sees_what_was_there(
     assert rows(connection, "SELECT v FROM aged WHERE id = 1") == [(11,)]
     text = "SELECT a.v, b.v FROM aged a JOIN aged b USING (id) AS OF SYSTEM TIME '{}' WHERE id = 1"
     assert rows(connection, text.format(marks["first"])) == [(10, 10)]
+
+
+def test_a_table_is_never_seen_without_the_rows_it_was_made_with(
+    connection: psycopg.Connection,
+) -> None:
+    counts = set()
+    for number in range(5):
+        connection.execute(f"BEGIN; CREATE TABLE made{number} AS SELECT generate_series(1, 500)")
+        began_ms = time.time_ns() // 1_000_000
+        connection.execute("COMMIT")
+        ended_ms = time.time_ns() // 1_000_000 + 3
+        wait_for(lambda ms=ended_ms: time.time_ns() // 1_000_000 > ms, 5.0, "the clock")
+        for ms in range(began_ms, ended_ms):
+            with suppress(errors.ObjectNotInPrerequisiteState):
+                text = f"SELECT count(*) FROM made{number} AS OF SYSTEM TIME '{ms * 1_000_000}'"
+                counts.add(rows(connection, text)[0][0])
+    assert counts == {500}
 
 
 def test_prepared_statements(connection: psycopg.Connection, marks: dict[str, str]) -> None:
