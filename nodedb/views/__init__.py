@@ -24,7 +24,8 @@ Limits and differences: Statistics views
   and indexes how far it is; no blocks.
 * ``pg_relation_size`` and its family: bytes of committed keys and values in one replica, rounded up
   to 8 kB; beyond about a thousand rows from a sample. A primary key has size 0: it is the table.
-  ``pg_table_size`` adds long values.
+  ``pg_table_size`` adds long values. While a group does not answer they warn, and a
+  ``pg_relation_size`` that would be 0 fails with 57P03.
 * ``relpages``: estimated from ANALYZE's row count and widths; 0 for indexes.
 * ``age(datfrozenxid)``, ``age(relfrozenxid)``, ``mxid_age``: 0: nothing wraps around.
 * ``pg_ls_waldir()``: the log's segments, with their numbers in PostgreSQL's form of name.
@@ -33,8 +34,7 @@ Limits and differences: Statistics views
   are ``pg_stat_slru``, ``pg_stat_gssapi`` and ``pg_stat_progress_cluster``.
 * Scans by DDL are not counted. ``n_tup_hot_upd``, conflicts, the archiver's counts and the times of
   reads and writes are 0.
-* Estimates of bloat assume PostgreSQL's pages, and say nothing here. The age of a row's ``xmin``
-  says nothing either.
+* Estimates of bloat assume PostgreSQL's pages, and say nothing here.
 * check_postgres' ``checkpoint`` and ``cluster_id`` need ``pg_controldata``, and
   ``hot_standby_delay`` a standby.
 * A transaction's counts appear when it ends. ``pg_ls_waldir()``, ``pg_control_*()`` and

@@ -13,6 +13,7 @@ from nodedb.kv.keys import index_prefix
 from nodedb.kv.range_size import first_key_bytes, range_size
 from nodedb.storage.long_values import chunks_prefix
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Sequence, Table
+from sql.errors import CannotConnectNow
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable, Iterator
@@ -45,7 +46,12 @@ async def stored_bytes(
 async def bytes_of_each(
     session: SessionContext, relation_ids: Iterable[int], *, with_long_values: bool
 ) -> list[int]:
-    """Return the bytes of each of some tables, indexes and sequences."""
+    """Return the bytes of each of some tables, indexes and sequences.
+
+    Tools skip a table whose ``pg_relation_size`` is 0, which is the one size without long values.
+    So that is not 0 for a table that has rows only in this transaction, and it fails with 57P03
+    where it would be 0 for want of a group's answer.
+    """
     catalog = session.catalog().all_databases
     sizes: list[int] = []
     places: list[int] = []
@@ -56,12 +62,22 @@ async def bytes_of_each(
             places.append(place)
             prefixes.append(int.from_bytes(prefix, "big"))
     for at in range(0, len(prefixes), PREFIXES_MAX):
-        found = await _sizes(session, tuple(prefixes[at : at + PREFIXES_MAX]))
-        # None at all where no group's leader has answered.
-        for place, size in zip(places[at : at + PREFIXES_MAX], found, strict=False):
-            sizes[place] += _whole_blocks(size)
+        some = tuple(prefixes[at : at + PREFIXES_MAX])
+        found, is_whole = await _sizes(session, some)
+        for place, prefix, size in zip(places[at : at + PREFIXES_MAX], some, found, strict=True):
+            if not (size or is_whole or with_long_values):
+                raise CannotConnectNow(
+                    "could not measure the relation: a data group does not answer"
+                )
+            sizes[place] += _whole_blocks(size or _has_own_keys(session, prefix))
         await session.checkpoint()
     return sizes
+
+
+def _has_own_keys(session: SessionContext, prefix: int) -> bool:
+    transaction = session.block.transaction
+    start = prefix.to_bytes(_PREFIX_BYTES, "big")
+    return transaction is not None and transaction.keys_between(start) is not None
 
 
 def guessed_bytes(groups: Iterable[DataGroup], prefix: bytes, row_count: int) -> int | None:
@@ -90,8 +106,8 @@ def _prefixes(catalog: CatalogSnapshot, oid: int, *, with_long_values: bool) -> 
         yield index_prefix(place.table.storage_id, place.definition.index_id)
 
 
-async def _sizes(session: SessionContext, prefixes: tuple[int, ...]) -> list[int]:
-    """Return the bytes under each prefix, in all groups."""
+async def _sizes(session: SessionContext, prefixes: tuple[int, ...]) -> tuple[list[int], bool]:
+    """Return the bytes under each prefix, and whether all groups have answered."""
     node = session.node
     here = groups_here(node)
 
@@ -105,7 +121,8 @@ async def _sizes(session: SessionContext, prefixes: tuple[int, ...]) -> list[int
     else:
         found = [await measure_here(node)]
     by_group = {group_id: sizes for report in found for group_id, sizes in report.items()}
-    return [sum(sizes) for sizes in zip(*by_group.values(), strict=True)]
+    sums = [sum(sizes[at] for sizes in by_group.values()) for at in range(len(prefixes))]
+    return sums, owners <= by_group.keys()
 
 
 async def report_sizes(node: NodeContext, arguments: tuple[int, ...]) -> dict[int, list[int]]:

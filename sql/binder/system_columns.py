@@ -7,8 +7,9 @@ Source: PostgreSQL docs, "System Columns".
 Limits and differences: System columns
 
 * Compare ``xmin`` for equality only. It does not grow with time, so it cannot find "rows changed
-  since"; ``age(xid)`` does not exist. Two versions have the same by a chance of less than one in a
-  million.
+  since": to sort by it as a number or by ``age(xmin)``, or to compare either with a bound other
+  than 0, fails with 0A000. Their ``min`` and ``max`` mean nothing. Two versions have the same by a
+  chance of less than one in a million.
 * ``xmin`` is the writer's number only if that transaction has read or returned the ``xmin`` of one
   of its own rows of the table.
 * ``xmin`` may change without a write, when a table is rewritten or restored or its rows move to
@@ -30,8 +31,9 @@ Limits and differences: System columns
   whole table, as do all on a table with heirs, or with partitions and no integer primary key.
 * Two heirs with the same integer key have the same ``ctid`` if their OIDs differ by a multiple of
   4,093; with another key they always have. As in PostgreSQL, ``tableoid`` tells them apart.
-* Views, system catalogs, and ``OLD`` and ``NEW`` of triggers and rules have none of these five
-  columns. RETURNING of a partitioned table has only ``xmin``, ``xmax`` without ON CONFLICT, and
+* System catalogs have no ``ctid``. Their ``xmin`` is a hash of the row, so it changes when a value
+  does. Views, and ``OLD`` and ``NEW`` of triggers and rules, have none of these five columns.
+* RETURNING of a partitioned table has only ``xmin``, ``xmax`` without ON CONFLICT, and
   ``ctid`` with an integer primary key. A statement that names one is never a point statement, and
   takes longer. Why: ADRs 0076 and 0102.
 """
@@ -57,6 +59,7 @@ from sql.binder.page_bounds import with_page_bound
 from sql.binder.state import note_column, var_of
 from sql.binder.targets import TargetEntry
 from sql.binder.tree import called_function, expression_key, walk
+from sql.binder.xmin_order import refuse_as_sort_key, with_checked_bound
 from sql.errors import FeatureNotSupported
 from sql.functions import system_columns as calls
 from sql.span import NO_SPAN
@@ -85,11 +88,18 @@ _LOCKED: Final = _READ | {
     "cmin": calls.NEWEST_COMMAND,
     "cmax": calls.NEWEST_COMMAND,
 }
+_FIRST_SYSTEM_VIEW_ID: Final = 10000
 _BOUNDED: Final = {function: comparison for comparison, function in calls.BOUNDED.items()}
+
+
+def _is_catalog(item: Item) -> bool:
+    return 0 < item.relation_id < _FIRST_SYSTEM_VIEW_ID
 
 
 def has_version_column(level: Scope, item: Item, name: str) -> bool:
     """Tell whether a name is that of one of these columns of a FROM entry."""
+    if _is_catalog(item):
+        return name in calls.OF_CATALOGS
     if name not in _READ or item.scan is not None:
         return name in _READ
     if item.written is None or item.alias == "excluded":
@@ -108,11 +118,20 @@ def version_column(state: BindState, level: Scope, item: Item, name: str, span: 
             f'system column "{name}" is not supported for foreign tables', span=span
         )
     state.note_system_column(item, name)
-    if item.scan is not None:
+    found: BoundExpr
+    if _is_catalog(item):
+        function = calls.OF_CATALOGS[name]
+        row = tuple(
+            replace(each, name=name, span=span)
+            for each in item.expressions
+            if type(each) is ColumnVar
+        )
+        found = CallExpr(function, row, function.return_type, span=span)
+    elif item.scan is not None:
         function = _READ[name]
         if name == "xmax" and level.clause == "returning" and item is level.items[0]:
             function = calls.DELETED_XMAX
-        found: BoundExpr = _of_scan(function, item.scan, item.alias, name, span)
+        found = _of_scan(function, item.scan, item.alias, name, span)
     else:
         found = _of_written(level, item, name, span)
     for each in (found, *found.args) if type(found) is CallExpr else (found,):
@@ -188,9 +207,10 @@ def _table_of(state: BindState, ctid: CallExpr) -> Table:
 
 
 def order_by_keys(state: BindState, order: list[SortEntry], entries: list[TargetEntry]) -> None:
-    """Sort by the key in place of a ``ctid`` that has its order."""
+    """Sort by the key in place of a ``ctid`` that has its order; 0A000 for an ``xmin``."""
     for each in order if state.recorder is None else ():
         ctid = entries[each.target].expression
+        refuse_as_sort_key(ctid)
         if type(ctid) is CallExpr and _is_ctid(ctid) and calls.integer_key(_table_of(state, ctid)):
             key = ctid.args[1]
             listed = [expression_key(entry.expression) for entry in entries]
@@ -210,7 +230,7 @@ def by_keys(state: BindState, condition: BoundExpr) -> BoundExpr:
         operands = tuple([by_keys(state, each) for each in condition.operands])
         found = None if operands == condition.operands else replace(condition, operands=operands)
     elif type(condition) is CallExpr and len(condition.args) == 2:
-        condition = with_page_bound(state, condition)
+        condition = with_checked_bound(with_page_bound(state, condition))
         if condition.function in _BOUNDED:
             found = _bounded(state, condition, _BOUNDED[condition.function])
         elif condition.operator is not None and condition.operator.comparison == "=":

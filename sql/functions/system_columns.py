@@ -11,6 +11,7 @@ from __future__ import annotations
 import operator
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any, Final, Protocol, cast
+from zlib import crc32
 
 from sql.errors import NumericValueOutOfRange
 from sql.functions import row_addresses as addresses
@@ -27,6 +28,8 @@ if TYPE_CHECKING:
     from sql.types.base import Datum, Row, SqlType
 
 _BITS: Final = {INT2: 16, INT4: 32, INT8: 64}
+FIRST_XID: Final = 3
+_XID_COUNT: Final = (1 << 31) - FIRST_XID
 _ORDERS: Final = {
     "<": ("lt", operator.lt),
     "<=": ("le", operator.le),
@@ -195,6 +198,17 @@ async def _row_id(context: ExecutionContext) -> int:
     return await _versions(context).new_row_id()
 
 
+def _catalog_xmin(*values: Datum) -> int | None:
+    """Return a hash of a computed row, so that it changes when the row does."""
+    if all(value is None for value in values):
+        return None
+    return FIRST_XID + crc32(repr(values).encode()) % _XID_COUNT
+
+
+def _catalog_zero(*values: Datum) -> int | None:
+    return None if all(value is None for value in values) else 0
+
+
 async def read_xmins(context: ExecutionContext, keys: Iterable[Row]) -> None:
     """Get ready for ``XMIN`` with each of these arguments."""
     by_table: dict[int, list[Row]] = {}
@@ -220,6 +234,16 @@ UPSERTED_XMAX: Final = _function("xmax", XID, _upserted_xmax)
 COMMAND: Final = _function("cmin", CID, _command, is_async=True)
 NEWEST_COMMAND: Final = _function("cmin", CID, _newest_command, is_async=True)
 ROW_ID: Final = _function("row_id", INT8, _row_id, volatility="volatile", is_async=True)
+OF_CATALOGS: Final = {
+    name: Function(0, name, (ANY,), result, code, strict=False)
+    for name, result, code in (
+        ("xmin", XID, _catalog_xmin),
+        ("xmax", XID, _catalog_zero),
+        ("cmin", CID, _catalog_zero),
+        ("cmax", CID, _catalog_zero),
+    )
+}
+"""``f(columns...)``: the system columns of a row of a system catalog, which has no versions."""
 BOUNDED: Final = {
     comparison: Function(0, f"ctid_{name}", (TID, TID), BOOL, partial(_is_bounded, holds))
     for comparison, (name, holds) in _ORDERS.items()
@@ -230,6 +254,11 @@ LEAVES_ROWS: Final = {
     for comparison, (name, holds) in _ORDERS.items()
 }
 """``f(bound)``: false where the same comparison holds for no row of any table."""
+
+
+def is_hashed_xmin(function: Function) -> bool:
+    """Tell whether a function gives the ``xmin`` of a row that any transaction may have written."""
+    return function in (XMIN, NEWEST_XMIN, of_member(XMIN), OF_CATALOGS["xmin"])
 
 
 @cache

@@ -89,6 +89,27 @@ def test_who_has_waited_for_a_row_sees_its_new_xmin(node: NodeProcess) -> None:
             assert one(first, READ)[1] != before
 
 
+def test_what_depends_on_the_order_of_xmin_is_refused(node: NodeProcess) -> None:
+    make_counter(node)
+    with node.connect() as connection:
+        for tail in (
+            "WHERE xmin::text::bigint >= 1000",
+            "WHERE 100 > age(xmin)",
+            "ORDER BY age(xmin)",
+            "ORDER BY xmin::text::bigint DESC",
+        ):
+            for table in ("counter", "pg_class"):
+                with pytest.raises(psycopg.errors.FeatureNotSupported, match="xmin"):
+                    connection.execute(f"SELECT 1 FROM {table} {tail}")
+        connection.execute("INSERT INTO counter SELECT generate_series(2, 20)")
+        connection.execute("BEGIN; UPDATE counter SET n = 1 WHERE id = 2")
+        count = "SELECT count(*) FROM counter WHERE "
+        assert one(connection, count + "xmin::text::bigint > 0") == (20,)
+        assert one(connection, count + "age(xmin) = 0") == (1,)
+        assert one(connection, count + "age(xmin) <= 0") == (1,)
+        assert one(connection, count + "age(xmin) > 0") == (19,)
+
+
 def test_a_snapshot_keeps_its_xmin(node: NodeProcess) -> None:
     make_counter(node)
     with node.connect() as connection:
@@ -190,6 +211,14 @@ def test_ranges_between_ctids_give_each_row_once(node: NodeProcess, kind: str) -
         if kind not in ("inherited", "partitioned_without_key"):
             plan = query(node, f"EXPLAIN SELECT n FROM t WHERE ctid = '{ctid}'")
             assert "Index Cond" in str(plan)
+
+
+def test_a_table_with_uncommitted_rows_has_a_page(node: NodeProcess) -> None:
+    with node.connect() as connection, connection.transaction(force_rollback=True):
+        connection.execute("CREATE TABLE fresh (id int)")
+        assert one(connection, "SELECT pg_relation_size('fresh')") == (0,)
+        connection.execute("INSERT INTO fresh VALUES (1)")
+        assert one(connection, "SELECT pg_relation_size('fresh')") == (8192,)
 
 
 def test_a_ctid_that_an_earlier_release_gave_finds_its_row(node: NodeProcess) -> None:
