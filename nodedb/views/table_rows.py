@@ -156,6 +156,11 @@ def _tables(view: CatalogView, sums: _Sums) -> Iterator[Record]:
         }
 
 
+def _stored_tables(view: CatalogView, sums: _Sums) -> Iterator[Record]:
+    partitioned = {table.id for table in view.tables if table.partitioning is not None}
+    return (row for row in _tables(view, sums) if row["relid"] not in partitioned)
+
+
 def _upkeep(table: Table, sums: _Sums) -> Record:
     """Return how often and when a table was vacuumed and analysed."""
     kinds = (c.VACUUMS, c.ANALYSES, c.AUTOMATIC_ANALYSES)
@@ -253,9 +258,10 @@ async def _reads(session: SessionContext, *, is_own: bool) -> list[Row]:
 _PRODUCERS: Final[dict[str, Producer]] = {
     **{
         f"pg_{kind}_{whose}_tables": _tables
-        for kind in ("stat", "statio", "stat_xact")
+        for kind in ("stat", "stat_xact")
         for whose in ("all", "user")
     },
+    **{f"pg_statio_{whose}_tables": _stored_tables for whose in ("all", "user")},
     **{
         f"pg_{kind}_{whose}_indexes": _indexes
         for kind in ("stat", "statio")

@@ -13,6 +13,7 @@ from sql.catalog.catalog import relation_oid
 from sql.catalog.descriptor import PG_CATALOG_ID
 from sql.catalog.routines import Routine, UserOperator
 from sql.catalog.row_types import RowRelation
+from sql.catalog.standard_domains import standard_domain, standard_domain_with
 from sql.catalog.types import find_built_in_type
 from sql.functions.listed import operators_in, routines_in
 from sql.parser.lexer import truncate_identifier
@@ -66,7 +67,7 @@ def type_place(catalog: Catalog, oid: int) -> TypePlace | None:
         if element is None or element.array is not built_in:
             element = built_in
         return TypePlace(element.oid, PG_CATALOG_ID, element.name, element is not built_in)
-    found = catalog.snapshot.defining(oid)
+    found = catalog.snapshot.defining(oid) or standard_domain_with(oid)
     if isinstance(found, TypeDescriptor):
         return TypePlace(found.id, found.schema_id, found.name, found.id != oid)
     own = oid - ROW_ARRAY_OFFSET if oid >= ROW_ARRAY_OFFSET else oid
@@ -82,7 +83,8 @@ def is_type_visible(catalog: Catalog, place: TypePlace) -> bool:
     if built_in is not None:
         return built_in.oid == place.oid
     for schema_id in catalog.search_path_ids():
-        if found := catalog.snapshot.user_type(schema_id, place.name):
+        found = catalog.snapshot.user_type(schema_id, place.name)
+        if found := found or standard_domain(schema_id, place.name):
             return found.id == place.oid
         if isinstance(relation := catalog.relation_in(schema_id, place.name), RowRelation):
             return relation_oid(relation) == place.oid

@@ -6,7 +6,10 @@ so each transaction sees its own.
 Source: PostgreSQL docs, "Domain Types".
 """
 
-from sql.types.base import SqlType
+from typing import Final
+
+from sql.types.base import NO_TYPMOD, SqlType
+from sql.types.catalog import INT4, NAME, TIMESTAMPTZ, VARCHAR, remember_type
 
 
 class DomainType(SqlType):
@@ -49,3 +52,19 @@ def type_collation(sql_type: SqlType) -> str:
     if isinstance(sql_type, DomainType):
         return sql_type.collation
     return "" if sql_type.element is None else type_collation(sql_type.element)
+
+
+def _standard(
+    oid: int, name: str, parent: SqlType, typmod: int = NO_TYPMOD, collation: str = ""
+) -> DomainType:
+    """Make a domain of information_schema, under the OIDs that it has in PostgreSQL 15."""
+    made = DomainType(oid, name, f"information_schema.{name}", parent, typmod, collation)
+    remember_type(made, oid - 1, oid)
+    return made
+
+
+CARDINAL_NUMBER: Final = _standard(13221, "cardinal_number", INT4)
+CHARACTER_DATA: Final = _standard(13224, "character_data", VARCHAR, collation="C")
+SQL_IDENTIFIER: Final = _standard(13226, "sql_identifier", NAME)
+TIME_STAMP: Final = _standard(13232, "time_stamp", TIMESTAMPTZ, 2)
+YES_OR_NO: Final = _standard(13234, "yes_or_no", VARCHAR, 3 + 4, "C")

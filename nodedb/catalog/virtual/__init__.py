@@ -5,8 +5,9 @@ Limits and differences: Programs in the catalogs
 * OIDs: A row type has the OID of its relation, its array type 2^30 more. Arrays of system tables'
   rows are not in ``pg_type``.
 * Array types: The name is always ``_name``, also where another type has that name.
-* ``pg_node_tree`` columns: They hold SQL text with OIDs for names; ``ev_action`` holds nothing. Use
-  ``pg_get_expr`` and the ``pg_get_*def`` functions.
+* ``pg_node_tree`` columns: They hold SQL text with OIDs for names. Use ``pg_get_expr`` and the
+  ``pg_get_*def`` functions. The ``ev_action`` of a view has PostgreSQL's form, with the relations
+  that the view reads and the origins of its columns, but no expressions; that of a rule is empty.
 * Shown definitions: Implicit casts are not spelled out in grouped or DISTINCT queries, arguments of
   aggregates, sort keys, and operations on constants. The meaning is the same.
 * ON CONFLICT in a rule or body: The collation and operator class of a key are not kept.

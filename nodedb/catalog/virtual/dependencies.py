@@ -45,6 +45,7 @@ from sql.catalog.system_oids import (
     PG_POLICY,
     PG_PROC,
     PG_REWRITE,
+    PG_STATISTIC_EXT,
     PG_TRIGGER,
     PG_TYPE,
     catalog_of,
@@ -278,6 +279,18 @@ def _table(snapshot: CatalogSnapshot, table: Table) -> Edges:
         yield from _default(snapshot, table, column.position, column.generated, "i")
     for index in all_indexes(table):
         yield from _index(snapshot, table, index)
+    for statistics in table.statistics_objects:
+        part, trees = (
+            Reference(PG_STATISTIC_EXT, statistics.id),
+            [k.expression for k in statistics.keys],
+        )
+        plain = _columns(table, (key.position for key in statistics.keys if key.position >= 0))
+        yield part, "a", (*(plain or [own]), *_columns_in(table, *trees))
+        yield (
+            part,
+            "n",
+            (Reference(PG_NAMESPACE, table.schema_id), *tree_references(snapshot, *trees)),
+        )
     for check in table.checks:
         columns = _columns_in(table, check.expression)
         yield Reference(PG_CONSTRAINT, check.id), "a", columns or [own]
@@ -298,6 +311,7 @@ def _table(snapshot: CatalogSnapshot, table: Table) -> Edges:
 def _index(snapshot: CatalogSnapshot, table: Table, index: Index) -> Edges:
     own = Reference(PG_CLASS, index.id)
     columns = _columns(table, (key.position for key in index.keys if key.position >= 0))
+    columns += _columns(table, index.include)
     classes = filter(None, (extension_class_oid(key, index.method) for key in index.keys))
     yield own, "n", [Reference(PG_OPCLASS, oid) for oid in classes]
     yield own, "n", users_collations(*(key.collation for key in index.keys))

@@ -7,7 +7,7 @@ standard's views are their base types here. Source: PostgreSQL docs, "The Inform
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from nodedb.catalog import acl
 from nodedb.catalog.virtual.collations import all_collations
@@ -16,37 +16,20 @@ from sql.catalog.collation_names import collation_by_id
 from sql.catalog.collations import collation_oid
 from sql.catalog.descriptor import Column, Relation, Sequence, Table, View
 from sql.catalog.partitioned_indexes import all_indexes
+from sql.catalog.standard_domains import domain_of
 from sql.catalog.user_types import Domain
 from sql.functions.builtin import REGISTRY
 from sql.functions.implementation import FUNCTIONS
+from sql.functions.information_schema import TYPE_FACTS
 from sql.functions.object_names import type_place
 from sql.functions.stored_text import check_text, tree_text, with_names
 from sql.functions.updatable import EVENT_BITS, takes_rows, writable_events
 from sql.types.base import NO_TYPMOD
 from sql.types.catalog import (
-    BIT,
-    BPCHAR,
-    DATE,
-    FLOAT4,
-    FLOAT8,
-    INT2,
-    INT4,
-    INT8,
-    INTERVAL,
-    NAME,
-    NUMERIC,
-    TEXT,
-    TIME,
-    TIMESTAMP,
-    TIMESTAMPTZ,
-    TIMETZ,
-    VARBIT,
-    VARCHAR,
     known_type,
     type_by_oid,
 )
 from sql.types.domains import type_collation
-from sql.types.typmod import numeric_precision_and_scale
 
 if TYPE_CHECKING:
     from nodedb.catalog.virtual.catalog_view import CatalogView
@@ -55,11 +38,6 @@ if TYPE_CHECKING:
     from sql.catalog.catalog import Catalog
     from sql.functions.context import ExecutionContext
     from sql.types.base import SqlType
-
-OCTETS_MAX: Final = 1073741824
-_INTEGER_BITS: Final = {INT2: 16, INT4: 32, INT8: 64}
-_FLOAT_BITS: Final = {FLOAT4: 24, FLOAT8: 53}
-_CHARACTER: Final = (TEXT, VARCHAR, BPCHAR, NAME)
 
 
 class RoleView:
@@ -245,36 +223,8 @@ def data_type(sql_type: SqlType) -> str:
 
 def type_columns(sql_type: SqlType, typmod: int) -> Record:
     """Return the columns that describe a data type."""
-    result: dict[str, object] = {"data_type": data_type(sql_type)}
-    if sql_type in _CHARACTER or sql_type.name in ("varchar", "bpchar"):
-        if sql_type in (VARCHAR, BPCHAR) and typmod > 0:
-            result["character_maximum_length"] = typmod - 4
-            result["character_octet_length"] = (typmod - 4) * 4
-        elif sql_type is not NAME:
-            result["character_octet_length"] = OCTETS_MAX
-    elif sql_type in (BIT, VARBIT):
-        result["character_maximum_length"] = typmod if typmod > 0 else None
-    elif sql_type in _INTEGER_BITS:
-        result |= {
-            "numeric_precision": _INTEGER_BITS[sql_type],
-            "numeric_precision_radix": 2,
-            "numeric_scale": 0,
-        }
-    elif sql_type in _FLOAT_BITS:
-        result |= {"numeric_precision": _FLOAT_BITS[sql_type], "numeric_precision_radix": 2}
-    elif sql_type is NUMERIC:
-        result["numeric_precision_radix"] = 10
-        if typmod > 0:
-            precision, scale = numeric_precision_and_scale(typmod)
-            result |= {"numeric_precision": precision, "numeric_scale": scale}
-    elif sql_type is DATE:
-        result["datetime_precision"] = 0
-    elif sql_type in (TIME, TIMETZ, TIMESTAMP, TIMESTAMPTZ):
-        result["datetime_precision"] = 6 if typmod < 0 else typmod
-    elif sql_type is INTERVAL:
-        precision = typmod & 0xFFFF
-        result["datetime_precision"] = 6 if typmod < 0 or precision == 0xFFFF else precision
-    return result
+    facts = {name: fact(sql_type.oid, typmod) for name, fact in TYPE_FACTS.items()}
+    return {"data_type": data_type(sql_type), **facts}
 
 
 @information_table("columns")
@@ -308,8 +258,7 @@ def _columns(view: RoleView) -> Iterator[Record]:
 
 
 def _plain_column(view: RoleView, name: str, number: int, sql_type: SqlType, typmod: int) -> Record:
-    found = view.catalog.snapshot.get(sql_type.oid)
-    domain = found if isinstance(found, Domain) else None
+    domain = domain_of(view.catalog.snapshot, sql_type.oid)
     collation = type_collation(sql_type)
     if domain is not None:
         sql_type, typmod = known_type(domain.base_oid), domain.typmod

@@ -20,6 +20,7 @@ from sql.catalog.base import SchemaObject
 from sql.catalog.descriptor import is_materialized
 from sql.catalog.routines import Routine
 from sql.catalog.row_types import attributes_in
+from sql.catalog.standard_domains import domain_of
 from sql.catalog.user_types import Composite, Domain
 from sql.types.catalog import known_type
 from sql.types.domains import type_collation
@@ -28,11 +29,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from nodedb.catalog.virtual.registry import Record
-
-
-def _domain_of(view: RoleView, oid: int) -> Domain | None:
-    found = view.catalog.snapshot.get(oid)
-    return found if isinstance(found, Domain) else None
 
 
 def _owns_type(view: RoleView, oid: int) -> bool:
@@ -84,7 +80,7 @@ def _column_types(view: RoleView) -> Iterator[tuple[Record, int]]:
 @information_table("column_domain_usage")
 def _column_domain_usage(view: RoleView) -> Iterator[Record]:
     for names, oid in _column_types(view):
-        if (domain := _domain_of(view, oid)) and view.owns(domain):
+        if (domain := domain_of(view.catalog.snapshot, oid)) and view.owns(domain):
             yield {**names, **view.place("domain", domain)}
 
 
@@ -103,7 +99,7 @@ def _column_column_usage(view: RoleView) -> Iterator[Record]:
 @information_table("column_udt_usage")
 def _column_udt_usage(view: RoleView) -> Iterator[Record]:
     for names, oid in _column_types(view):
-        underlying = domain.base_oid if (domain := _domain_of(view, oid)) else oid
+        underlying = domain.base_oid if (domain := domain_of(view.catalog.snapshot, oid)) else oid
         if _owns_type(view, underlying):
             yield {**names, **view.type_named("udt", underlying)}
 
@@ -123,7 +119,10 @@ def _attributes(view: RoleView) -> Iterator[Record]:
     for composite in filter(view.may_use, view.catalog.defined(Composite)):
         for position in composite.position_of.values():
             each = composite.attributes[position]
-            sql_type, domain = known_type(each.type_oid), _domain_of(view, each.type_oid)
+            sql_type, domain = (
+                known_type(each.type_oid),
+                domain_of(view.catalog.snapshot, each.type_oid),
+            )
             sized = (
                 (known_type(domain.base_oid), domain.typmod) if domain else (sql_type, each.typmod)
             )

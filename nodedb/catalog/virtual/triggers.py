@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 from nodedb.catalog.virtual.information_schema import RoleView, information_table
 from nodedb.catalog.virtual.registry import Record, live_table, system_table
 from nodedb.catalog.virtual.relations import attribute_numbers, vector
+from nodedb.catalog.virtual.view_trees import NO_TREE, view_tree
 from sql.catalog.descriptor import Table, View
 from sql.catalog.key_triggers import key_triggers
 from sql.catalog.partitioned_indexes import all_indexes
@@ -28,7 +29,6 @@ if TYPE_CHECKING:
     from sql.functions.context import ExecutionContext
 
 _RULE_EVENTS: Final = {"select": "1", "update": "2", "insert": "3", "delete": "4"}
-_NO_TREE: Final = "<>"
 
 
 @system_table("pg_trigger")
@@ -99,11 +99,11 @@ def pg_rewrite(view: CatalogView) -> Iterator[Record]:
             "ev_type": _RULE_EVENTS["select"],
             "ev_enabled": "O",
             "is_instead": True,
-            "ev_qual": _NO_TREE,
-            "ev_action": _NO_TREE,
+            "ev_qual": NO_TREE,
+            "ev_action": NO_TREE,
         }
         if isinstance(relation, View) or relation.stored_query is not None:
-            yield query
+            yield query | {"ev_action": view_tree(view.with_default_path, relation)}
         for rule in relation.rules:
             yield query | {
                 "oid": rule.id,
@@ -111,7 +111,7 @@ def pg_rewrite(view: CatalogView) -> Iterator[Record]:
                 "ev_type": _RULE_EVENTS[rule.event],
                 "ev_enabled": rule.firing,
                 "is_instead": rule.is_instead,
-                "ev_qual": _NO_TREE if rule.condition is None else stored_text(rule.condition),
+                "ev_qual": NO_TREE if rule.condition is None else stored_text(rule.condition),
             }
 
 
