@@ -92,8 +92,11 @@ def test_waits_look_alike_everywhere(cluster: ClusterProcess, sessions: list[Ses
 def test_who_is_cancelled_leaves_the_line(cluster: ClusterProcess, sessions: list[Session]) -> None:
     a, b, c = sessions
     run(a, "BEGIN; SELECT FROM r WHERE id = 2 FOR SHARE")
+    run(a, "SAVEPOINT s; SELECT FROM r WHERE id = 2 FOR UPDATE")
     begin_to_wait(cluster, b, "BEGIN; SAVEPOINT s; DELETE FROM r WHERE id = 2")
     begin_to_wait(cluster, c, "SELECT FROM r WHERE id = 2 FOR SHARE")
+    run(a, "ROLLBACK TO s")
+    assert run(a, f"SELECT pg_blocking_pids({c.process_id})").rows == [[f"{{{b.process_id}}}"]]
     run(a, f"SELECT pg_cancel_backend({b.process_id})")
     assert answer_of(b).sqlstate == "57014"
     assert answer_of(c).tags == ["SELECT 1"]
