@@ -286,7 +286,9 @@ def _bounded(state: BindState, condition: CallExpr, comparison: str) -> BoundExp
         bound = CallExpr(calls.nearest_key(key_type), (ctid.args[0], value), key_type)
         name = OperatorName(comparison[0] + "=")
         tests.append(make_operator(state, name, ctid.args[1], bound, NO_SPAN))
-    return _all([*tests, condition])
+    # Past these tests the address of a page leaves every row, so no ctid has to be computed.
+    is_page = CallExpr(calls.ROW_ON_PAGE, (value, ctid.args[1]), BOOL)
+    return _all([*tests, BoolExpr("or", (is_page, condition), BOOL)])
 
 
 def _listed(state: BindState, condition: ScalarArrayExpr) -> BoundExpr | None:

@@ -254,6 +254,10 @@ LEAVES_ROWS: Final = {
     for comparison, (name, holds) in _ORDERS.items()
 }
 """``f(bound)``: false where the same comparison holds for no row of any table."""
+ROW_ON_PAGE: Final = Function(
+    0, "is_page", (TID, ANY), BOOL, lambda bound, _key: addresses.is_page(bound)
+)
+"""``f(bound, key)``: whether the bound names a page; NULL for the far side of an outer join."""
 
 
 def is_hashed_xmin(function: Function) -> bool:
