@@ -13,6 +13,7 @@ from nodedb.context.roles import as_owner_of
 from nodedb.ddl.schema_rows import duplicated_key, open_query, run_query_into
 from nodedb.execution import admission
 from nodedb.storage.row_codec import RowCodec, row_codec
+from sql.ast.pins import as_stored
 from sql.errors import CardinalityViolation, UniqueViolation
 from sql.planner.tables import table_access
 from sql.types.io import text_output
@@ -34,7 +35,7 @@ async def fill(session: SessionContext, view: Table, check: PlanCheck) -> int:
     assert view.stored_query is not None, view.id
     with as_owner_of(session, view):
         try:
-            return await run_query_into(session, view.stored_query.query, view, check)
+            return await run_query_into(session, as_stored(view.stored_query.query), view, check)
         except UniqueViolation as error:
             raise duplicated_key(session, error, view) from error
 
@@ -62,7 +63,7 @@ async def _count_rows(session: SessionContext, view: Table, codec: RowCodec) -> 
     """Run a view's query; returns how often it yields each row, in the stored form."""
     wanted: Counter[bytes] = Counter()
     assert view.stored_query is not None, view.id
-    execution = await open_query(session, view.stored_query.query)
+    execution = await open_query(session, as_stored(view.stored_query.query))
     try:
         memory = (await admission.new_context(session, (), None)).memory
         while batch := await execution.next_batch():

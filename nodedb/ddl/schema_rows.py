@@ -22,6 +22,7 @@ from nodedb.schema_change.progress import SCANNING_TABLE, BuildCounters
 from nodedb.storage.row_codec import row_codec
 from nodedb.txn.deferred import keys_to_check
 from sql.ast import query as q
+from sql.ast.pins import pins_of
 from sql.binder import bind_expression
 from sql.binder.bound import BoundExpr, ColumnVar, Const, OutputColumn
 from sql.binder.user_routines import own_operators
@@ -260,15 +261,16 @@ async def _backfill(
     session.end_command()
 
 
-async def _first_row(session: SessionContext, table: Table, where: q.Expression) -> Row | None:
-    """Return some row for which a condition is true."""
+async def _violating_row(session: SessionContext, table: Table, check: Check) -> Row | None:
+    """Return some row for which a check is false."""
     return await _first_of(
         session,
         q.Select(
             targets=(q.Target(q.Star()),),
             from_items=(_table_ref(session, table),),
-            where=where,
+            where=q.Not(check.expression),
             limit=q.IntegerLiteral(1),
+            pins=pins_of(check.expression),
         ),
     )
 
@@ -284,7 +286,7 @@ async def _first_of(session: SessionContext, select: q.Select) -> Row | None:
 async def _is_violated(session: SessionContext, table: Table, check: Check) -> bool:
     catalog = session.catalog()
     if catalog.has_privilege(table, "r") and not is_restricted(catalog, table):
-        return await _first_row(session, table, q.Not(check.expression)) is not None
+        return await _violating_row(session, table, check) is not None
     # Not by a query: it would be refused, or policies would hide rows from it.
     alone = replace(table, checks=(check,), indexes=())
     target = bind_target(alone, catalog, catalog.user_id)

@@ -86,6 +86,7 @@ def _test(snapshot: CatalogSnapshot, covered: Coverage) -> Callable[[Row], bool]
         [OutputColumn(c.position, c.name, c.type, c.typmod) for c in own],
         SessionCatalog(snapshot, database_id=database_id, user_id=SUPERUSER_ID),
         purpose="publication",
+        is_stored=True,
         collations=[c.collation for c in own],
     )
     places = {c.position: f"row[{c.position:d}]" for c in own}

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from sql.ast.deparse import deparse_expression
 from sql.ast.deparse_pretty import deparse_pretty
+from sql.ast.pins import unpinned
 from sql.ast.query import Expression, FunctionCall
 from sql.catalog.types import with_type_names
 from sql.errors import SerializationFailure, UniqueViolation
@@ -38,7 +39,7 @@ def _key_names(codec: TableCodec, index: IndexCodec) -> list[str]:
     return [
         codec.table.columns[key.position].name
         if key.expression is None
-        else with_type_names(_key_text(key.expression), _type_name)
+        else with_type_names(_key_text(unpinned(key.expression)), _type_name)
         for key in index.index.keys
     ]
 

@@ -8,7 +8,7 @@ EXTRACT, OVERLAY, POSITION, SUBSTRING, TRIM, AT TIME ZONE, NORMALIZE.
 
 from __future__ import annotations
 
-from typing import Literal, Union
+from typing import Final, Literal, Union
 
 from sql.ast.node import Node
 from sql.span import NO_SPAN, Span
@@ -445,6 +445,34 @@ class CurrentOf(Node, frozen=True):
     span: Span = NO_SPAN
 
 
+class PinnedCast(Node, frozen=True):
+    """A user's cast as it was when a tree was stored; the fields are those of ``UserCast``."""
+
+    source_oid: int
+    target_oid: int
+    function_id: int
+    context: str
+    method: str
+
+
+class Pins(Node, frozen=True):
+    """What users have made, and a stored tree uses without naming it (``sql.binder.pinning``)."""
+
+    casts: tuple[PinnedCast, ...] = ()
+    operator_ids: tuple[int, ...] = ()
+
+
+NO_PINS: Final = Pins()
+
+
+class Pinned(Node, frozen=True):
+    """The root of a stored expression that has pins; a statement has a field for them."""
+
+    operand: Expression
+    pins: Pins = NO_PINS
+    span: Span = NO_SPAN
+
+
 Expression = Union[
     IntegerLiteral,
     NumericLiteral,
@@ -487,6 +515,7 @@ Expression = Union[
     GroupingSet,
     DefaultMarker,
     CurrentOf,
+    Pinned,
 ]
 
 
@@ -660,6 +689,7 @@ class Select(Node, frozen=True):
     """What AS OF SYSTEM TIME says, "" without it; of a statement, never of a query within."""
     keeps_keys: bool = False
     """Set for a cursor's query: WHERE CURRENT OF needs the keys of its rows."""
+    pins: Pins | None = None  # In stored trees.
 
 
 class Values(Node, frozen=True):
@@ -672,6 +702,7 @@ class Values(Node, frozen=True):
     offset: Expression | None = None
     span: Span = NO_SPAN
     with_ties: bool = False
+    pins: Pins | None = None  # In stored trees.
 
 
 class SetOperation(Node, frozen=True):
@@ -688,6 +719,7 @@ class SetOperation(Node, frozen=True):
     locking: tuple[LockingClause, ...] = ()
     span: Span = NO_SPAN
     with_ties: bool = False
+    pins: Pins | None = None  # In stored trees.
 
 
 Query = Union[Select, Values, SetOperation]
@@ -745,6 +777,7 @@ class Insert(Node, frozen=True):
     column_subscripts: tuple[tuple[Subscript, ...], ...] = ()
     relation_id: int = 0  # In stored trees.
     ignores_rules: bool = False  # As COPY FROM does.
+    pins: Pins | None = None  # In stored trees.
 
 
 class Update(Node, frozen=True):
@@ -757,6 +790,7 @@ class Update(Node, frozen=True):
     returning: tuple[Target, ...] = ()
     with_clause: WithClause | None = None
     span: Span = NO_SPAN
+    pins: Pins | None = None  # In stored trees.
 
 
 class Delete(Node, frozen=True):
@@ -768,6 +802,7 @@ class Delete(Node, frozen=True):
     returning: tuple[Target, ...] = ()
     with_clause: WithClause | None = None
     span: Span = NO_SPAN
+    pins: Pins | None = None  # In stored trees.
 
 
 class MergeWhen(Node, frozen=True):
@@ -793,6 +828,7 @@ class Merge(Node, frozen=True):
     clauses: tuple[MergeWhen, ...]
     with_clause: WithClause | None = None
     span: Span = NO_SPAN
+    pins: Pins | None = None  # In stored trees.
 
 
 DmlStatement = Union[Select, Values, SetOperation, Insert, Update, Delete, Merge]

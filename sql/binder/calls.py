@@ -142,14 +142,14 @@ def _function_cast(state: BindState, operand: BoundExpr, target: SqlType, span: 
 
 
 def call_by_name(
-    state: BindState, name: str, args: tuple[BoundExpr, ...], span: Span
+    state: BindState, name: str, args: tuple[BoundExpr, ...], span: Span, schema: str = ""
 ) -> BoundExpr | None:
     """Call a plain function by name, or apply the cast of that type name.
 
     None when neither exists.
     """
     actual = tuple(a.type for a in args)
-    found = choose_routine(state, FunctionCall((name,), ()), actual)
+    found = choose_routine(state, FunctionCall((schema, name) if schema else (name,), ()), actual)
     if isinstance(found, Candidate) and isinstance(found.routine, Routine):
         if found.routine.kind != "function":
             return None

@@ -103,6 +103,10 @@ def coerce(
     if method == "none" and source is UNKNOWN:
         method, cast = "text", None
     assert method != "none", (source, target, context)
+    if state.recorder is not None and (recorder := state.own_recorder):
+        recorder.coercions.add((source.base.oid, target.base.oid))
+        if cast is None and source.element is not None and target.element is not None:
+            recorder.coercions.add((source.element.base.oid, target.element.base.oid))
     return _cast(expression, target, method, cast, context, span, state)
 
 

@@ -32,6 +32,7 @@ from sql.binder.derivation import (
     require_determined,
 )
 from sql.binder.tree import EXPRESSION_CLASSES, location, transform_children
+from sql.binder.user_aggregates import accumulator_of, user_aggregate_under
 from sql.binder.user_routines import routine_under
 from sql.catalog.collation_names import collation_name, shown_collation
 from sql.catalog.collations import collation_oid, locale_of
@@ -419,6 +420,20 @@ class _Pass:
             found = found._replace(span=NO_SPAN)
         return new, found
 
+    def _aggregate_under(
+        self, aggregate: AggregateFunction, args: list[b.BoundExpr], inputs: Derivation
+    ) -> tuple[AggregateFunction, tuple[b.BoundExpr, ...]]:
+        locale = self._locale(inputs)
+        if accumulator_of(aggregate) is not None:
+            is_own = (
+                inputs.strength not in (NONE, CONFLICT) and inputs.collation != DEFAULT_COLLATION
+            )
+            collation = inputs.collation if is_own else ""
+            return user_aggregate_under(aggregate, collation, locale), tuple(args)
+        if inputs.strength == CONFLICT:
+            aggregate = extreme_without_collation(aggregate)
+        return by_locale.aggregate_under(aggregate, args, locale)
+
     def _aggregate_call(self, call: b.AggregateCall) -> tuple[Any, Derivation]:
         inputs = NO_COLLATION
         direct: list[b.BoundExpr] = []
@@ -437,9 +452,7 @@ class _Pass:
             if not ordered or len(call.args) == 1:
                 inputs = self._combine(inputs, found)
             args.append(new)
-        aggregate, arguments = by_locale.aggregate_under(
-            _aggregate_for(call.aggregate, inputs), args, self._locale(inputs)
-        )
+        aggregate, arguments = self._aggregate_under(call.aggregate, args, inputs)
         order_by = tuple(self.sort_item(item) for item in call.order_by)
         # DISTINCT hands its values over in their order.
         is_implied = call.distinct and not order_by and not aggregate.code
@@ -476,9 +489,7 @@ class _Pass:
         function = call.function
         arguments = tuple(args)
         if isinstance(function, AggregateFunction):
-            function, arguments = by_locale.aggregate_under(
-                _aggregate_for(function, inputs), args, self._locale(inputs)
-            )
+            function, arguments = self._aggregate_under(function, args, inputs)
         filter_ = None if call.filter is None else self.expression(call.filter)
         new_call = replace(call, function=function, args=arguments, filter=filter_)
         return new_call, of_call(call.type, inputs, call.args)
@@ -601,10 +612,6 @@ class _Pass:
                 if columns:
                     self.declare(columns, node.target.table)
         return transform_children(node, self.part)
-
-
-def _aggregate_for(aggregate: AggregateFunction, inputs: Derivation) -> AggregateFunction:
-    return extreme_without_collation(aggregate) if inputs.strength == CONFLICT else aggregate
 
 
 def _pairs(plan: b.LogicalPlan, test: Any) -> tuple[Any, ...]:

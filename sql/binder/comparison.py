@@ -112,7 +112,7 @@ def _like(state: BindState, node: Like, scope: Scope) -> BoundExpr:
         args = [pattern]
         if node.escape is not None:
             args.append(bind(state, node.escape, scope))
-        called = call_by_name(state, function, tuple(args), node.span)
+        called = call_by_name(state, function, tuple(args), node.span, "pg_catalog")
         if called is None:
             raise FeatureNotSupported(f"function {function} is not supported", span=node.span)
         pattern = called

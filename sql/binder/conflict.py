@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from sql.ast.query import Collate, ColumnRef, ConflictTarget, OnConflict
 from sql.binder.assignments import bind_assignments
-from sql.binder.bound import BoolExpr, BoundExpr, ColumnVar, ConflictPlan, TargetTable
+from sql.binder.bound import BoolExpr, BoundExpr, CollateExpr, ColumnVar, ConflictPlan, TargetTable
 from sql.binder.coerce import coerce_to_boolean
 from sql.binder.column_use import arbiter_columns
 from sql.binder.dispatch import bind
@@ -19,7 +19,9 @@ from sql.binder.implication import proof
 from sql.binder.scope import Item, Scope
 from sql.binder.table_target import row_columns
 from sql.binder.tree import expression_key, walk
+from sql.catalog.collations import locale_of
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Index, Table
+from sql.catalog.key_orders import key_equality
 from sql.catalog.partitioned_indexes import all_indexes, is_complete
 from sql.errors import InvalidColumnReference, SqlSyntaxError, UndefinedObject, WrongObjectType
 from sql.types.catalog import BOOL
@@ -102,6 +104,12 @@ def _constraint_index(table: Table, target: ConflictTarget) -> int:
         found = PRIMARY_INDEX_ID
     for index in table.indexes:
         if index.constraint and index.name == name:
+            if index.is_unbuilt:
+                raise InvalidColumnReference(
+                    "there is no unique or exclusion constraint matching the ON CONFLICT "
+                    "specification",
+                    detail=f'Index "{name}" is invalid.',
+                )
             found = index.index_id
     if not found:
         is_other = any(c.name == name for c in table.checks) or any(
@@ -128,8 +136,10 @@ def _infer(
     ]
     positions: set[int] = set()
     keys: set[object] = set()
+    equalities: dict[object, str] = {}  # Of the keys that have a COLLATE; "" compares bytes.
     by_id = {c.id: i for i, c in enumerate(target.row_columns)}
     for expression in node.expressions:
+        clause = bind(state, expression, scope) if isinstance(expression, Collate) else None
         while isinstance(expression, Collate):
             expression = expression.operand  # noqa: PLW2901  an index keeps the clause apart
         if isinstance(expression, ColumnRef):
@@ -140,6 +150,10 @@ def _infer(
             positions.add(by_id[expression_key(bound)])
         else:
             keys.add(expression_key(bound))
+        if isinstance(clause, CollateExpr):
+            locale = locale_of(clause.collation, state.catalog.default_locale())
+            key = expression_key(bound)
+            equalities[by_id.get(key, (key,))] = "" if locale.is_deterministic else locale.order
     where: BoundExpr | None = None
     if node.where is not None:
         scope.clause = "predicate"
@@ -147,12 +161,15 @@ def _infer(
         if state.recorder is not None:
             state.recorder.bound[id(node.where)] = where
     found: list[int] = []
-    if not keys and table.primary_name and set(table.clustering_key) == positions:
+    is_by_bytes = not keys and not any(equalities.values())
+    if is_by_bytes and table.primary_name and set(table.clustering_key) == positions:
         found.append(PRIMARY_INDEX_ID)
     conditions: dict[int, BoundExpr] = {}
     for index in table.indexes:
         is_usable = index.unique and index.state in ("public", "invisible")
         if not is_usable or not _matches(index, target, positions, keys):
+            continue
+        if equalities and not _compares_so(index, target, equalities):
             continue
         predicate = target.index_predicates.get(index.index_id)
         if predicate is not None:
@@ -178,6 +195,16 @@ def no_arbiter() -> InvalidColumnReference:
     return InvalidColumnReference(
         "there is no unique or exclusion constraint matching the ON CONFLICT specification"
     )
+
+
+def _compares_so(index: Index, target: TargetTable, equalities: dict[object, str]) -> bool:
+    """Tell whether an index takes the same values for equal as the collations that were named."""
+    expressions = target.index_expressions.get(index.index_id, ())
+    for at, key in enumerate(index.keys):
+        name = key.position if key.expression is None else (expression_key(expressions[at]),)
+        if name in equalities and equalities[name] != key_equality(key).order:
+            return False
+    return True
 
 
 def _matches(

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sql.ast.pins import pins_of
 from sql.binder.bound import BoundExpr, Const
 from sql.binder.coerce import coerce
 from sql.binder.dispatch import bind
@@ -23,8 +24,7 @@ def type_default(state: BindState, sql_type: SqlType, typmod: int) -> BoundExpr:
     domain = state.catalog.snapshot.get(sql_type.oid) if sql_type.kind == "d" else None
     if not isinstance(domain, Domain):
         return Const(None, sql_type, typmod)
-    value: BoundExpr = Const(None, sql_type.base)
-    if domain.default is not None:
-        with state.with_variables(None):
-            value = bind(state, domain.default, Scope())
-    return coerce(state, value, sql_type, "assignment")
+    if domain.default is None:
+        return coerce(state, Const(None, sql_type.base), sql_type, "assignment")
+    with state.stored(pins_of(domain.default)):
+        return coerce(state, bind(state, domain.default, Scope()), sql_type, "assignment")

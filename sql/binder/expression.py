@@ -34,6 +34,7 @@ from sql.ast.query import (
     NumericLiteral,
     Or,
     Parameter,
+    Pinned,
     RowConstructor,
     SqlValueFunction,
     Star,
@@ -88,7 +89,8 @@ from sql.binder.targets import expand_row_items
 from sql.binder.tree import location
 from sql.binder.variables import bind_numbered, bind_variable
 from sql.catalog.base import FIRST_USER_ID
-from sql.catalog.collation_names import collation_by_id, collation_named
+from sql.catalog.collation_names import collation_by_id, collation_in, collation_named
+from sql.catalog.descriptor import PG_CATALOG_ID
 from sql.catalog.type_names import resolve_type
 from sql.errors import (
     AmbiguousColumn,
@@ -347,6 +349,8 @@ def _collate(state: BindState, node: Collate, scope: Scope) -> BoundExpr:
     try:
         oid = node.collation_id
         found = collation_by_id(state.catalog.snapshot, oid) if oid else None
+        if found is None and state.is_stored:
+            found = collation_in(state.catalog, PG_CATALOG_ID, node.collation[-1])
         found = found or collation_named(state.catalog, node.collation)
     except SqlError as error:
         raise error.at(node.span) from None
@@ -561,11 +565,11 @@ _CLOCK_TYPES: Final = {
 def _value_function(state: BindState, node: SqlValueFunction, _: Scope) -> BoundExpr:
     name = _USER_FUNCTIONS.get(node.name)
     if name is not None:
-        call = call_by_name(state, name, (), node.span)
+        call = call_by_name(state, name, (), node.span, "pg_catalog")
         assert call is not None, name
         return call
     target = _CLOCK_TYPES[node.name]
-    now = call_by_name(state, "now", (), node.span)
+    now = call_by_name(state, "now", (), node.span, "pg_catalog")
     assert now is not None
     result = coerce(state, now, target, "assignment", node.span)
     if node.precision is None:
@@ -582,6 +586,11 @@ def _star(state: BindState, node: Star, scope: Scope) -> BoundExpr:
         level, item = qualified_item(state, node.qualifier, node.span, scope)
         return whole_row(state, level, item, node.span)
     raise SqlSyntaxError('syntax error at or near "*"', span=node.span)
+
+
+def _pinned(state: BindState, node: Pinned, scope: Scope) -> BoundExpr:
+    with state.stored(node.pins):
+        return bind(state, node.operand, scope)
 
 
 def _default_marker(_: BindState, node: DefaultMarker, __: Scope) -> BoundExpr:
@@ -621,5 +630,6 @@ HANDLERS.update(
         Star: _star,
         DefaultMarker: _default_marker,
         GroupingSet: _grouping_set,
+        Pinned: _pinned,
     }
 )

@@ -312,7 +312,7 @@ def _bind_view(
     trackers, state.trackers = state.trackers, []
     recorder, state.recorder = state.recorder, None
     try:
-        with state.with_variables(None):
+        with state.stored():
             bound = state.bind_query(state, handed_on(view.query, alias, scope, is_view=True), None)
     except InvalidObjectDefinition:
         if recorder is None:

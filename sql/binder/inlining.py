@@ -13,6 +13,7 @@ from dataclasses import replace
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final
 
+from sql.ast.pins import as_stored
 from sql.ast.query import Query, Select, SetOperation, Values
 from sql.ast.walk import strip_spans
 from sql.binder import bound as b
@@ -114,7 +115,7 @@ class Inliner:
         state = BindState(outer.catalog, outer.resolver, (), outer.bind_query)
         names = tuple(each.name for each in routine.inputs)
         state.variables = ArgumentNames(routine.name, names, call.function.arg_types)
-        state.next_id, state.is_stored = outer.next_id, routine.standard_body is not None
+        state.next_id = outer.next_id
         try:
             body = fit(state, state.bind_query(state, query, None).plan)
         except SqlError:
@@ -138,7 +139,7 @@ def _only_query(routine: Routine) -> Query | None:
         return None
     statements: list[Any]
     if routine.standard_body is not None:
-        statements = list(routine.standard_body.statements)
+        statements = list(map(as_stored, routine.standard_body.statements))
     else:
         try:
             statements = [each.statement for each in parse_statements(routine.source)]

@@ -10,6 +10,7 @@ from sql.ast.query import OperatorName
 from sql.binder.bound import BoundExpr, CallExpr, Const
 from sql.binder.candidates import Candidate, without_hidden
 from sql.binder.coerce import coerce
+from sql.binder.page_bounds import with_page_bound
 from sql.binder.polymorphism import POLYMORPHIC
 from sql.binder.user_routines import (
     FORMS_MAX,
@@ -29,11 +30,12 @@ from sql.errors import (
 )
 from sql.functions.long_calls import gives_up
 from sql.functions.registry import Function, Operator
-from sql.types.catalog import RECORD, UNKNOWN
+from sql.types.catalog import RECORD, TID, UNKNOWN
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from sql.ast.query import Pins
     from sql.binder.state import BindState
     from sql.span import Span
     from sql.types.base import SqlType
@@ -54,6 +56,9 @@ def find_operator(
         return found
     if isinstance(found, UserOperator) and found.function_id:
         state.note_pin(name, found.id)
+        recorder = state.own_recorder
+        if recorder and found not in own_operators(state.catalog, name.name, left, right):
+            recorder.operators.append((name, found.id))
         return _user_operator(state, found, (right,) if left is None else (left, right), span)
     shown = f"{name.schema}.{name.name}" if name.schema else name.name
     signature = f"{shown} {right.display_name}"
@@ -91,9 +96,8 @@ def _choose(
             return pinned
     sees_builtins = name.schema in ("", "pg_catalog")
     builtin = resolver.operator(name.name, left, right) if sees_builtins else None
-    # USING, NULLIF and their like have no place for a pin, and citext must not pass for text there.
-    own = own_operators(catalog, name.name, left, right) if state.is_stored else ()
-    if state.is_stored and builtin and not own:
+    own = [] if state.pins is None else _implied(state, state.pins, name, left, right)
+    if state.pins is not None and builtin and not own:
         return builtin
     named = state.operators.get(name.name)
     if named is None:
@@ -102,7 +106,7 @@ def _choose(
         return builtin
     placed = [
         (place, Candidate(each, _operand_types(each)))
-        for place, each in [(1, each) for each in own] or on_path(catalog, named, name.schema)
+        for place, each in own or on_path(catalog, named, name.schema)
     ]
     if sees_builtins:
         placed += [(0, each) for each in resolver.operator_candidates(name.name)]
@@ -111,6 +115,24 @@ def _choose(
         return best
     assert isinstance(best.routine, Operator | UserOperator)
     return best.routine
+
+
+def _implied(
+    state: BindState, pins: Pins, name: OperatorName, left: SqlType | None, right: SqlType
+) -> list[tuple[int, UserOperator]]:
+    """Return the users' operators that USING, NULLIF and their like may mean in a stored tree.
+
+    One that is pinned has hidden any built-in one for its types. Those that come with the
+    operands' types need no pin: citext must not pass for text.
+    """
+    catalog = state.catalog
+    pinned = map(
+        catalog.snapshot.operator, () if name.schema == "pg_catalog" else pins.operator_ids
+    )
+    return [
+        *((-1, each) for each in pinned if each is not None and each.name == name.name),
+        *((1, each) for each in own_operators(catalog, name.name, left, right)),
+    ]
 
 
 def _is_unrivalled(
@@ -184,7 +206,8 @@ def call_operator(
     folded = _fold(function, args, result)
     if folded is not None:
         return replace(folded, span=span) if left is None else folded
-    return CallExpr(function, args, result, operator, span=span)
+    call = CallExpr(function, args, result, operator, span=span)
+    return with_page_bound(state, call) if operator.right is TID else call
 
 
 def polymorphic_signature(

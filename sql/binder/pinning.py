@@ -1,6 +1,9 @@
 """Naming users' routines and operators by id in trees that are stored.
 
-Neither a new name, another search path nor a new overload changes what such a tree calls.
+Neither a new name, another search path nor a new overload changes what such a tree calls. Casts, and
+the operators that CASE, NULLIF, USING and their like imply, have no name in the tree. Those of
+users are listed in the tree's ``Pins``, and the binder sees no others while it binds that tree
+(ADR 0103).
 """
 
 from __future__ import annotations
@@ -16,18 +19,26 @@ from sql.ast.query import (
     FunctionCall,
     OperatorName,
     Parameter,
+    PinnedCast,
+    Pins,
     Star,
+    TypeCast,
 )
-from sql.ast.walk import transform
+from sql.ast.walk import transform, walk
 from sql.binder.state import Recorder
 from sql.binder.statement import bind_expression
+from sql.catalog.extensions import Extension
+from sql.catalog.types import stored_type_name
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from sql.ast.node import Node
     from sql.ast.query import Expression
     from sql.binder.bound import OutputColumn
     from sql.catalog.catalog import Catalog
+    from sql.catalog.routines import UserCast
+    from sql.types.base import SqlType
 
 
 def pin_routines(
@@ -36,15 +47,46 @@ def pin_routines(
     catalog: Catalog,
     *,
     relation: str = "",
-    purpose: str = "using",
-) -> Expression:
-    """Bind an expression over a row, and return it with the ids of what it calls."""
+    target_type: SqlType | None = None,
+) -> tuple[Expression, Pins | None]:
+    """Bind an expression over a row; returns it with the ids of what it calls, and its pins.
+
+    These include the cast that assigns its value to ``target_type``.
+    """
     recorder = Recorder()
     bind_expression(
-        expression, columns, catalog, purpose=purpose, relation=relation, recorder=recorder
+        expression,
+        columns,
+        catalog,
+        target_type=target_type,
+        purpose="using",
+        relation=relation,
+        recorder=recorder,
     )
-    pinned: Expression = pinned_tree(expression, recorder)
-    return pinned
+    return pinned_tree(expression, recorder), recorded_pins(expression, recorder, catalog)
+
+
+def recorded_pins(tree: Node, recorder: Recorder, catalog: Catalog) -> Pins | None:
+    """Return the pins of a tree that was bound with this recorder; None if it needs none."""
+    snapshot = catalog.snapshot
+    casts = tuple(
+        pinned_cast(each)
+        for each in sorted(catalog.user_casts(), key=lambda each: each.signature)
+        if each.signature in recorder.coercions
+        and (each.needs_pin or not snapshot.users(each.id, Extension))
+    )
+    written = set(map(id, walk(tree))) if recorder.operators else ()
+    implied = {
+        oid
+        for name, oid in recorder.operators
+        if id(name) not in written or recorder.pins[id(name)][1] != oid
+    }
+    return Pins(casts, tuple(sorted(implied))) if casts or implied else None
+
+
+def pinned_cast(cast: UserCast) -> PinnedCast:
+    """Return what a stored tree keeps of a cast."""
+    return PinnedCast(cast.source_oid, cast.target_oid, cast.function_id, cast.context, cast.method)
 
 
 def pinned_tree(tree: Any, recorder: Recorder) -> Any:
@@ -55,6 +97,8 @@ def pinned_tree(tree: Any, recorder: Recorder) -> Any:
 def pinned_node(node: Any, recorder: Recorder) -> Any:
     """Do that for one node, and nothing below it."""
     match node:
+        case FunctionCall() if cast := recorder.function_casts.get(id(node.name)):
+            return TypeCast(node.args[0], stored_type_name(cast[1]), node.span)
         case FunctionCall() if pin := recorder.pins.get(id(node.name)):
             return replace(node, routine_id=pin[1])
         case FunctionCall((name,), (row,)) if (name, node.span) in recorder.fields:

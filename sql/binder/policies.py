@@ -23,6 +23,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
+from sql.ast.pins import pins_of
 from sql.binder import bound as b
 from sql.binder.barriers import in_order
 from sql.binder.coerce import coerce_to_boolean
@@ -173,7 +174,7 @@ class TablePolicies:
         state.view_owner, state.trackers = self._role_id, []
         state.open_policies = state.open_policies | {table.id}
         try:
-            with state.with_variables(None):
+            with state.stored(pins_of(condition.expression)):
                 bound = coerce_to_boolean(state, bind(state, condition.expression, scope), "POLICY")
         finally:
             state.view_owner, state.trackers, state.open_policies = outer

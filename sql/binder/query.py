@@ -108,6 +108,9 @@ def bind_query(
     state: BindState, node: DmlStatement, parent: Scope | None, *, resolve: bool = True
 ) -> BoundQuery:
     """Bind a query below ``parent``; with ``resolve`` unknown output columns become text."""
+    if node.pins is not None and node.pins is not state.pins:
+        with state.stored(node.pins, is_body=True):
+            return bind_query(state, node, parent, resolve=resolve)
     kind = type(node)
     if kind is Select:
         return bind_select(state, node, parent, resolve=resolve)  # type: ignore[arg-type]

@@ -21,6 +21,7 @@ from sql.ast.query import (
     FunctionCall,
     Insert,
     Merge,
+    Pins,
     Select,
     StringLiteral,
     TableRef,
@@ -313,7 +314,7 @@ class _Rewriter:
             action = msgspec.structs.replace(action, returning=())
         _check_with(statement.definitions, action)
         event = event_of(statement.write, is_row_named=bool(rows_named(rule.condition, action)))
-        with self._inside(relation):
+        with self._inside(relation, action.pins):
             if rule.condition is not None:
                 condition = bind_rule_condition(state, rule.condition, event.items)
                 event = BoundItems(FilterPlan(event.plan, condition), event.items)
@@ -329,14 +330,14 @@ class _Rewriter:
         return commands
 
     @contextmanager
-    def _inside(self, relation: Table | View) -> Iterator[None]:
+    def _inside(self, relation: Table | View, pins: Pins | None = None) -> Iterator[None]:
         """Bind a part of one of a relation's rules."""
         state = self._state
         outer = state.view_owner, state.trackers, state.open_rules
         state.view_owner, state.trackers = relation.owner, []
         state.open_rules = state.open_rules | {(relation.id, self._verb)}
         try:
-            with state.with_variables(None):
+            with state.stored(pins):
                 yield
         finally:
             state.view_owner, state.trackers, state.open_rules = outer

@@ -210,6 +210,8 @@ def _cast_target(state: BindState, node: FunctionCall, source: SqlType) -> SqlTy
         return None
     if is_shared:
         state.note_pin(node.name, target.oid)
+    elif target.descriptor_id and state.recorder is not None:
+        state.recorder.function_casts[id(node.name)] = node.name, target
     return target
 
 

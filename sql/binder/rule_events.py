@@ -11,6 +11,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
+from sql.ast.pins import pins_of
 from sql.ast.query import Delete, Insert, Select, Update
 from sql.binder.bound import (
     ColumnVar,
@@ -152,4 +153,5 @@ def bind_rule_condition(state: BindState, node: Expression, items: list[Item]) -
     """Bind the stored WHERE of a rule."""
     scope = Scope(None, "where")
     scope.items = scope.all_items = items
-    return coerce_to_boolean(state, bind(state, node, scope), "WHERE")
+    with state.stored(pins_of(node)):
+        return coerce_to_boolean(state, bind(state, node, scope), "WHERE")

@@ -9,10 +9,14 @@ from __future__ import annotations
 
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from functools import partial
 from typing import TYPE_CHECKING, Any, Protocol
 
+from sql.ast.query import NO_PINS, OperatorName, Pins
 from sql.binder.bound import BoundExpr, ColumnVar, LogicalPlan, OutputColumn, ParameterRef
+from sql.binder.resolve import Resolver
 from sql.binder.scope import Item, note_lateral, qualifier_of
+from sql.binder.user_routines import user_cast
 from sql.catalog.base import FIRST_USER_ID
 from sql.catalog.descriptor import SYSTEM_COLUMN_NUMBERS
 from sql.catalog.policies import POLICY_ROW
@@ -27,7 +31,6 @@ if TYPE_CHECKING:
 
     from sql.ast.query import ColumnRef, DmlStatement, Expression
     from sql.binder.names import VariableResolver
-    from sql.binder.resolve import Resolver
     from sql.binder.scope import Scope
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import View
@@ -84,6 +87,14 @@ class Recorder:
     """Of a routine: (name, number, parts that name it) by the identity of the name."""
     result_tables: dict[int, tuple[int, ...]] = field(default_factory=dict)
     """Tables whose rows functions in FROM return, with the positions of their columns."""
+    function_casts: dict[int, tuple[object, SqlType]] = field(default_factory=dict)
+    """Casts to users' types that are written as calls: (name, type) by the identity of the name."""
+    coercions: set[tuple[int, int]] = field(default_factory=set)
+    """From which types to which the tree itself converts."""
+    operators: list[tuple[OperatorName, int]] = field(default_factory=list)
+    """Users' operators that the tree itself uses, also where its syntax only implies them."""
+    own_pins: Pins | None = None
+    """Of a tree that is stored already; other pins are those of trees that it only brings in."""
     rewritten: list[object] = field(default_factory=list)
     """Syntax that the binder has made itself: were it freed, other nodes would get its ids."""
 
@@ -114,6 +125,7 @@ class BindState:
     """State shared by all scopes of one ``bind_statement`` call."""
 
     __slots__ = (
+        "_live_resolver",
         "any_target",
         "bind_query",
         "catalog",
@@ -123,7 +135,6 @@ class BindState:
         "forbidden_subquery",
         "insert_columns",
         "is_definition",
-        "is_stored",
         "late_error",
         "next_id",
         "open_policies",
@@ -133,6 +144,7 @@ class BindState:
         "origins",
         "parameters",
         "pending",
+        "pins",
         "privileges",
         "readers",
         "record_shapes",
@@ -160,7 +172,7 @@ class BindState:
         bind_query: QueryBinder,
     ) -> None:
         self.catalog = catalog
-        self.resolver = resolver
+        self.resolver = self._live_resolver = resolver
         self.registry = resolver.registry
         self.parameters: list[SqlType | None] = [
             None if t is UNKNOWN else t for t in parameter_types
@@ -202,8 +214,20 @@ class BindState:
         self.variables: VariableResolver | None = None
         self.transition_tables: Mapping[str, RecordShape] | None = None
         self.routines: dict[int, None] = {}
-        self.is_stored = False
-        """A stored tree is being bound: what users have made since does not hide a built-in."""
+        self.pins: Pins | None = None
+        """Those of the stored tree that is being bound, if one is."""
+
+    @property
+    def is_stored(self) -> bool:
+        """Whether a stored tree is being bound: what users have made since hides nothing."""
+        return self.pins is not None
+
+    @property
+    def own_recorder(self) -> Recorder | None:
+        """The recorder, unless a view or a default is being bound that its tree only brings in."""
+        recorder = self.recorder
+        is_own = recorder is not None and (self.pins is None or self.pins is recorder.own_pins)
+        return recorder if is_own else None
 
     def note_call(self, function: Function) -> None:
         """Note that the statement calls a function."""
@@ -231,14 +255,22 @@ class BindState:
             self.recorder.pins[id(name)] = name, oid
 
     @contextmanager
-    def with_variables(self, variables: VariableResolver | None) -> Iterator[None]:
-        """Bind a stored tree or a routine's body, which the names of its user do not reach."""
-        outer = self.variables, self.transition_tables, self.is_stored
-        self.variables, self.transition_tables, self.is_stored = variables, None, variables is None
+    def stored(self, pins: Pins | None = None, *, is_body: bool = False) -> Iterator[None]:
+        """Bind a stored tree, with the casts and operators that it has pinned.
+
+        The names of a program do not reach it, unless it ``is_body`` of that program.
+        """
+        outer = self.variables, self.transition_tables, self.pins, self.resolver
+        if not is_body:
+            self.variables = self.transition_tables = None
+        self.pins = pins = NO_PINS if pins is None else pins
+        self.resolver = self._live_resolver
+        if pins.casts or any(each.needs_pin for each in self.catalog.user_casts()):
+            self.resolver = Resolver(self.registry, partial(user_cast, self.catalog, pins=pins))
         try:
             yield
         finally:
-            self.variables, self.transition_tables, self.is_stored = outer
+            self.variables, self.transition_tables, self.pins, self.resolver = outer
 
     def new_column(
         self,

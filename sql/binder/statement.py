@@ -7,9 +7,11 @@ where ``purpose`` says what they may contain.
 from __future__ import annotations
 
 from collections import defaultdict
+from contextlib import nullcontext
 from functools import partial
 from typing import TYPE_CHECKING, Final, Literal
 
+from sql.ast.pins import pins_of
 from sql.binder import calls, comparison, current_row, expression, subquery, subscripts
 from sql.binder.bound import BoundExpr, BoundStatement, OutputColumn
 from sql.binder.coerce import coerce_assignment, coerce_to_boolean, resolve_unknown
@@ -218,6 +220,7 @@ def bind_expression(
     recorder: Recorder | None = None,
     row_type: SqlType | None = None,
     is_computed: bool = True,
+    is_stored: bool = False,
 ) -> BoundExpr:
     """Bind one expression over a row of ``columns``, whose collations are in ``collations``.
 
@@ -225,7 +228,7 @@ def bind_expression(
     predicates and COPY's WHERE are boolean. ``purpose`` chooses PostgreSQL's refusals (0A000,
     42803, 42P20, 42P17); ``relation`` qualifies columns. ``recorder`` is for
     ``sql.binder.pinning``. What is not ``is_computed`` keeps the shape of its text: its collations
-    are checked, but not worked in.
+    are checked, but not worked in. What ``is_stored`` means what it meant when it was stored.
     """
     state = new_state(catalog, registry, ())
     state.fixed_parameters = True
@@ -236,16 +239,17 @@ def bind_expression(
     names = [c.name for c in columns]
     scope.items = scope.all_items = [item_over(relation, names, tuple(columns))]
     scope.items[0].row_type = row_type
-    try:
-        bound = bind(state, expr, scope)
-    except RecursionError:
-        raise too_deep() from None
-    if purpose in _BOOLEAN:
-        bound = coerce_to_boolean(state, bound, _BOOLEAN[purpose])
-    elif target_type is not None:
-        bound = _to_target(state, bound, target_type, target_typmod, purpose, column)
-    else:
-        bound = resolve_unknown(state, bound)
+    with state.stored(pins_of(expr)) if is_stored else nullcontext():
+        try:
+            bound = bind(state, expr, scope)
+        except RecursionError:
+            raise too_deep() from None
+        if purpose in _BOOLEAN:
+            bound = coerce_to_boolean(state, bound, _BOOLEAN[purpose])
+        elif target_type is not None:
+            bound = _to_target(state, bound, target_type, target_typmod, purpose, column)
+        else:
+            bound = resolve_unknown(state, bound)
     if state.collated or any(collations):
         collated = assign_to_expression(state, bound, columns, collations)
         bound = collated if is_computed else bound
@@ -262,7 +266,8 @@ def derived_collation(expr: Expression, table: Table, catalog: Catalog) -> str:
     columns = tuple(state.new_column(c.name, c.type, c.typmod) for c in own)
     scope = Scope(None, "index")
     scope.items = scope.all_items = [item_over(table.name, [c.name for c in own], columns)]
-    bound = resolve_unknown(state, bind(state, expr, scope))
+    with state.stored():
+        bound = resolve_unknown(state, bind(state, expr, scope))
     return expression_collation(state, bound, columns, [c.collation for c in own])
 
 

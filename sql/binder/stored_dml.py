@@ -13,6 +13,7 @@ from sql.ast.query import Delete, Insert, Update, Values
 from sql.ast.walk import strip_spans
 from sql.binder.bound import InsertPlan, UpdatePlan
 from sql.binder.collation import assign_collations
+from sql.binder.pinning import recorded_pins
 from sql.binder.rule_events import bind_unruled, columns_used
 from sql.binder.state import Recorder
 from sql.binder.tree import walk
@@ -42,6 +43,7 @@ def qualify_statement(
     if state.collated:
         assign_collations(state, bound.plan)
     stored = strip_spans(_DmlQualifier(recorder, state.catalog, analyze).node(node))
+    stored = replace(stored, pins=recorded_pins(node, recorder, state.catalog))
     needed = (*dependencies_of(bound, recorder), *_target_columns(bound, state))
     return stored, bound, tuple(dict.fromkeys(needed))
 

@@ -9,6 +9,7 @@ from dataclasses import replace
 from functools import cache
 from typing import TYPE_CHECKING
 
+from sql.ast.pins import pins_of
 from sql.binder.bound import (
     BoundExpr,
     CallExpr,
@@ -73,11 +74,12 @@ def target_table(state: BindState, table: Table, *, writes_row: bool) -> TargetT
     complex_indexes = [
         i
         for i in table.indexes
-        if i.predicate is not None or any(k.expression is not None for k in i.keys)
+        if (i.predicate is not None or any(k.expression is not None for k in i.keys))
+        and not i.is_unbuilt
     ]
     if not ((writes_row and table.checks) or needs_generated or complex_indexes):
         return TargetTable(table, columns)
-    with state.with_variables(None):
+    with state.stored():
         return _with_expressions(state, table, columns, complex_indexes, writes_row=writes_row)
 
 
@@ -97,13 +99,11 @@ def _with_expressions(
     generated: tuple[tuple[int, BoundExpr], ...] = ()
     if writes_row:
         checks = tuple(
-            ColumnCheck(
-                c.name, coerce_to_boolean(state, bind(state, c.expression, scope), "CHECK"), c.id
-            )
+            ColumnCheck(c.name, _condition(state, c.expression, scope, "CHECK"), c.id)
             for c in table.checks
         )
         generated = tuple(
-            (c.position, _generated(state, c, c.generated, scope))
+            (c.position, _value(state, c, c.generated, scope))
             for c in table.columns
             if c.generated is not None and not c.dropped
         )
@@ -118,16 +118,20 @@ def _with_expressions(
                 for k in index.keys
             )
         if index.predicate is not None:
-            predicates[index.index_id] = coerce_to_boolean(
-                state, bind(state, index.predicate, scope), "WHERE"
-            )
+            predicates[index.index_id] = _condition(state, index.predicate, scope, "WHERE")
     state.trackers = trackers
     return TargetTable(table, columns, checks, generated, expressions, predicates)
 
 
-def _generated(state: BindState, column: Column, expression: Expression, scope: Scope) -> BoundExpr:
-    bound = bind(state, expression, scope)
-    return coerce_assignment(state, bound, column.type, column.typmod, column.name)
+def _condition(state: BindState, expression: Expression, scope: Scope, clause: str) -> BoundExpr:
+    with state.stored(pins_of(expression)):
+        return coerce_to_boolean(state, bind(state, expression, scope), clause)
+
+
+def _value(state: BindState, column: Column, expression: Expression, scope: Scope) -> BoundExpr:
+    with state.stored(pins_of(expression)):
+        bound = bind(state, expression, scope)
+        return coerce_assignment(state, bound, column.type, column.typmod, column.name)
 
 
 def _column_key(table: Table, columns: tuple[OutputColumn, ...], position: int) -> BoundExpr:
@@ -145,11 +149,10 @@ def _own_nextval() -> Function:
 def default_value(state: BindState, column: Column, span: Span = NO_SPAN) -> BoundExpr:
     """Bind a column's default: its expression, its sequence's next value, or NULL."""
     if column.default is not None:
-        scope = Scope()
         trackers, state.trackers = state.trackers, []
-        bound = bind(state, column.default, scope)
+        bound = _value(state, column, column.default, Scope())
         state.trackers = trackers
-        return coerce_assignment(state, bound, column.type, column.typmod, column.name)
+        return bound
     if column.sequence_id and (column.identity or column.default is None):
         sequence = Const(column.sequence_id, REGCLASS)
         state.volatile = True

@@ -13,9 +13,17 @@ from typing import TYPE_CHECKING, Final
 from sql.binder.candidates import CallForm, Candidate
 from sql.binder.hypothetical import HYPOTHETICAL
 from sql.binder.resolve import Resolver
-from sql.binder.user_routines import FORMS_MAX, check_execute, function_for, routine_call, type_of
+from sql.binder.user_routines import (
+    FORMS_MAX,
+    check_execute,
+    function_for,
+    routine_call,
+    routine_under,
+    type_of,
+)
 from sql.errors import FeatureNotSupported
 from sql.functions.builtin import REGISTRY
+from sql.functions.by_locale import function_under
 from sql.functions.registry import AggregateFunction
 from sql.functions.tables import LISTED_FUNCTIONS
 from sql.functions.user_aggregates import Accumulator, StateFunctions
@@ -26,6 +34,8 @@ if TYPE_CHECKING:
     from sql.catalog.catalog import Catalog
     from sql.catalog.routines import AggregateSteps, Routine
     from sql.functions.programs import RoutineCall
+    from sql.functions.registry import Function
+    from sql.types.locales import Locale
 
 _COLLECTING: Final = frozenset(("array_append", "array_cat", "textcat", "byteacat", "jsonb_concat"))
 """Transition functions whose state is known to keep all of its input."""
@@ -62,6 +72,44 @@ def aggregate_of(catalog: Catalog, routine: Routine, deduction: Deduction) -> Ag
 
     moving = None if definition.moving is None else functions(definition.moving)
     return _aggregate(routine, call, functions(definition.steps), moving)
+
+
+def accumulator_of(aggregate: AggregateFunction) -> Accumulator | None:
+    """Return what runs a user's aggregate; None for a built-in one."""
+    found = getattr(aggregate.step, "__self__", None)
+    return found if isinstance(found, Accumulator) else None
+
+
+@lru_cache(FORMS_MAX)
+def user_aggregate_under(
+    aggregate: AggregateFunction, collation: str, locale: Locale
+) -> AggregateFunction:
+    """Return a user's aggregate whose functions get arguments of a collation; "" is the default."""
+
+    def under(function: Function) -> Function:
+        if function.call is None:
+            return function_under(function, locale)
+        return routine_under(function, collation) if collation else function
+
+    plain = accumulator_of(aggregate)
+    assert plain is not None, aggregate.name
+    old = plain.functions
+    accumulator = Accumulator(
+        replace(
+            old,
+            transition=under(old.transition),
+            final=old.final and under(old.final),
+            inverse=old.inverse and under(old.inverse),
+        )
+    )
+    return replace(
+        aggregate,
+        create=accumulator.create,
+        step=accumulator.step,
+        finish=accumulator.finish,
+        moving=aggregate.moving and user_aggregate_under(aggregate.moving, collation, locale),
+        retreat=aggregate.retreat and accumulator.retreat,
+    )
 
 
 @lru_cache(FORMS_MAX)

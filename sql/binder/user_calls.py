@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sql.ast.pins import pins_of
 from sql.binder.coerce import coerce_to_required
 from sql.binder.dispatch import bind
 from sql.binder.scope import Scope
@@ -47,11 +48,13 @@ def instantiate(state: BindState, chosen: Candidate, actual: Types) -> Candidate
     else:
         callee = function_of(state.catalog, routine_call(routine, deduction))
     state.routines[routine.id] = None
-    coerced = tuple(
-        coerce_to_required(state, value, deduction.concrete(sql_type), "DEFAULT")
-        for value, sql_type in zip(defaults, declared, strict=True)
-    )
-    return chosen._replace(routine=callee, types=types, defaults=coerced)
+    coerced = []
+    for argument, value, sql_type in zip(left_out, defaults, declared, strict=True):
+        assert argument.default is not None
+        with state.stored(pins_of(argument.default)):
+            wanted = deduction.concrete(sql_type)
+            coerced.append(coerce_to_required(state, value, wanted, "DEFAULT"))
+    return chosen._replace(routine=callee, types=types, defaults=tuple(coerced))
 
 
 def _left_out(chosen: Candidate, taken: Sequence[RoutineArgument]) -> list[RoutineArgument]:
@@ -61,5 +64,5 @@ def _left_out(chosen: Candidate, taken: Sequence[RoutineArgument]) -> list[Routi
 
 def _default(state: BindState, argument: RoutineArgument) -> BoundExpr:
     assert argument.default is not None
-    with state.with_variables(None):
+    with state.stored():
         return bind(state, argument.default, Scope(None, "default"))

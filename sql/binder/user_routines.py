@@ -40,9 +40,10 @@ from sql.types.methods import ExtensionType
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
+    from sql.ast.query import PinnedCast, Pins
     from sql.binder.polymorphism import Deduction
     from sql.catalog.catalog import Catalog
-    from sql.catalog.routines import Routine, RoutineArgument, UserOperator
+    from sql.catalog.routines import Routine, RoutineArgument, UserCast, UserOperator
     from sql.span import Span
     from sql.types.base import Datum, SqlType
 
@@ -232,16 +233,29 @@ def comparison_of(catalog: Catalog, function_id: int) -> str:
     return load_module(routine.library).compared.get(routine.source, "")
 
 
+def _made_cast(
+    catalog: Catalog, pins: Pins | None, signature: tuple[int, int]
+) -> UserCast | PinnedCast | None:
+    for each in () if pins is None else pins.casts:
+        if (each.source_oid, each.target_oid) == signature:
+            return each
+    found = catalog.snapshot.cast(catalog.database_id, *signature)
+    return None if found is not None and found.needs_pin and pins is not None else found
+
+
 def user_cast(
-    catalog: Catalog, source: SqlType, target: SqlType, asked: CastContext
+    catalog: Catalog, source: SqlType, target: SqlType, asked: CastContext, pins: Pins | None = None
 ) -> Cast | None:
-    """Find the cast that a user has made between two types, or that came with one of them."""
+    """Find the cast that a user has made between two types, or that came with one of them.
+
+    ``pins`` are those of the stored tree that asks.
+    """
     if target.member is source:
         return multirange_cast(target)
     table = catalog.snapshot.table(source.oid)
     if table is not None and table.of_type == target.oid:
         return _kept_cast(source, target, "implicit")
-    found = catalog.snapshot.cast(catalog.database_id, source.oid, target.oid)
+    found = _made_cast(catalog, pins, (source.oid, target.oid))
     if found is None:
         if table is None or target.oid not in ancestor_ids(catalog.snapshot, table):
             return None

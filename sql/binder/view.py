@@ -34,7 +34,7 @@ from sql.binder.bound import ColumnVar, HierarchyScan, OutputColumn, TableScan
 from sql.binder.collation import assign_collations
 from sql.binder.derivation import of_type
 from sql.binder.naming import UNNAMED, output_name
-from sql.binder.pinning import pinned_node
+from sql.binder.pinning import pinned_node, recorded_pins
 from sql.binder.state import BoundQuery, Recorder
 from sql.binder.statement import new_state
 from sql.binder.tree import walk
@@ -82,6 +82,7 @@ def qualify_view_query(
     if analyze is None:
         recorder.bound.clear()
     stored: Query = Qualifier(recorder, catalog, analyze).node(query)
+    stored = msgspec.structs.replace(stored, pins=recorded_pins(query, recorder, catalog))
     return stored, columns, dependencies_of(bound, recorder)
 
 

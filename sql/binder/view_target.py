@@ -238,7 +238,8 @@ class Destination:
                 result.append(None)
                 continue
             bound = _as_owner(state, layer, where, source)
-            result.append(coerce_to_boolean(state, bound, "WHERE"))
+            with state.stored(layer.query.pins):
+                result.append(coerce_to_boolean(state, bound, "WHERE"))
         return result
 
     def condition(
@@ -362,7 +363,7 @@ def _as_owner(state: BindState, layer: Layer, node: Expression, source: Item) ->
     trackers, state.trackers = state.trackers, []
     owner, state.view_owner = state.view_owner, layer.view.reads_as
     try:
-        with state.with_variables(None):
+        with state.stored(layer.query.pins):
             return bind(state, node, scope)
     finally:
         state.trackers, state.view_owner = trackers, owner

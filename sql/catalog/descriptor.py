@@ -310,6 +310,13 @@ class Index(Descriptor, frozen=True, kw_only=True):
     """The index of the partitioned table that it is a part of."""
     unicode_version: int = 0
     """Of the Unicode that made all its entries; 0 if an interpreter's own may have (ADR 0101)."""
+    fault: str = ""
+    """Why a restore could not make its entries; it says nothing once REINDEX has."""
+
+    @property
+    def is_unbuilt(self) -> bool:
+        """Tell whether it is invalid and has no entries, so that writers pass it by as well."""
+        return self.state == "delete_only" and bool(self.fault)
 
     @property
     def is_ordered(self) -> bool:

@@ -201,6 +201,9 @@ class UserCast(DatabaseObject, frozen=True, kw_only=True):
     function_id: int = 0
     context: str = "e"
     method: str = "f"
+    needs_pin: bool = False
+    """Stored trees use it only if they have pinned it. All see those of extensions, and those made
+    before cluster version 10."""
 
     @property
     def signature(self) -> tuple[int, ...]:

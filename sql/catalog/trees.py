@@ -9,6 +9,8 @@ from sql.ast.query import (
     FieldSelect,
     FunctionCall,
     OperatorName,
+    PinnedCast,
+    Pins,
     StringLiteral,
     TypeCast,
     TypeName,
@@ -28,7 +30,9 @@ PINNED_REG_TYPES: Final = frozenset(
         *("regconfig", "regdictionary"),
     )
 )
-_NAMING: Final = frozenset((Collate, TypeName, FunctionCall, OperatorName, FieldSelect, TypeCast))
+_NAMING: Final = frozenset(
+    (Collate, TypeName, FunctionCall, OperatorName, FieldSelect, TypeCast, Pins, PinnedCast)
+)
 
 
 def constant_oid(node: TypeCast) -> int:
@@ -55,6 +59,10 @@ def tree_needs(*trees: Node | None, kind: PartKind = "object", part: int = 0) ->
                 result.append(Need(on, kind, part, node.place))
             case TypeCast() if on := constant_oid(node):
                 result.append(Need(on, kind, part, WHOLE))
+            case Pins(operator_ids=ids):
+                result += (Need(on, kind, part) for on in ids)
+            case PinnedCast():
+                result.append(Need(node.function_id or node.target_oid, kind, part))
             case _:
                 pass
     return result

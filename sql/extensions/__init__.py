@@ -16,8 +16,6 @@ Limits and differences: Extensions
   ``hstore_version_diag`` are not in the catalogs, so ``\dx+`` is shorter. Most functions have the
   language ``c``, and ``probin`` and ``prosrc`` name nodedb's modules.
 * ``ORDER BY h USING #<#`` is refused: only ``<`` and ``>`` may follow ``USING``.
-* In a ``BEGIN ATOMIC`` body, ``JOIN ... USING``, ``NULLIF`` and ``IS DISTINCT FROM`` find an
-  extension's ``=`` along the caller's search path.
 * ``pg_extension_config_dump`` and ``DEPENDS ON EXTENSION`` are refused.
 * Values of extensions' types stay inside their rows however long they are. Queries that read such a
   column are not computed on columns, and conditions on it are tested by the node that runs the

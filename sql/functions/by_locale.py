@@ -17,7 +17,7 @@ from sql.functions.patterns import like_matcher
 from sql.functions.registry import AggregateFunction, Function, Operator
 from sql.types.array import ArrayValue
 from sql.types.base import Datum, SqlType
-from sql.types.collated import CollationKey
+from sql.types.collated import CollationKey, collated_type
 from sql.types.compare import sort_key
 from sql.types.locales import ASCII, SIMPLE, Locale
 
@@ -131,6 +131,10 @@ def function_under(function: Function, locale: Locale) -> Function:
     """Return a built-in function of texts, other than a comparison, under a locale."""
     if not function.arg_types or function.arg_types[0].category != "S":
         return function
+    if function.name.endswith(("_larger", "_smaller")) and locale.order:
+        key = sort_key(collated_type(function.arg_types[0], locale))
+        choose = max if function.name.endswith("_larger") else min
+        return replace(function, implementation=lambda *two: choose(two, key=key), inline="")
     implementation = None if locale.is_deterministic else _refusal(function, locale)
     if implementation is None and locale.case == ASCII:
         return under_c(function)

@@ -8,6 +8,7 @@ from typing import Final
 
 from sql.ast.deparse_names import quote_identifier, quote_literal, quotes_all
 from sql.ast.deparse_pretty import deparse_indented, is_operation
+from sql.ast.pins import unpinned
 from sql.ast.query import (
     Coalesce,
     ColumnRef,
@@ -159,7 +160,7 @@ def key_text(
     """
     if key.expression is None:
         text = quote_identifier(table.columns[key.position].name)
-    elif isinstance(key.expression, _BARE_KEYS) and not is_operation(key.expression):
+    elif isinstance(root := unpinned(key.expression), _BARE_KEYS) and not is_operation(root):
         text = tree_text(key.expression, bare=pretty)
     else:
         text = f"({tree_text(key.expression, bare=pretty)})"

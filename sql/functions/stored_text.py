@@ -30,6 +30,7 @@ from sql.ast.query import (
     Insert,
     JoinRef,
     OperatorName,
+    Pinned,
     QualifiedName,
     Select,
     SetOperation,
@@ -122,6 +123,8 @@ def with_relation_names(catalog: Catalog, tree: AnyNode, within: Node | None = N
 
 def _with_oids(tree: AnyNode) -> AnyNode:
     def change(node: Node) -> Node:
+        if isinstance(node, Pinned):
+            return node.operand
         if isinstance(node, FunctionCall) and node.routine_id:
             return msgspec.structs.replace(node, name=(f"routine {node.routine_id}",), syntax="")
         if isinstance(node, Collate) and node.collation_id:

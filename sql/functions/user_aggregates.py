@@ -54,6 +54,11 @@ class Accumulator:
         self._final = None if final is None else _callable(final, (state, *arguments))
         self._is_strict = functions.transition.strict
 
+    @property
+    def functions(self) -> StateFunctions:
+        """What it calls."""
+        return self._functions
+
     def create(self, context: ExecutionContext) -> AggregateState:
         """Make the state of no rows."""
         initial = self._functions.initial

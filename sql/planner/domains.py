@@ -69,7 +69,7 @@ def compile_check(
 ) -> Callable[[Datum, ExecutionContext], bool | None]:
     """Compile one check of a domain to a function of the value."""
     value = OutputColumn(0, Domain.VALUE, known_type(domain.base_oid), domain.typmod)
-    bound = bind_expression(expression, (value,), catalog, purpose="check")
+    bound = bind_expression(expression, (value,), catalog, purpose="check", is_stored=True)
     compiled = row_function([bound], {value.id: "row"}, None, single=True)
     if compiled.is_async:
         raise FeatureNotSupported(

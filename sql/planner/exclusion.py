@@ -23,7 +23,8 @@ if TYPE_CHECKING:
 
 def plan_exclusions(access: TableAccess, catalog: Catalog) -> tuple[Exclusion, ...]:
     """Return a table's constraints, in the order of their indexes."""
-    return tuple(_plan(access, index, catalog) for index in access.table.indexes if index.operators)
+    built = (index for index in access.table.indexes if index.operators and not index.is_unbuilt)
+    return tuple(_plan(access, index, catalog) for index in built)
 
 
 def search_for(table: Table, index: Index, number: int) -> Search | None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.ast.deparse_names import quote_identifier
+from sql.ast.pins import as_stored
 from sql.catalog.row_types import fields_of
 from sql.programs.language import ProgramKind, ProgramParameter, ProgramSource
 from sql.types.base import NO_TYPMOD
@@ -46,7 +47,9 @@ def routine_source(
         returns_set=routine.returns_set,
         volatility=_VOLATILITIES[routine.volatility],
         collation="" if call is None else call.collation,
-        statements=None if routine.standard_body is None else routine.standard_body.statements,
+        statements=None
+        if routine.standard_body is None
+        else tuple(map(as_stored, routine.standard_body.statements)),
     )
 
 

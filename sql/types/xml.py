@@ -10,11 +10,11 @@ from __future__ import annotations
 
 import importlib
 import re
-import unicodedata
 from functools import cache
 from typing import Any, Final, NamedTuple
 
 from sql.errors import InvalidParameterValue, InvalidXmlContent, InvalidXmlDocument
+from sql.types import unicode
 from sql.types.encoding import encoding_named
 
 _BLANK: Final = r"[ \t\r\n]"
@@ -162,7 +162,7 @@ def xml_name(identifier: str, *, is_full: bool = False, escapes_period: bool = F
     """Map an identifier to a name; ``is_full``: colons and a leading "xml" are escaped too."""
     parts = []
     for at, letter in enumerate(identifier):
-        category = unicodedata.category(letter)
+        category = unicode.category(letter)
         is_kept = category in ("Ll", "Lu", "Lo", "Lt", "Nl") or letter == "_"
         if at:
             is_kept = is_kept or category in ("Nd", "Mn", "Mc", "Me", "Lm") or letter in "-·"

@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from nodedb.catalog.ddl.lookup import cast_between, require_either_type
+from nodedb.catalog.ddl.newer import PINS_VERSION
 from nodedb.catalog.ddl.routine_arguments import POLYMORPHIC_OIDS, is_instance
 from nodedb.catalog.ddl.routine_names import (
     find_routine,
@@ -75,6 +76,7 @@ async def create_cast(env: DdlEnvironment, statement: CreateCast) -> None:
             function_id=0 if function is None else function.id,
             context=statement.context,
             method=statement.method,
+            needs_pin=env.has_version(PINS_VERSION),
         )
     )
 

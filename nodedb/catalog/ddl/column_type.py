@@ -19,7 +19,7 @@ from nodedb.catalog.ddl.index_classes import check_by_method, retyped
 from nodedb.catalog.ddl.key_collations import may_cluster_by, ordered_index, with_collation
 from nodedb.catalog.ddl.places import without_position
 from nodedb.catalog.ddl.relabel import is_relabel
-from nodedb.catalog.ddl.rewrite import columns_in, storable
+from nodedb.catalog.ddl.rewrite import columns_in, repinned, storable
 from nodedb.catalog.ddl.sequence import change_sequence
 from nodedb.catalog.ddl.statistics import with_new_type
 from nodedb.catalog.ddl.system_names import columns_for
@@ -30,7 +30,8 @@ from nodedb.catalog.ddl.types import (
     resolve_type,
 )
 from sql.ast.deparse_names import quote_identifier
-from sql.ast.query import ColumnRef, StringLiteral
+from sql.ast.pins import pins_of, unpinned, with_pins
+from sql.ast.query import ColumnRef, Expression, Pinned, StringLiteral
 from sql.ast.sequences import SequenceOptions
 from sql.ast.walk import strip_spans
 from sql.binder.statement import new_state
@@ -65,6 +66,7 @@ if TYPE_CHECKING:
     from nodedb.catalog.ddl.editor import TableEditor
     from nodedb.catalog.ddl.environment import DdlEnvironment
     from sql.ast.ddl import AlterColumnType
+    from sql.binder.bound import BoundExpr
     from sql.catalog.descriptor import Index
     from sql.types.base import SqlType
 
@@ -119,7 +121,10 @@ async def alter_type(editor: TableEditor, action: AlterColumnType) -> None:
     _check_foreign_keys(editor, changed)
     _analyze_checks(editor, changed)
     if column.default is not None:
-        _convert_default(editor, column, changed)
+        editor.change_column(column.position, default=_converted(editor, column.default, changed))
+    if column.generated is not None and editor.env.catalog.user_casts():
+        generated = _converted(editor, column.generated, changed, "generated")
+        editor.change_column(column.position, generated=generated)
     is_recollated = _is_recollated(editor, column, changed)
     is_reordered = _orderings(table) != _orderings(editor.table)
     if is_recollated or is_reordered or not _keeps_values(editor, action, column, changed):
@@ -227,16 +232,28 @@ def _retyped(editor: TableEditor, index: Index, column: Column) -> Index:
         if key.expression is None:
             keys.append(retyped(env, key, table.columns[key.position].type, index.method))
             continue
-        with without_position():
-            bound = bind_over(
-                env, key.expression, table.visible_columns, relation=table.name, purpose="index"
-            )
-        typed = msgspec.structs.replace(key, type_oid=bound.type.oid, typmod=bound.typmod)
+        expression, bound = _bound_anew(editor, key.expression, "index")
+        typed = msgspec.structs.replace(
+            key, expression=expression, type_oid=bound.type.oid, typmod=bound.typmod
+        )
         keys.append(retyped(env, typed, bound.type, index.method))
+    if index.predicate is not None:
+        predicate, _ = _bound_anew(editor, index.predicate, "predicate")
+        index = msgspec.structs.replace(index, predicate=predicate)
     collated = tuple(with_collation(env, table, key, ()) for key in keys)
     changed = ordered_index(env, table, msgspec.structs.replace(index, keys=collated))
     check_by_method(env, table, changed)
     return changed
+
+
+def _bound_anew(
+    editor: TableEditor, stored: Expression, purpose: str
+) -> tuple[Expression, BoundExpr]:
+    """Bind a part of an index with the casts and operators that there are now."""
+    env, table, bare = editor.env, editor.table, unpinned(stored)
+    with without_position():
+        bound = bind_over(env, bare, table.visible_columns, relation=table.name, purpose=purpose)
+    return repinned(env, bare, bound, table), bound
 
 
 def _analyze_checks(editor: TableEditor, changed: Column) -> None:
@@ -245,8 +262,9 @@ def _analyze_checks(editor: TableEditor, changed: Column) -> None:
     for check in table.checks:
         if changed.name in columns_in(check.expression):
             columns = columns_for(table, check.expression)
-            bound = bind_over(env, check.expression, columns, relation=table.name, purpose="check")
-            editor.change_check(check, expression=storable(env, check.expression, bound, table))
+            bare = unpinned(check.expression)
+            bound = bind_over(env, bare, columns, relation=table.name, purpose="check")
+            editor.change_check(check, expression=storable(env, bare, bound, table))
 
 
 def _check_foreign_keys(editor: TableEditor, changed: Column) -> None:
@@ -265,22 +283,24 @@ def _check_foreign_keys(editor: TableEditor, changed: Column) -> None:
                     require_comparable(key.name, *pair)
 
 
-def _convert_default(editor: TableEditor, old: Column, changed: Column) -> None:
-    assert old.default is not None
+def _converted(
+    editor: TableEditor, stored: Expression, changed: Column, purpose: str = "default"
+) -> Expression:
+    """Return a default or a generation expression with the cast to its column's new type."""
+    env, table = editor.env, editor.table
+    # Only that cast is looked up now.
+    whole = Pinned(unpinned(stored), pins_of(stored))
     try:
-        bind_over(
-            editor.env,
-            old.default,
-            (),
-            relation=editor.table.name,
-            purpose="default",
-            target=changed,
+        bound = bind_over(
+            env, whole, table.visible_columns, relation=table.name, purpose=purpose, target=changed
         )
     except DatatypeMismatch:
+        noun = "default" if purpose == "default" else "generation expression"
         raise DatatypeMismatch(
-            f'default for column "{old.name}" cannot be cast automatically'
+            f'{noun} for column "{changed.name}" cannot be cast automatically'
             f" to type {format_type(changed.type, changed.typmod)}"
         ) from None
+    return with_pins(stored, pins_of(repinned(env, whole, bound, table)))
 
 
 def refuse_readers(env: DdlEnvironment, owner: Descriptor, position: int, name: str) -> None:

@@ -17,7 +17,9 @@ import msgspec
 
 from nodedb.catalog.ddl.address import DroppedObject, ObjectAddress
 from nodedb.catalog.ddl.inheritance import require_parents_columns, unlink_heir
+from nodedb.catalog.ddl.newer import PINS_VERSION
 from nodedb.catalog.ddl.objects import describe, programs_of, qualified, required_by, shown_name
+from nodedb.catalog.ddl.older_casts import pin_older_casts
 from nodedb.catalog.ddl.partition_links import leave_parent, lock_for_drop
 from nodedb.catalog.ddl.partition_triggers import copies_of
 from nodedb.catalog.ddl.parts import without_parts
@@ -44,7 +46,7 @@ from sql.catalog.descriptor import (
 )
 from sql.catalog.extensions import Extension
 from sql.catalog.partitioned_indexes import all_indexes, attached_index, partitions_of
-from sql.catalog.routines import UserOperator
+from sql.catalog.routines import UserCast, UserOperator
 from sql.catalog.user_types import Composite, Domain, Multirange, Range
 from sql.errors import DependentObjectsStillExist
 from sql.types.catalog import INT8, ROW_ARRAY_OFFSET, type_by_oid
@@ -372,6 +374,16 @@ class DropPlan:
             return True
         return ObjectAddress("object", address.id) in self._targets
 
+    def older_casts(self) -> list[UserCast]:
+        """Return the casts that go, and that stored trees may use without saying so."""
+        snapshot = self.env.overlay.snapshot
+        return [
+            each
+            for each in self.env.catalog.user_casts()
+            if ObjectAddress("object", each.id) in self._targets
+            and not (each.needs_pin or extension_of(snapshot, each.id))
+        ]
+
     def run_checks(self, *, cascade: bool) -> None:
         """DependentObjectsStillExist (2BP01) without CASCADE.
 
@@ -514,6 +526,9 @@ class DropPlan:
 async def drop_objects(env: DdlEnvironment, roots: list[ObjectAddress], *, cascade: bool) -> None:
     """Drop objects and what goes with them; 2BP01 if that needs ``cascade``."""
     plan = DropPlan(env, roots)
+    if (older := plan.older_casts()) and env.has_version(PINS_VERSION):
+        pin_older_casts(env, older)
+        plan = DropPlan(env, roots)
     await plan.lock()
     plan.run_checks(cascade=cascade)
     await plan.execute()

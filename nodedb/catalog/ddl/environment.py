@@ -63,6 +63,9 @@ class DdlEnvironment(Protocol):
     def search_first(self, schema: str) -> AbstractContextManager[None]:
         """Look names up in a schema before the search path, while the context lasts."""
 
+    def has_version(self, version: int) -> bool:
+        """Tell whether all nodes can read what came with a cluster version."""
+
     def running_script(self, role_id: int, path: tuple[str, ...]) -> AbstractContextManager[None]:
         """Act as a role, with a search path, and check no routine's body meanwhile."""
 

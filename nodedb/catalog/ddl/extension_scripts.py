@@ -17,7 +17,7 @@ from nodedb.catalog.ddl.enums import require_free_type
 from nodedb.catalog.ddl.objects import describe
 from sql.catalog.base import SUPERUSER_ID, SchemaObject
 from sql.catalog.modules import load_module
-from sql.catalog.routines import Routine
+from sql.catalog.routines import Routine, UserCast
 from sql.catalog.user_types import BaseType
 from sql.errors import ObjectNotInPrerequisiteState
 from sql.parser import parse_statements
@@ -61,6 +61,9 @@ async def install_module(
     for each in changed:
         for number in {each.id, *(need.on for need in each.needed)} - trusted:
             _refuse_stranger(env, name, before.get(number))
+    for each in changed:
+        if isinstance(each, UserCast):  # It comes and goes with its types.
+            env.overlay.put(replace(each, needs_pin=False))
     symbols = {each.source: each.id for each in changed if isinstance(each, Routine)}
     for each in types:
         ids = tuple(symbols.get(symbol, 0) for symbol in module.type_functions[each.symbol])

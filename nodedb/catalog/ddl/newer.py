@@ -35,6 +35,8 @@ TABLES_VERSION: Final = 9
 """The one of partitions, inheritance, row security, collations of one's own, and xml."""
 TOOLS_VERSION: Final = 9
 """The one of templates, access methods, large objects, publications, slots and foreign data."""
+PINS_VERSION: Final = 10
+"""The one from which stored expressions have pins. Below it they are stored without."""
 _OLDER_COLLATIONS: Final = (
     "",
     "default",

@@ -6,11 +6,11 @@ Limits and differences: Operators, casts and aggregates
 
 * An operator serves no index, hash join or ``ORDER BY USING`` unless it is inlined to a built-in
   comparison. It cannot return a set.
-* Views and constraints do not depend on users' casts, nor on a user's ``=`` that ``CASE``,
-  ``NULLIF``, ``USING`` or ``IS DISTINCT FROM`` imply. They fail when used after one is dropped.
+* A definition made before cluster version 10 does not know a user's ``=`` that its ``CASE``,
+  ``NULLIF``, ``USING`` or ``IS DISTINCT FROM`` imply. It takes a built-in one that fits, else looks
+  along the search path. Make it again to bind it to that operator.
 * An aggregate with a state of type ``internal`` must be made of one built-in aggregate's functions.
   Combine functions are not used, and aggregates share no states.
-* An aggregate does not pass its input's collation on to its functions.
 * There are no user-defined window functions.
 """
 

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from nodedb.catalog.ddl.address import ObjectAddress
 from nodedb.catalog.ddl.analyzed import analyzed_in_statement
 from nodedb.catalog.ddl.objects import find_any, require_owner, role_id, system_catalog, undefined
-from nodedb.catalog.ddl.rewrite import pinned_regclass, transformed
+from nodedb.catalog.ddl.rewrite import pinned_regclass, transformed, with_stored_pins
 from nodedb.catalog.ddl.triggers import with_part
 from sql.ast.policies import AlterPolicy, CreatePolicy
 from sql.ast.query import ColumnRef, Select, Star
@@ -150,6 +150,7 @@ def _stored(env: DdlEnvironment, table: Table, node: Expression | None) -> Polic
     assert isinstance(stored, Select)
     condition = transformed(stored, partial(pinned_regclass, env)).where
     assert condition is not None
+    condition = with_stored_pins(env, condition, stored.pins)
     return PolicyCondition(condition, tuple(sorted(set(depends_on) - {(table.id, WHOLE)})))
 
 

@@ -10,14 +10,18 @@ from typing import TYPE_CHECKING, TypeVar, cast
 import msgspec
 
 from nodedb.catalog.ddl.analyzed import analyzed
+from nodedb.catalog.ddl.newer import PINS_VERSION
 from nodedb.catalog.ddl.objects import resolve_regclass
 from nodedb.catalog.ddl.system_names import columns_for
 from sql.ast.node import Node
+from sql.ast.pins import pins_of, with_pins
 from sql.ast.query import (
+    NO_PINS,
     ColumnRef,
     Expression,
     FieldSelect,
     FunctionCall,
+    Pins,
     Star,
     StringLiteral,
     TypeCast,
@@ -76,9 +80,25 @@ def storable(
             return pinned_type(env.catalog, node)
         return pinned_regclass(env, _pinned_moment(env, node))
 
-    stored = transform(strip_spans(analyzed(_pinned(env, expression, bound, table), bound)), change)
-    assert isinstance(stored, Node), stored
-    return cast("Expression", stored)
+    named, pins = _pinned(env, expression, bound, table)
+    stored = transform(strip_spans(analyzed(named, bound)), change)
+    return with_stored_pins(env, cast("Expression", stored), pins)
+
+
+def repinned(
+    env: DdlEnvironment, stored: Expression, bound: BoundExpr, table: Table | None = None
+) -> Expression:
+    """Return a stored expression that was bound anew with the further pins that it needs now."""
+    old, new = pins_of(stored), _pinned(env, stored, bound, table)[1] or NO_PINS
+    casts, operator_ids = (*old.casts, *new.casts), (*old.operator_ids, *new.operator_ids)
+    pins = Pins(tuple(dict.fromkeys(casts)), tuple(dict.fromkeys(operator_ids)))
+    return with_stored_pins(env, stored, pins)
+
+
+def with_stored_pins(env: DdlEnvironment, expression: Expression, pins: Pins | None) -> Expression:
+    """Return an expression with its pins, if all nodes can read them."""
+    is_kept = pins is not None and env.has_version(PINS_VERSION)
+    return with_pins(expression, pins) if is_kept else expression
 
 
 def _pinned_moment(env: DdlEnvironment, node: Node) -> Node:
@@ -123,10 +143,11 @@ def pinned_regclass(env: DdlEnvironment, node: Node) -> Node:
 
 def _pinned(
     env: DdlEnvironment, expression: Expression, bound: BoundExpr, table: Table | None
-) -> Expression:
-    """Return an expression with the ids of what it calls; without a table it may have VALUE."""
-    if isinstance(bound, Const):
-        return expression
+) -> tuple[Expression, Pins | None]:
+    """Return what ``pin_routines`` does; without a table the expression may have VALUE."""
+    has_casts = bool(env.catalog.user_casts())
+    if isinstance(bound, Const) and not has_casts:
+        return expression, None
     if table is None:
         found = [
             (Domain.VALUE, n.type, n.typmod) for n in tree.walk(bound) if isinstance(n, ColumnVar)
@@ -137,7 +158,11 @@ def _pinned(
         ]
     columns = [OutputColumn(number, *column) for number, column in enumerate(found)]
     return pin_routines(
-        expression, columns, env.catalog, relation="" if table is None else table.name
+        expression,
+        columns,
+        env.catalog,
+        relation="" if table is None else table.name,
+        target_type=bound.type if has_casts else None,
     )
 
 

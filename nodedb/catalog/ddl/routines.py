@@ -19,15 +19,15 @@ Limits and differences: Definitions of programs
 * ``CREATE CAST ... WITHOUT FUNCTION``: only among types whose values are integers of one width, or
   among ``text``, ``varchar``, ``char``, ``json`` and ``refcursor`` (else 0A000). ``WITH INOUT``
   works for all.
-* ``DROP CAST``: a view or stored expression looks its casts up when it is planned, so it fails
-  (42846) once the cast is dropped. PostgreSQL keeps calling the cast's function.
+* ``DROP CAST``: while a cluster's version is below 10, definitions that use the cast fail (42846)
+  once it is dropped. From then on they keep calling its function, as in PostgreSQL.
 * Views: one that uses a whole row depends on all its columns. One made before cluster version 8
   knows row types and ``regclass`` constants by name until it is replaced.
 * Arguments: 100 inputs (54023).
 * A backup leaves out temporary functions and types, and whatever would be dropped with them. A
   restore fires no triggers. Indexes whose expressions may call a user's function are built in the
   restore's last transaction, as the table's owner, so their entries count against one transaction's
-  limit on writes.
+  limit on writes. One that exceeds it comes back invalid: drop it and create it again.
 """
 
 from __future__ import annotations

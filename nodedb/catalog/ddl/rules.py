@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from nodedb.catalog.ddl.analyzed import analyzed_in_statement
 from nodedb.catalog.ddl.binding import bind_view
 from nodedb.catalog.ddl.objects import find_any, require_owner
-from nodedb.catalog.ddl.rewrite import pinned_regclass, transformed
+from nodedb.catalog.ddl.rewrite import pinned_regclass, transformed, with_stored_pins
 from nodedb.catalog.ddl.triggers import find_table_or_view, with_part
 from nodedb.catalog.ddl.view import modifies
 from sql.ast.query import (
@@ -133,7 +133,9 @@ def _stored_condition(
     query = Select((), where=statement.condition)
     stored, _, depends_on = qualify_statement(state, query, analyzed_in_statement, event)
     assert isinstance(stored, Select)
-    return transformed(stored, partial(pinned_regclass, env)).where, depends_on
+    condition = transformed(stored, partial(pinned_regclass, env)).where
+    assert condition is not None
+    return with_stored_pins(env, condition, stored.pins), depends_on
 
 
 def _stored_action(

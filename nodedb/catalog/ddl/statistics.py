@@ -23,9 +23,10 @@ from nodedb.catalog.ddl.objects import (
     role_id,
     undefined,
 )
-from nodedb.catalog.ddl.rewrite import columns_in, storable
+from nodedb.catalog.ddl.rewrite import columns_in, repinned, storable
 from nodedb.catalog.ddl.types import check_indexable
 from sql.ast.ddl import AlterOwner, Rename, SetSchema, SetStatisticsTarget
+from sql.ast.pins import unpinned
 from sql.ast.query import ColumnRef
 from sql.catalog.descriptor import Column, IndexKey, StatisticsObject, Table
 from sql.errors import (
@@ -181,10 +182,12 @@ def with_new_type(
     def changed(key: IndexKey) -> IndexKey:
         if key.expression is None:
             return key
+        bare = unpinned(key.expression)
         bound = bind_over(
-            env, key.expression, table.visible_columns, relation=table.name, purpose="statistics"
+            env, bare, table.visible_columns, relation=table.name, purpose="statistics"
         )
-        return msgspec.structs.replace(key, type_oid=bound.type.oid)
+        expression = repinned(env, bare, bound, table)
+        return msgspec.structs.replace(key, expression=expression, type_oid=bound.type.oid)
 
     return tuple(
         msgspec.structs.replace(each, keys=tuple(map(changed, each.keys)), found=None)

@@ -14,11 +14,12 @@ from nodedb.catalog.ddl.analyzed import analyzed
 from nodedb.catalog.ddl.foreign_tables import check_foreign_trigger
 from nodedb.catalog.ddl.objects import find_any, kinds_of, system_catalog, undefined
 from nodedb.catalog.ddl.partition_triggers import hand_down, replaced_trigger, set_firing_of_copies
-from nodedb.catalog.ddl.rewrite import pinned_regclass, transformed
+from nodedb.catalog.ddl.rewrite import pinned_regclass, transformed, with_stored_pins
 from nodedb.catalog.ddl.routine_names import find_function, require_execute, written_name
 from sql.ast.query import ColumnRef, Star
 from sql.ast.triggers import CreateTrigger
 from sql.ast.walk import strip_spans, walk
+from sql.binder.pinning import recorded_pins
 from sql.binder.state import Recorder
 from sql.binder.statement import new_state
 from sql.binder.trigger_condition import bind_trigger_condition
@@ -209,7 +210,8 @@ def _stored_condition(
     for node in walk(stored):
         if isinstance(node, ColumnRef | Star):
             _check_reference(statement, table, node)
-    return transformed(strip_spans(stored), lambda node: pinned_regclass(env, node))
+    stored = transformed(strip_spans(stored), lambda node: pinned_regclass(env, node))
+    return with_stored_pins(env, stored, recorded_pins(statement.condition, recorder, env.catalog))
 
 
 def _check_reference(statement: CreateTrigger, table: Table, node: ColumnRef | Star) -> None:

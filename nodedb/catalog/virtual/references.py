@@ -13,6 +13,7 @@ from sql.ast.query import (
     FieldSelect,
     FunctionCall,
     OperatorName,
+    Pins,
     StringLiteral,
     TypeCast,
     TypeName,
@@ -92,6 +93,9 @@ def tree_references(snapshot: CatalogSnapshot, *trees: Node | None) -> Iterator[
                 yield from users_objects(PG_COLLATION, node.collation_id)
             case OperatorName():
                 yield from users_objects(PG_OPERATOR, node.operator_id)
+            case Pins():
+                yield from users_objects(PG_OPERATOR, *node.operator_ids)
+                yield from users_objects(PG_PROC, *(each.function_id for each in node.casts))
             case TypeCast(StringLiteral(text), TypeName(name)) if (
                 name in _NAMED and text.isdecimal()
             ):

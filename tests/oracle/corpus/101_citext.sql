@@ -129,7 +129,6 @@ create function compared() returns bigint begin atomic select count(*) from left
 select *, compared() from compared;
 set search_path = '';
 select * from public.compared;
--- @differs: in a standard body, USING looks for its operator along the caller's path
 select public.compared();
 insert into public.lefts values ('b', 'no');
 insert into public.lefts values ('b', 'y');

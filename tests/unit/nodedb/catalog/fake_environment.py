@@ -59,6 +59,9 @@ class FakeEnvironment:
         yield
         self.search_path = before
 
+    def has_version(self, version):
+        return True
+
     def run(self, text):
         """Execute a script; returns the tags. A failing statement leaves the overlay as it was."""
         tags = []
