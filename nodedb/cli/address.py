@@ -17,6 +17,8 @@ if TYPE_CHECKING:
     import argparse
     from collections.abc import Mapping
 
+OWN_PATH: Final = "SET search_path = pg_catalog"
+"""A command says this first, or a tenant's function or operator could run with its rights."""
 SQL_URL_DEFAULT: Final = "postgresql://nodedb@127.0.0.1:6432/nodedb"
 HTTP_URL_DEFAULT: Final = "http://127.0.0.1:6480"
 SQL_PORT_DEFAULT: Final = 6432

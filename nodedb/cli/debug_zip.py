@@ -12,7 +12,7 @@ import zipfile
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.cli.address import SQL_URL_DEFAULT, add_url, parse_sql_url, url_of
+from nodedb.cli.address import OWN_PATH, SQL_URL_DEFAULT, add_url, parse_sql_url, url_of
 from nodedb.cli.node import add_identity, identity
 from nodedb.cli.private_file import open_private
 
@@ -56,6 +56,7 @@ def run(arguments: argparse.Namespace) -> int:
     from nodedb.cli.sql_client import SqlClient  # noqa: PLC0415  needs pg8000
 
     client = SqlClient(parse_sql_url(url_of(arguments, SQL_URL_DEFAULT)), may_ask=True)
+    client.run(OWN_PATH)
     errors: list[str] = []
     with (
         open_private(Path(arguments.file)) as file,

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.cli.address import (
     HTTP_URL_DEFAULT,
+    OWN_PATH,
     SQL_URL_DEFAULT,
     add_url,
     is_http,
@@ -165,6 +166,7 @@ def _sql_status(url: str, *, with_secret_hash: bool = False) -> dict[str, Any]:
     client = SqlClient(parse_sql_url(url), may_ask=True)
     status: dict[str, Any] = {}
     try:
+        client.run(OWN_PATH)
         for name, statement in _STATEMENTS.items():
             try:
                 rows = client.run(statement).dicts()
@@ -394,6 +396,7 @@ def _client_for_node(arguments: argparse.Namespace) -> Iterator[SqlClient]:
         raise CommandFailed("a node id is above 0")
     client = SqlClient(parse_sql_url(url_of(arguments, SQL_URL_DEFAULT)), may_ask=True)
     try:
+        client.run(OWN_PATH)
         yield client
     finally:
         client.close()

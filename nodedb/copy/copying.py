@@ -10,17 +10,22 @@ Source: PostgreSQL docs, "COPY", "COPY Operations" (protocol).
 from __future__ import annotations
 
 import weakref
+from contextlib import nullcontext
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
+
+from msgspec.structs import replace
 
 from nodedb.context.api import CopyIn, Result
 from nodedb.context.prepared import Portal, PreparedStatement
 from nodedb.context.progress import begin_progress, end_progress
+from nodedb.context.roles import as_owner_of
 from nodedb.copy.backup import BACKUP, RESTORE, send_backup, send_digests
 from nodedb.copy.copy_binary import HEADER, TRAILER, BinaryCopyDecoder, binary_row
 from nodedb.copy.copy_fields import FieldReader
 from nodedb.copy.copy_format import CsvCopyDecoder, RowFault, TextCopyDecoder
 from nodedb.copy.copy_hints import HEAD_BYTES, DataSample, hint
-from nodedb.copy.copy_options import ParsedOptions, parse_options
+from nodedb.copy.copy_options import ParsedOptions, is_as_owner, parse_options
 from nodedb.copy.copy_rows import Lines, RowSink
 from nodedb.copy.copy_writing import (
     csv_row_writer,
@@ -60,11 +65,14 @@ from sql.types.io import client_binary_output, text_output
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
+    from contextlib import AbstractContextManager
 
     from nodedb.context.context import SessionContext
     from nodedb.copy.copy_columns import ColumnRows
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row, SqlType
+
+    _Acting = Callable[[], AbstractContextManager[None]]
 
 
 _PROGRAM: Final = ("pg_execute_server_program", "to or from an external program")
@@ -92,9 +100,30 @@ async def copy(session: SessionContext, statement: u.Copy) -> Result:
         return await _copy_cluster(session, name.name, is_from=statement.is_from)
     if name is not None and (name.schema, name.name) == (INTERNAL_SCHEMA, LOG):
         return await send_log(session, statement)
+    acting = _acting(session, statement)
     if statement.is_from:
-        return await _copy_in(session, statement)
-    return await _copy_out(session, statement)
+        return await _copy_in(session, statement, acting)
+    return await _copy_out(session, statement, acting)
+
+
+def _acting(session: SessionContext, statement: u.Copy) -> _Acting:
+    """Return as whom rows are written. With AS_OWNER that is their table's owner: 42501, 0A000.
+
+    ``nodedb import`` loads rows so, for a check or a trigger must not get the importer's rights.
+    """
+    if not is_as_owner(statement):
+        return nullcontext
+    if isinstance(statement.query, q.Insert):
+        statement = replace(statement, table=statement.query.table)
+    elif not statement.is_from:
+        raise FeatureNotSupported("COPY AS_OWNER needs FROM or an INSERT")
+    table = _copy_table(session, statement)
+    if not session.catalog().owns(table):
+        raise InsufficientPrivilege(f"must be owner of table {table.name}")
+    # At COMMIT a deferred check would run as the session's own role.
+    session.block.ensure_transaction(session.query_start)
+    session.block.set_constraints(None, deferred=False)
+    return partial(as_owner_of, session, table)
 
 
 async def _copy_cluster(session: SessionContext, name: str, *, is_from: bool) -> Result:
@@ -172,8 +201,19 @@ def _columns(table: Table, names: Sequence[str]) -> list[Column]:
 # In
 
 
-async def _copy_in(session: SessionContext, statement: u.Copy) -> Result:
-    table = _copy_table(session, statement)
+async def _copy_in(session: SessionContext, statement: u.Copy, acting: _Acting) -> Result:
+    while True:
+        table = _copy_table(session, statement)
+        with acting():
+            result = await _begin_in(session, statement, table, acting)
+        if result is not None:
+            return result
+
+
+async def _begin_in(
+    session: SessionContext, statement: u.Copy, table: Table, acting: _Acting
+) -> Result | None:
+    """Return None after a wait for the table's lock: who had it may have added a trigger."""
     columns = _columns(table, statement.columns)
     names = [column.name for column in columns]
     _refuse_policies(session, table)
@@ -185,6 +225,7 @@ async def _copy_in(session: SessionContext, statement: u.Copy) -> Result:
         if columns
         else None,
         overriding="system",
+        relation_id=0 if acting is nullcontext else table.id,  # Its owner may not use its schema.
         ignores_rules=True,
     )
     plan = preparing.plan(
@@ -196,7 +237,7 @@ async def _copy_in(session: SessionContext, statement: u.Copy) -> Result:
     if not table.temporary_session:
         session.check_writable("COPY FROM")
     if await admission.lock_relations(session, plan):
-        return await _copy_in(session, statement)  # Who had the lock may have added a trigger.
+        return None
     context = await sink.begin(plan)
     parsed = _options(session, statement).for_columns(names, table.name, _names(table))
     _refuse_files(statement)
@@ -204,7 +245,7 @@ async def _copy_in(session: SessionContext, statement: u.Copy) -> Result:
         _check_freeze(session, table)
     sink.fire_first()
     result = Result("COPY 0")
-    result.copy_in = _CopyIn(session, sink, columns, parsed, context)
+    result.copy_in = _CopyIn(session, sink, columns, parsed, context, acting=acting)
     _begin_progress(session, table.id, "COPY FROM")
     return result
 
@@ -264,8 +305,11 @@ class _CopyIn(CopyIn):
         columns: Sequence[Column],
         parsed: ParsedOptions,
         context: ExecutionContext,
+        *,
+        acting: _Acting,
     ) -> None:
         self._session = session
+        self._acting = acting
         self._sink = sink
         self._columns = columns
         self._parsed = parsed
@@ -292,7 +336,8 @@ class _CopyIn(CopyIn):
         """Take some data."""
         if len(self._head) < HEAD_BYTES:
             self._head += chunk[:HEAD_BYTES]
-        await self._take(self._decoder.feed(chunk))
+        with self._acting():
+            await self._take(self._decoder.feed(chunk))
         _note_progress(self._session, len(chunk), self._sink.count)
 
     async def _take(self, rows: Sequence[Sequence[Any]] | ColumnRows) -> None:
@@ -320,8 +365,9 @@ class _CopyIn(CopyIn):
 
     async def done(self) -> str:
         """Take the end of the data."""
-        await self._take(self._decoder.finish())
-        await self._sink.finish()
+        with self._acting():
+            await self._take(self._decoder.finish())
+            await self._sink.finish()
         session = self._session
         session.row_count += self._sink.count
         end_progress(session, "copy")
@@ -336,11 +382,12 @@ class _CopyIn(CopyIn):
 # Out
 
 
-async def _copy_out(session: SessionContext, statement: u.Copy) -> Result:
+async def _copy_out(session: SessionContext, statement: u.Copy, acting: _Acting) -> Result:
     table_id, relation, known = 0, "", []
     if statement.query is not None:
         parsed = _options(session, statement)
-        portal = await _open(session, statement.query)
+        with acting():
+            portal = await _open(session, statement.query)
     else:
         table = _copy_table(session, statement)
         assert statement.table is not None
@@ -361,7 +408,7 @@ async def _copy_out(session: SessionContext, statement: u.Copy) -> Result:
     parsed = parsed.for_columns([c.name for c in portal.prepared.columns], relation, known)
     _refuse_files(statement)
     result = Result("COPY 0")
-    out = _CopyOut(session, portal, parsed, result)
+    out = _CopyOut(session, portal, parsed, result, acting)
     result.copy_out = out
     _begin_progress(session, table_id, "COPY TO")
     return result
@@ -389,8 +436,14 @@ class _CopyOut:
     """The data's way out: one message per row, as PostgreSQL sends it, made a batch at a time."""
 
     def __init__(
-        self, session: SessionContext, portal: Portal, parsed: ParsedOptions, result: Result
+        self,
+        session: SessionContext,
+        portal: Portal,
+        parsed: ParsedOptions,
+        result: Result,
+        acting: _Acting,
     ) -> None:
+        self._acting = acting
         columns = portal.prepared.columns
         assert columns is not None
         context = session.settings.format
@@ -436,7 +489,8 @@ class _CopyOut:
         if self._ended:
             return chunk
         execution: Any = self._portal.execution
-        batch = await execution.next_batch()
+        with self._acting():
+            batch = await execution.next_batch()
         if not batch:
             self._ended = True
             execution.close()

@@ -7,10 +7,11 @@ staging database is turned to it, or listed.
 from __future__ import annotations
 
 import codecs
+import contextlib
 import functools
 import re
-from collections import Counter, defaultdict
-from typing import TYPE_CHECKING, Final
+from collections import Counter, defaultdict, deque
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.cli.importer.findings import Grade, ImportStopped, SourcePlace, excerpt
 from nodedb.cli.importer.quoting import NULL_FIELD, quoted_name, text_field
@@ -81,24 +82,43 @@ _ORDERS_ROWS: Final = _statement(
 )
 _ENCODINGS: Final = {"sql_ascii": "utf-8", "unicode": "utf-8", "koi8r": "koi8-r", "koi8u": "koi8-u"}
 
-_KEY: Final = re.compile(
-    rb"; Type: CONSTRAINT; [^\n]*\n--\n\n(ALTER TABLE ONLY [^\n]+\n +ADD CONSTRAINT [^\n]+);\n"
+_KEY: Final = _statement(
+    rf"ALTER TABLE ONLY {_PATH} ADD CONSTRAINT {_NAME} (?:PRIMARY|UNIQUE|EXCLUDE)"
 )
-_KEY_BYTES_MAX: Final = 1 << 14
+_ROUTINE: Final = _statement(r"CREATE (?:OR REPLACE )?FUNCTION ")
 
 
-def keys_of(stream: DumpStream) -> list[str]:
-    """Return the statements by which pg_dump adds keys, at the end of its script.
+class LateStatements(NamedTuple):
+    """What pg_dump puts at the end of its script, and is wanted before the rows."""
 
-    They are wanted before the rows: adding a key writes all rows, or its whole index, in one
-    transaction, which a large table does not fit into.
-    """
-    found: dict[bytes, None] = {}
-    held = b""
-    for chunk in stream.chunks():
-        found |= dict.fromkeys(_KEY.findall(held + chunk))
-        held = (held + chunk)[-_KEY_BYTES_MAX:]
-    return [sql.decode(errors="replace") for sql in found if b" CHECK (" not in sql]
+    keys: Sequence[str] = ()
+    """Adding a key writes all rows, or its whole index, in one transaction, which a large table
+    does not fit into."""
+    grants: Sequence[str] = ()
+    """Functions run as their tables' owners, who need the rights that they have at the source."""
+
+
+def late_statements(stream: DumpStream) -> LateStatements:
+    """Read a script for them. It is read as statements: a function's body may look like any."""
+    reader, keys, grants = ScriptReader(stream, SYNTAX), [], []
+    is_importer = True
+    with contextlib.suppress(ImportStopped):  # The second reading says what is wrong.
+        while reader.has_more():
+            if reader.take_if(_META_COMMAND):
+                continue
+            if reader.take_insert_head():
+                deque(reader.rows(0), 0)
+                continue
+            sql = reader.statement(_is_whole).decode(errors="replace").strip()
+            if _COPY.match(sql):
+                deque(reader.copied_lines(), 0)
+            elif b"; Type: CONSTRAINT; " in reader.last_comments and _KEY.match(sql):
+                keys.append(sql)
+            elif found := re.match(r"(RE)?SET SESSION AUTHORIZATION", sql):
+                is_importer = bool(found[1])
+            elif is_importer and sql.startswith("GRANT ") and not _OF_DATABASE.match(sql):
+                grants.append(sql)
+    return LateStatements(keys, [sql for sql in grants if not _OF_CLUSTER.match(sql)])
 
 
 def _is_whole(text: bytes) -> bool:
@@ -115,10 +135,11 @@ class PostgresqlDump:
         stream: DumpStream,
         staging: StagingDatabase,
         choices: ImportChoices,
-        keys: Sequence[str] = (),
+        late: LateStatements,
     ) -> None:
-        """``keys``: what ``keys_of`` has found, if the script could be read beforehand."""
-        self._keys_to_add = list(keys)
+        """``late`` is empty unless the script could be read beforehand."""
+        self._keys_to_add = list(late.keys)
+        self._grants = list(late.grants)
         self._keys_added: set[str] = set()
         self._reader = ScriptReader(stream, self.syntax)
         self._staging = staging
@@ -243,6 +264,7 @@ class PostgresqlDump:
         return ImportStep(sql, place, what, grade)
 
     def _run(self, sql: str, place: SourcePlace) -> None:
+        is_row = self._has_plain_inserts and sql.startswith("INSERT INTO ")
         step = self._step(sql, place)
         if re.match(r'(?i)CREATE\s+SCHEMA\s+"?public"?$', sql):
             sql = "CREATE SCHEMA IF NOT EXISTS public"
@@ -255,7 +277,9 @@ class PostgresqlDump:
             self._staging.query("BEGIN")
         self._staging.are_counts_known &= _WRITES.match(sql) is None
         self._is_in_order |= _ORDERS_ROWS.match(sql) is not None
-        error = self._staging.attempt(sql)
+        if self._has_plain_inserts and _ROUTINE.match(sql):
+            self._staging.loads_as_owners = self._choices.has_owners
+        error = (self._staging.attempt_insert if is_row else self._staging.attempt)(sql)
         if sql.startswith("SELECT pg_catalog.lo_close("):
             self._staging.query("COMMIT")
         if error is not None:
@@ -302,6 +326,9 @@ class PostgresqlDump:
         # One that fails is tried again in its place, and listed with its line.
         self._keys_added.update(sql for sql in self._keys_to_add if not self._staging.attempt(sql))
         self._keys_to_add.clear()
+        for sql in self._grants if self._staging.loads_as_owners else ():
+            self._staging.attempt(sql)
+        self._grants.clear()
         if self._is_in_order and table != self._last_table:
             self._staging.settle()
         self._last_table = table

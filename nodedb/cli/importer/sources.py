@@ -17,7 +17,7 @@ from nodedb.cli.importer.findings import ImportStopped
 from nodedb.cli.importer.mysql import MysqlDump
 from nodedb.cli.importer.mysql_columns import is_read_by_bytes
 from nodedb.cli.importer.mysql_live import LiveMysql
-from nodedb.cli.importer.postgresql import PostgresqlDump, keys_of
+from nodedb.cli.importer.postgresql import LateStatements, PostgresqlDump, late_statements
 from nodedb.cli.importer.sqlite import SqliteSource
 from nodedb.cli.importer.stream import DumpStream
 
@@ -126,8 +126,8 @@ def _read_file(
     if kind == "sqlite":
         SqliteSource(name, staging, choices).read_dump(stream, folder)
     elif kind == "postgresql":
-        keys = _keys_of_file(source, choices) if is_file else []
-        PostgresqlDump(stream, staging, choices, keys).run()
+        late = _late_in_file(source, choices) if is_file else LateStatements()
+        PostgresqlDump(stream, staging, choices, late).run()
     else:
         (MysqlDump if kind == "mysql" else CockroachDump)(stream, staging, choices).run()
 
@@ -142,17 +142,17 @@ def _read_by_program(
     staging: StagingDatabase,
     choices: ImportChoices,
 ) -> None:
-    with script("--section=post-data") as stream:
-        keys = keys_of(stream)
+    with script("--section=pre-data", "--section=post-data") as stream:
+        late = late_statements(stream)
     with script() as stream:
         staging.progress.begin("reading", 0, "B", stream.position)
-        PostgresqlDump(stream, staging, choices, keys).run()
+        PostgresqlDump(stream, staging, choices, late).run()
 
 
-def _keys_of_file(source: str, choices: ImportChoices) -> list[str]:
+def _late_in_file(source: str, choices: ImportChoices) -> LateStatements:
     with open(source, "rb") as file:
         stream = DumpStream(source, file)
         stream.as_text()
         if choices.encoding:
             stream.recode(choices.encoding)
-        return keys_of(stream)
+        return late_statements(stream)

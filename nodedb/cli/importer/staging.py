@@ -11,6 +11,7 @@ import functools
 import hashlib
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from nodedb.cli.address import OWN_PATH
 from nodedb.cli.importer.findings import Grade, ImportFindings, ImportStopped, SourcePlace
 from nodedb.cli.importer.loader import (
     BATCH_BYTES_MAX,
@@ -60,6 +61,8 @@ class StagingDatabase:
         self.name = f"{PREFIX}{clipped_name(name, 40)}_{digest[:8]}"
         self.are_counts_known = True
         """False once a statement of the dump may have written rows by itself."""
+        self.loads_as_owners = False
+        """Whether tables may have functions, which must not run with the importer's rights."""
         self.is_left_behind = False
         self.table_count = 0
         self._lock_key = int(digest[:15], 16)
@@ -74,6 +77,7 @@ class StagingDatabase:
         with contextlib.ExitStack() as stack:
             self._outside = self._connect(self._target.database)
             stack.callback(self._outside.close)
+            self._outside.run(OWN_PATH)
             self._claim()
             stack.callback(self._discard)
             self._outside.run(f"DROP DATABASE IF EXISTS {quoted_name(self.name)} WITH (FORCE)")
@@ -106,6 +110,17 @@ class StagingDatabase:
         """Run a statement and return its error."""
         try:
             patiently(lambda: (client or self._client).run(sql))
+        except SqlFailed as error:
+            return error
+        return None
+
+    def attempt_insert(self, sql: str) -> SqlFailed | None:
+        """Run an INSERT as rows are loaded, and return its error."""
+        if not self.loads_as_owners:
+            return self.attempt(sql)
+        statement = f"COPY ({sql} RETURNING 1) TO STDOUT (AS_OWNER)"
+        try:
+            patiently(lambda: self._client.receive(statement, len))
         except SqlFailed as error:
             return error
         return None
@@ -147,6 +162,7 @@ class StagingDatabase:
     ) -> None:
         """Say where the next rows go; both are SQL, and no columns means all."""
         statement = f"COPY {table} {f'({columns}) ' if columns else ''}FROM STDIN"
+        statement += " (AS_OWNER)" if self.loads_as_owners else ""
         if self._batch is None or self._batch.statement != statement:
             self._send()
             self._batch = LoadBatch(table, statement, locate, hint)
@@ -182,9 +198,13 @@ class StagingDatabase:
         self.progress.begin("counting", len(expected), "", done.__len__)
 
         def compare(table: str, count: int, client: SqlClient) -> None:
-            kind = f"SELECT relkind FROM pg_class WHERE oid = {quoted_text(table)}::regclass"
+            # The dump has chosen the search path, and the table's name needs it.
+            kind = (
+                "SELECT relkind FROM pg_catalog.pg_class "
+                f"WHERE oid OPERATOR(pg_catalog.=) {quoted_text(table)}::pg_catalog.regclass"
+            )
             only = "" if client.run(kind).rows == [["p"]] else "ONLY"
-            sql = f"SELECT count(*) FROM {only} {table}"
+            sql = f"SELECT pg_catalog.count(*) FROM {only} {table}"
             try:
                 found = patiently(lambda: client.run(sql)).rows[0][0]
             except SqlFailed as error:  # Row security may hide rows from their owner too.
@@ -201,9 +221,11 @@ class StagingDatabase:
         self.progress.begin("statistics", 1, "", int)
         self._pool.submit(lambda client: patiently(lambda: client.run("ANALYZE")))
         self._pool.drain()
+        self.query(OWN_PATH)
         self.table_count = len(
             self.query(
-                "SELECT 1 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace "
+                "SELECT 1 FROM pg_catalog.pg_class c "
+                "JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace "
                 "WHERE relkind IN ('r', 'p') AND nspname NOT IN "
                 "('pg_catalog', 'information_schema', 'nodedb_internal')"
             )
