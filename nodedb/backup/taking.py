@@ -15,6 +15,10 @@ Limits and differences: Backups
   begin a new repository.
 * A restore needs only the right to read, and no room in the store, but nothing keeps its backup
   from being pruned then.
+* Restored objects have new OIDs. Values of ``regclass`` and the other ``reg`` types follow, for
+  which the restore's last transaction writes their tables again; those of ``oid`` do not. If a
+  table is too large for that, or partitioned by such a value, the command names it and exits
+  with 1.
 * A pruning that was killed holds up backups for five minutes. Nothing is pruned of a series that a
   backup is adding to.
 * The bucket must exist, have listings that are up to date, and no rule that expires its objects.

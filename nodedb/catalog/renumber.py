@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeVar
 import msgspec
 from msgspec.structs import astuple, replace
 
-from nodedb.storage.row_codec import decode_stored, encode_stored
 from sql.ast.query import StringLiteral, TypeCast
 from sql.catalog.collations import renumbered_reference
 from sql.catalog.descriptor import Column, Index
@@ -117,14 +116,6 @@ class _Renumbering(NamedTuple):
         if isinstance(old, Index) and not self.keeps_entries:
             keys = (replace(key, ordering=renewed_ordering(key.ordering)) for key in old.keys)
             old = replace(old, keys=tuple(keys))
-        if (
-            isinstance(old, Column)
-            and old.missing_value
-            and not self.keeps_entries
-            and holds_search_ids(old)
-        ):
-            form = with_search_ids(old, decode_stored(old.missing_value)[0], self.id_of)
-            old = replace(old, missing_value=encode_stored((form,)))
         changes = {}
         for (name, holds), had in zip(_fields(old.__struct_fields__), astuple(old), strict=True):
             if had and (holds or isinstance(had, _NESTED)):

@@ -23,7 +23,8 @@ from nodedb.catalog.acl import column_acls
 from nodedb.catalog.derived import contents
 from nodedb.catalog.renumber import renumbered
 from nodedb.catalog.saved import STAGING_DATABASE
-from sql.ast.query import Select
+from sql.ast.query import ColumnRef, Select, TypeCast
+from sql.ast.walk import walk
 from sql.catalog.base import SchemaObject, TypeDescriptor
 from sql.catalog.collations import Collation
 from sql.catalog.descriptor import (
@@ -40,7 +41,7 @@ from sql.catalog.descriptor import (
     Table,
     View,
 )
-from sql.catalog.routines import UserCast
+from sql.catalog.routines import UserCast, UserOperator
 from sql.catalog.text_search import DEFAULT_PARSER_ID, TextSearchConfiguration, TextSearchDictionary
 from sql.catalog.trees import tree_needs
 from sql.catalog.user_types import Domain, Range
@@ -56,6 +57,7 @@ from sql.types.locales import PLAIN
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
 
+    from sql.ast.query import Expression
     from sql.catalog.snapshot import CatalogSnapshot, DescriptorT
 
 _STAGING_SCHEMA: Final = "tables"
@@ -209,6 +211,10 @@ class RestoredCatalog:
             known = self._ids[old] = self._allocate()
         return known
 
+    def new_ids(self) -> dict[int, int]:
+        """Return the target's ids by the backup's, after ``descriptors``; of rows' arrays too."""
+        return with_row_arrays(self._ids)
+
     def _moved(self, old: AnyDescriptor) -> AnyDescriptor:
         match old:
             case Database():
@@ -298,6 +304,11 @@ class RestoredCatalog:
         return found
 
 
+def with_row_arrays(ids: Mapping[int, int]) -> dict[int, int]:
+    """Return new ids by old ones, with those that arrays of their rows would have."""
+    return {**ids, **{old + ROW_ARRAY_OFFSET: new + ROW_ARRAY_OFFSET for old, new in ids.items()}}
+
+
 def staging_home(name: str, allocate: Callable[[], int]) -> tuple[Database, Schema]:
     """Return the staging database and its schema; ``name`` tells its restore."""
     database = Database(id=allocate(), name=STAGING_DATABASE, comment=name, allow_connections=False)
@@ -327,19 +338,36 @@ def staged_form(old: AnyDescriptor, late: set[int], allocate: Callable[[], int])
 
 
 def late_indexes(saved: CatalogSnapshot, table: Table, *, is_cautious: bool = False) -> set[int]:
-    """Return the ``index_id`` of those that may run a program; stored casts do not say.
+    """Return the ``index_id`` of those that may run a program; older trees do not always say.
 
     Nor do expressions say whether they need their database's locale, which staging lacks. Who
     ``is_cautious`` gets all that have an expression.
     """
     has_locale = any(each.locale != PLAIN for each in saved.all(Database))
-    is_cautious = is_cautious or has_locale or saved.has_any(UserCast)
+    is_cautious = (
+        is_cautious or has_locale or saved.has_any(UserCast) or saved.has_any(UserOperator)
+    )
     return {
         index.index_id
         for index in table.indexes
         for tree in filter(None, (index.predicate, *(key.expression for key in index.keys)))
-        if is_cautious or any(not isinstance(saved.get(n.on), Enum) for n in tree_needs(tree))
+        if is_cautious
+        or index.is_unbuilt
+        or any(not isinstance(saved.get(n.on), Enum) for n in tree_needs(tree))
+        or _casts_users_type(table, tree)
     }
+
+
+def _casts_users_type(table: Table, tree: Expression) -> bool:
+    """Tell whether a tree casts columns from or to a user's type: the cast may be gone."""
+    own = {column.name for column in table.columns if column.type_oid >= FIRST_USER_ID}
+    return any(
+        cast.type_name.type_id or column.parts[-1] in own
+        for cast in walk(tree)
+        if isinstance(cast, TypeCast)
+        for column in walk(cast.operand)
+        if isinstance(column, ColumnRef)
+    )
 
 
 def staged_objects(target: CatalogSnapshot) -> dict[str, AnyDescriptor]:

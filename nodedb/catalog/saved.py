@@ -1,7 +1,8 @@
 """The catalog as a backup keeps it: descriptors in the encoding of catalog changes, and sequences.
 
 Left out are temporary objects and what will go with them, indexes that are not finished (or never
-will be), and a restore that is under way.
+will be), and a restore that is under way. An index that a restore could not build stays: the next
+one tries again.
 
 Shape: MessagePack of ``[payload of a catalog change, [[sequence id, value, is called], ...]]``, and
 a ``LogBase`` behind that while a log is archived. A format on disk
@@ -75,7 +76,9 @@ def kept(snapshot: CatalogSnapshot) -> CatalogSnapshot:
     ]
     pending = [ObjectAddress("object", number) for number in left_out]
     for table in snapshot.all(Table):
-        unfinished = (index for index in table.indexes if index.state != "public")
+        unfinished = (
+            index for index in table.indexes if index.state != "public" and not index.is_unbuilt
+        )
         pending += (ObjectAddress("index", table.id, index.index_id) for index in unfinished)
     if not pending:
         return snapshot

@@ -110,7 +110,9 @@ def _restore_databases(
         restore.run()
     print(f"restored {visible(', '.join(restore.names))} from {visible(source.outline.name)}")
     print(f"the backup: {describe(reader.manifest)}")
-    return 0
+    for line in restore.faults:
+        print(visible(line))
+    return 1 if restore.faults else 0
 
 
 def _restore_tables(
@@ -140,7 +142,7 @@ def _restore_tables(
         return 0
     as_of = "" if arguments.at else f" as of {source.outline.manifest.taken_at},"
     print(f"{_amount(tables)}{as_of} from {visible(source.outline.name)}")
-    return 1 if report.broken and keys == "check" else 0
+    return 1 if report.faults or (report.broken and keys == "check") else 0
 
 
 def _print_needs(source: RestoreSource, table_ids: set[int]) -> None:

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from nodedb.backup.manifest import BackupSource, TableEntry
     from nodedb.backup.progress import BackupProgress
     from nodedb.cli.sql_client import SqlClient
-    from nodedb.copy.backup_message import RestoreRequest
+    from nodedb.copy.backup_message import RestoreRequest, TablesReport
 
 RETRY_SECONDS: Final = 60.0
 """How long a restore waits for a cluster that has lost its leader, or for its connection."""
@@ -50,6 +50,8 @@ class StagedRestore:
         self._clock = SystemClock()
         self._client: SqlClient | None = None
         self._done_bytes = self._total_bytes = 0
+        self.faults: list[str] = []
+        """What the server has restored in a worse state than it had, a line each."""
 
     def load(self, source: BackupSource, tables: Iterable[TableEntry]) -> None:
         """Send the tables that the server lacks, and compare all. Raises CommandFailed."""
@@ -109,7 +111,7 @@ class StagedRestore:
         from nodedb.copy.backup_message import FinishRestore, encode  # noqa: PLC0415
 
         data = encode(request)
-        attempts = 0
+        attempts, is_last = 0, isinstance(request, FinishRestore)
 
         def send(client: SqlClient) -> None:
             nonlocal attempts
@@ -117,10 +119,11 @@ class StagedRestore:
             try:
                 client.send(REQUEST, [data])
             except SqlFailed as error:
-                is_repeated = attempts > 1 and isinstance(request, FinishRestore)
-                if is_repeated and error.sqlstate == _NOT_BEGUN:
-                    return  # The first attempt has finished it.
-                raise
+                # Else the first attempt has finished it.
+                if not (is_last and attempts > 1 and error.sqlstate == _NOT_BEGUN):
+                    raise
+            if is_last and (report := last_report(client)) is not None:
+                self.faults = report.faults
 
         self._persist(send)
 
@@ -209,6 +212,16 @@ class Restore(StagedRestore):
             # backup are in force.
             if not error.sqlstate.startswith(_NOT_LET_IN):
                 raise
+
+
+def last_report(client: SqlClient) -> TablesReport | None:
+    """Return the report that ends a request, behind any notices of users' functions."""
+    import msgspec  # noqa: PLC0415  only this command
+
+    from nodedb.copy.backup_message import REPORT_NOTICE, TablesReport  # noqa: PLC0415
+
+    told = [notice for notice in client.take_notices() if notice["M"] == REPORT_NOTICE]
+    return msgspec.json.decode(told[-1]["D"], type=TablesReport) if told else None
 
 
 def restore_name(what: str, source: BackupSource) -> str:

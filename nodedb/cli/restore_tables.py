@@ -15,12 +15,13 @@ from nodedb.cli.restore_staged import (
     INTERRUPTED,
     REQUEST,
     StagedRestore,
+    last_report,
     refusable,
     restore_name,
     resumable,
 )
 from nodedb.cli.sql_client import ConnectionFailed, SqlFailed
-from nodedb.copy.backup_message import REPORT_NOTICE, RestoreTables, TablesReport, encode
+from nodedb.copy.backup_message import RestoreTables, TablesReport, encode
 from sql.ast.deparse_names import quote_identifier
 
 if TYPE_CHECKING:
@@ -177,8 +178,7 @@ class TablesRestore(StagedRestore):
             data, request = encode(request), replace(request, is_repeated=True)
             client.run(f"SET lock_timeout = {round(lock_seconds * 1000)}")
             client.send(REQUEST, [data])
-            told = [notice for notice in client.take_notices() if notice["M"] == REPORT_NOTICE]
-            reports.append(msgspec.json.decode(told[-1]["D"], type=TablesReport))
+            reports.extend(filter(None, [last_report(client)]))
 
         self._persist(send)
         return reports[0]
@@ -214,5 +214,6 @@ def report_lines(report: TablesReport, *, is_dry_run: bool) -> Iterator[str]:
         ("warning:", "warning:", report.warnings),
     ):
         yield from (f"{would if is_dry_run else did} {item}" for item in items)
+    yield from report.faults
     for key, why in report.broken:
         yield f"NOT VALID: {_key_text(key)}: {why} When that is mended: {validation(key)}"

@@ -144,7 +144,8 @@ class TablesReport(msgspec.Struct):
     """The answer to a step: JSON in the detail of a notice ``REPORT_NOTICE``.
 
     ``table_ids`` are the backup's, of those whose rows are needed. ``broken`` are the foreign keys
-    that do not hold, with why. The other lists are for people.
+    that do not hold, with why. The other lists are for people; ``faults`` says what has come back
+    in a worse state than it had. A restore of databases tells only those.
     """
 
     table_ids: list[int] = []
@@ -156,6 +157,7 @@ class TablesReport(msgspec.Struct):
     warnings: list[str] = []
     holding: list[KeyName] = []
     broken: list[tuple[KeyName, str]] = []
+    faults: list[str] = []
 
 
 REPORT_NOTICE: Final = "report of the restore"

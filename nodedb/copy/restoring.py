@@ -14,21 +14,28 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from nodedb.catalog import restored_catalog
+from nodedb.catalog.ddl.newer import PINS_VERSION
+from nodedb.catalog.ddl.type_use import map_trees
 from nodedb.catalog.restored_catalog import RestoredCatalog, not_begun, staged_tables
 from nodedb.catalog.saved import decode_saved
 from nodedb.context.api import CopyIn, Result
+from nodedb.context.cluster_version import has_version, require_version
 from nodedb.copy.backup import RESTORE, require_alone
 from nodedb.copy.backup_message import (
+    REPORT_NOTICE,
     REQUEST_BYTES_MAX,
     BeginRestore,
     FinishRestore,
     LoadRows,
     RestoreTables,
+    TablesReport,
     TryRestore,
     decode_request,
     split_rows,
 )
 from nodedb.copy.restore_job import shown_as_job
+from nodedb.copy.restored_indexes import build_indexes, unbuilt_lines
+from nodedb.copy.restored_names import follow_new_ids
 from nodedb.copy.restored_objects import renumber_roles
 from nodedb.copy.restored_rows import with_other_ids
 from nodedb.copy.restoring_tables import restore_tables
@@ -38,7 +45,9 @@ from nodedb.kv.locks import ACCESS_EXCLUSIVE
 from nodedb.storage.long_values import LONG_LENGTH
 from nodedb.transaction_control import committing
 from nodedb.txn.loading import put_long, put_stored
-from sql.catalog.descriptor import Sequence, Table, View
+from sql.ast.query import NO_PINS, Pins
+from sql.catalog.descriptor import Database, Sequence, Table, View
+from sql.catalog.routines import UserCast
 from sql.catalog.row_types import row_type
 from sql.errors import (
     BadCopyFileFormat,
@@ -51,6 +60,8 @@ if TYPE_CHECKING:
     from nodedb.context.context import SessionContext
     from nodedb.copy.backup_message import RestoreRequest
     from nodedb.ddl.ddl_environment import SessionDdlEnvironment
+    from sql.ast.node import Node
+    from sql.catalog.snapshot import CatalogSnapshot
 
 ROWS_PER_SLICE: Final = 500
 """So many rows are decoded and encoded before others get a turn."""
@@ -97,6 +108,8 @@ class _RequestIn(CopyIn):
 
     async def _do(self, request: RestoreRequest) -> None:
         session = self._session
+        if not isinstance(request, LoadRows) and not has_version(session.node, PINS_VERSION):
+            _require_no_pins(session, decode_saved(request.catalog).snapshot)
         match request:
             case BeginRestore():
                 await change_catalog(session, lambda env: _begin(env, request), in_block=True)
@@ -116,6 +129,20 @@ class _RequestIn(CopyIn):
     def fail(self, message: str) -> None:
         """Take the client's refusal to go on."""
         raise QueryCanceled(f"COPY from stdin failed: {message}")
+
+
+def _require_no_pins(session: SessionContext, saved: CatalogSnapshot) -> None:
+    """Refuse (55000) definitions that some node of a cluster being upgraded could not read."""
+
+    def refuse(node: Node) -> Node:
+        if isinstance(node, Pins):
+            require_version(session.node, PINS_VERSION, "a backup with users' casts or operators")
+        return node
+
+    for each in saved.everything():
+        map_trees(each, refuse)
+        if isinstance(each, UserCast) and each.needs_pin:
+            refuse(NO_PINS)
 
 
 def _try(session: SessionContext, request: TryRestore) -> None:
@@ -180,6 +207,7 @@ async def _finish(
     target = overlay.snapshot
     staged = staged_tables(target, request.name)
     if staged is None:
+        _report(session, target, request, [])  # The answer to an earlier attempt may be lost.
         raise not_begun()
     saved = decode_saved(request.catalog)
     plan = RestoredCatalog(saved.snapshot, target, request.databases, overlay.allocate_id)
@@ -193,26 +221,20 @@ async def _finish(
         if isinstance(descriptor, Sequence):
             value = values[descriptor.id]
             await env.begin_sequence(descriptor, value.last_value, is_called=value.is_called)
-    for loaded in staged.values():
-        await _build_indexes(session, env, loaded)
+    loaded = list(staged.values())
+    faults = await follow_new_ids(session, env, loaded, plan.new_ids())
+    await build_indexes(session, env, loaded)
+    _report(session, overlay.snapshot, request, faults)
     overlay.statements.append("RESTORE")
     return "COPY"
 
 
-async def _build_indexes(
-    session: SessionContext, env: SessionDdlEnvironment, loaded: Table
+def _report(
+    session: SessionContext, snapshot: CatalogSnapshot, request: FinishRestore, faults: list[str]
 ) -> None:
-    """Build the indexes that a table was loaded without, in the database of their programs."""
-    table = env.overlay.snapshot.table(loaded.id)
-    assert table is not None, loaded.id
-    filled = {index.index_id for index in loaded.indexes}
-    for index in table.indexes:
-        if index.index_id in filled:
-            continue
-        own, session.database_id = session.database_id, env.overlay.snapshot.database_of(table)
-        try:
-            env.overlay.put(table)  # The session's catalog is made anew with each snapshot.
-            await env.backfill_index(table, index)
-        finally:
-            session.database_id = own
-            env.overlay.put(table)
+    """Tell the client of some faults, and which indexes of the restored databases are invalid."""
+    chosen = request.databases
+    ids = {d.id for d in snapshot.all(Database) if chosen is None or d.name in chosen.values()}
+    tables = (table for table in snapshot.all(Table) if snapshot.database_of(table) in ids)
+    report = TablesReport(faults=[*faults, *unbuilt_lines(snapshot, tables)])
+    session.notice("INFO", "00000", REPORT_NOTICE, msgspec.json.encode(report).decode())

@@ -14,7 +14,9 @@ Limits and differences: Restoring a table
 * Policies, rules, defaults and columns that living tables have lost by CASCADE are only listed.
 * A partition is attached to its live parent under the locks of ATTACH PARTITION, so who uses the
   default partition waits while both are scanned.
-* An index that calls a user's function is built in one transaction, within its memory limit.
+* An index that calls a user's function is built in one transaction, within its memory limit. One
+  that cannot be built stays invalid. A partition whose key cannot be computed, or whose rows no
+  longer fit its bound, comes back as a table by itself. The command names both and exits with 1.
 * If a referenced row is deleted during the restore, or the node dies just as the table appears,
   a foreign key stays NOT VALID; the command says so and exits with 1.
 
@@ -42,24 +44,35 @@ from nodedb.catalog.restored_tables.descriptors import ChosenDescriptors
 from nodedb.catalog.restored_tables.links import as_inherited
 from nodedb.catalog.saved import decode_saved
 from nodedb.copy.backup_message import REPORT_NOTICE, KeyName, TablesReport
+from nodedb.copy.restored_indexes import (
+    build_indexes,
+    fault_text,
+    set_faults,
+    unbuilt_lines,
+)
+from nodedb.copy.restored_names import follow_new_ids
 from nodedb.ddl.ddl import change_catalog
 from nodedb.ddl.ddl_environment import SessionDdlEnvironment
+from nodedb.ddl.owners_work import run_as_owner
 from sql.ast.ddl import AlterTable, ValidateConstraint
 from sql.ast.deparse_names import quote_identifier
 from sql.ast.query import QualifiedName
 from sql.catalog.descriptor import Database, Schema, Sequence, Table, View
+from sql.catalog.hierarchy import ancestor_ids
 from sql.catalog.row_types import layouts_of, row_type
-from sql.errors import ForeignKeyViolation, ObjectNotInPrerequisiteState, SqlError
+from sql.errors import CheckViolation, ObjectNotInPrerequisiteState, SqlError
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Awaitable, Callable, Iterator, Mapping
 
     from nodedb.catalog.claims import Claim
     from nodedb.catalog.restored_tables.links import TableLink
     from nodedb.catalog.saved import SavedCatalog
     from nodedb.context.context import SessionContext
     from nodedb.copy.backup_message import RestoreTables
-    from sql.catalog.descriptor import AnyDescriptor, ForeignKey
+    from sql.binder.bound import BoundExpr
+    from sql.catalog.descriptor import AnyDescriptor, Check, ForeignKey, Index
+    from sql.types.base import Datum
 
 _CHECKED: Final = "checked"
 """The comment of the staging schema once all indexes have their entries."""
@@ -90,8 +103,8 @@ async def restore_tables(session: SessionContext, request: RestoreTables) -> Non
         await session.block.commit()
         try:
             await change_catalog(session, partial(_validate, session, key), in_block=True)
-        except ForeignKeyViolation as error:  # A row has gone since the check.
-            report.broken.append((key, error.detail or error.message))
+        except _EvaluationFailed as failure:  # A row has gone since the check.
+            report.broken.append((key, failure.error.detail or failure.error.message))
     session.notice("INFO", "00000", REPORT_NOTICE, msgspec.json.encode(report).decode())
 
 
@@ -110,7 +123,8 @@ async def _validate(session: SessionContext, key: KeyName, env: SessionDdlEnviro
     if database is not None:
         table = QualifiedName(key.table, key.schema)
         with _in_database(session, database.id):
-            await execute_ddl(AlterTable(table, (ValidateConstraint(key.name),)), env)
+            statement = AlterTable(table, (ValidateConstraint(key.name),))
+            await execute_ddl(statement, _OwnersEnvironment(session, env))
     return "COPY"
 
 
@@ -126,18 +140,76 @@ def _in_database(session: SessionContext, database_id: int) -> Iterator[None]:
         session.forget_catalog()
 
 
-class _LinkingEnvironment(SessionDdlEnvironment):
-    """Leaves the validation of foreign keys for later; without ``locking`` it takes no locks."""
+class _EvaluationFailed(Exception):
+    """A table's rows do not satisfy an expression, or that cannot be computed."""
+
+    def __init__(self, error: SqlError) -> None:
+        super().__init__(error.message)
+        self.error = error
+
+
+class _OwnersEnvironment(SessionDdlEnvironment):
+    """Runs expressions as their tables' owners; without ``locking`` it takes no locks.
+
+    Raises ``_EvaluationFailed``, which the statement does not take for an error of its own.
+    """
 
     def __init__(self, session: SessionContext, locking: SessionDdlEnvironment | None) -> None:
         super().__init__(session, in_block=True)
         self._locking = locking
-        self.unchecked: list[tuple[Table, ForeignKey]] = []
+        self.linked_id = 0
+        """The table that the statement ties to another."""
 
     async def lock(self, claim: Claim) -> None:
         """Take a lock for the statement that this one is a part of."""
         if self._locking is not None:
             await self._locking.lock(claim)
+
+    async def _as_owner(self, table: Table, work: Callable[[], Awaitable[object]]) -> None:
+        if error := await run_as_owner(self._session, table, work):
+            raise _EvaluationFailed(error)
+
+    async def evaluate(self, expression: BoundExpr) -> Datum:
+        """Compute a partition's bound, which may be of a domain."""
+        values, evaluate = [], super().evaluate
+
+        async def work() -> None:
+            values.append(await evaluate(expression))
+
+        await self._as_owner(current(self, self.linked_id), work)
+        return values[-1]
+
+    async def backfill_index(
+        self, table: Table, index: Index, command: str = "CREATE INDEX"
+    ) -> None:
+        """Build an index that a partition's parent has got since the backup."""
+        await self._as_owner(table, partial(super().backfill_index, table, index, command))
+
+    async def validate_check(self, table: Table, check: Check) -> None:
+        """Check rows against a bound. A live default partition's row refuses the statement."""
+        try:
+            await self._as_owner(table, partial(super().validate_check, table, check))
+        except _EvaluationFailed as failure:
+            error = failure.error
+            if not (isinstance(error, CheckViolation) and error.table == table.name):
+                raise
+            snapshot = self.overlay.snapshot
+            if self.linked_id not in (table.id, *ancestor_ids(snapshot, table)):
+                raise error from None
+            outside = CheckViolation(f'a row of "{table.name}" does not fit its bound')
+            raise _EvaluationFailed(outside) from None
+
+    async def validate_foreign_key(self, table: Table, foreign_key: ForeignKey) -> None:
+        """Check rows against a key, whose comparison may use a user's cast."""
+        await self._as_owner(table, partial(super().validate_foreign_key, table, foreign_key))
+
+
+class _LinkingEnvironment(_OwnersEnvironment):
+    """Leaves the validation of foreign keys for later."""
+
+    def __init__(self, session: SessionContext, locking: SessionDdlEnvironment | None) -> None:
+        super().__init__(session, locking)
+        self.unchecked: list[tuple[Table, ForeignKey]] = []
 
     async def validate_foreign_key(self, table: Table, foreign_key: ForeignKey) -> None:
         """Only note it."""
@@ -204,15 +276,24 @@ class _TablesStep:
         schema = self._staging_schema()
         before = env.overlay.mark()
         made = self._put_all(staged)
-        for table in loaded if schema.comment != _CHECKED else ():
-            if table.id in made:
-                await self._build_indexes(table)
+        loaded = [table for table in loaded if table.id in made]
+        if schema.comment != _CHECKED:
+            await build_indexes(self._session, env, loaded)  # Entries name no id, and so they last.
+        else:
+            self._recall_faults(loaded)
+        built = [current(env, table.id) for table in loaded]
+        self._report.faults += unbuilt_lines(env.overlay.snapshot, built)
         with self._undone():
             linking = _LinkingEnvironment(self._session, None)
             await self._link(linking)
             for table, key in linking.unchecked:
                 await self._check_key(current(env, table.id), key)
         env.overlay.rollback(before)
+        for table, found in zip(loaded, built, strict=True):
+            faults = {
+                index.index_id: index.fault if index.is_unbuilt else "" for index in found.indexes
+            }
+            env.overlay.put(replace(table, comment=msgspec.json.encode(faults).decode()))
         env.overlay.put(replace(self._staging_schema(), comment=_CHECKED))
         env.overlay.statements.append("CHECK RESTORE")
 
@@ -221,6 +302,14 @@ class _TablesStep:
         if self._staging_schema().comment != _CHECKED:
             raise not_begun()
         made = self._put_all(staged)
+        loaded = [each for each in staged.values() if isinstance(each, Table) and each.id in made]
+        self._recall_faults(loaded)
+        ids = self._descriptors.new_ids()
+        self._report.faults += await follow_new_ids(self._session, env, loaded, ids)
+        rewritten = [t for t in loaded if current(env, t.id).storage_id != t.storage_id]
+        await build_indexes(self._session, env, rewritten)
+        built = (current(env, table.id) for table in loaded)
+        self._report.faults += unbuilt_lines(env.overlay.snapshot, built)
         linking = _LinkingEnvironment(self._session, env)
         await self._link(linking)
         for table, key in linking.unchecked:
@@ -301,24 +390,31 @@ class _TablesStep:
             )
         self._env.overlay.put(replace(table, columns=columns))
 
-    async def _build_indexes(self, loaded: Table) -> None:
-        """Write the entries that a table was loaded without. They name no id, and so they last."""
-        table = current(self._env, loaded.id)
-        filled = {index.index_id for index in loaded.indexes}
-        with _in_database(self._session, self._env.overlay.snapshot.database_of(table)):
-            for index in table.indexes:
-                if index.index_id not in filled:
-                    await self._env.backfill_index(table, index)
+    def _recall_faults(self, loaded: list[Table]) -> None:
+        """Give indexes the states that the check has noted in their staging tables' comments."""
+        for table in loaded:
+            faults = msgspec.json.decode(table.comment or "{}", type=dict[int, str])
+            set_faults(self._env, table.id, faults)
 
     # Links
 
     async def _link(self, env: _LinkingEnvironment) -> None:
-        choice = self._choice
+        choice, transaction = self._choice, self._session.block.transaction
+        assert transaction is not None
         for link in choice.links:
             is_own = link.table.id in choice.matching.made
-            before, count = env.overlay.mark(), len(env.unchecked)
+            before, rows, count = env.overlay.mark(), transaction.mark(), len(env.unchecked)
             try:
                 await self._make_link(env, link)
+            except _EvaluationFailed as failure:
+                env.overlay.rollback(before)
+                self._session.node.transactions.rollback_to(transaction, rows, release_locks=False)
+                del env.unchecked[count:]
+                self._report.faults.append(
+                    f"DETACHED: {self._link_name(link)} is not restored: "
+                    f"{fault_text(failure.error)}. It is a table by itself. "
+                    "When that is mended: ALTER TABLE ... ATTACH PARTITION"
+                )
             except SqlError as error:
                 if not error.sqlstate.startswith(_DOES_NOT_FIT):
                     raise
@@ -334,6 +430,7 @@ class _TablesStep:
     async def _make_link(self, env: _LinkingEnvironment, link: TableLink) -> None:
         saved = self._saved.snapshot
         database = self._choice.matching.found[saved.database_of(link.table)]
+        env.linked_id = self._descriptors.id_of(link.table.id) if link.key is None else 0
         with _in_database(self._session, database.id):
             await execute_ddl(link.statement, env)
         if link.key is None:
@@ -368,10 +465,9 @@ class _TablesStep:
         assert database is not None
         name = KeyName(database.name, schema.name, table.name, key.name)
         try:
-            with _in_database(self._session, database.id):
-                await self._env.validate_foreign_key(table, key)
-        except ForeignKeyViolation as error:
-            self._report.broken.append((name, error.detail or error.message))
+            await _OwnersEnvironment(self._session, self._env).validate_foreign_key(table, key)
+        except _EvaluationFailed as failure:
+            self._report.broken.append((name, failure.error.detail or failure.error.message))
         else:
             self._report.holding.append(name)
 

@@ -7,8 +7,8 @@ takes them (``nodedb.copy.backup``); what that leaves out is left out.
 Limits and differences: Template databases
 
 * A copy is one transaction, so it must fit ``max_transaction_bytes``.
-* A copy's objects have new OIDs. Columns of ``regclass`` and the other ``reg`` types follow; those
-  of ``oid``, and fields of composite values, do not. Large objects keep their numbers.
+* A copy's objects have new OIDs. Values of ``regclass`` and the other ``reg`` types follow; those
+  of ``oid`` do not. Large objects keep their numbers.
 * An empty template may be copied while it has sessions, and with another locale.
 * ``UPDATE pg_database SET datistemplate = false WHERE datname = 'old'``, as pg_dump writes it, is
   understood in this form only, also for ``datallowconn``.
@@ -17,7 +17,7 @@ Limits and differences: Template databases
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
@@ -25,21 +25,21 @@ from nodedb.book.message import CATALOG_COMMIT
 from nodedb.catalog.claims import Claim, object_resource
 from nodedb.catalog.database_copy import DatabaseCopy
 from nodedb.catalog.derived import contents
+from nodedb.catalog.named_values import NamedValues
 from nodedb.catalog.saved import kept
 from nodedb.context.roles import as_owner_of
+from nodedb.ddl.owners_work import run_as_owner
 from nodedb.execution import admission
 from nodedb.kv.locks import ACCESS_SHARE
 from nodedb.storage.long_values import LONG_LENGTH
-from nodedb.storage.row_codec import decode_stored, encode_stored
 from nodedb.txn.loading import put_long, put_stored
 from nodedb.txn.storage_copy import StorageCopy
 from sql.catalog.descriptor import Sequence, Table
 from sql.errors import InvalidCatalogName
 from sql.planner.tables import table_access
-from sql.types import catalog as types
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Mapping
+    from collections.abc import Awaitable, Callable
 
     from nodedb.catalog.ddl.environment import DdlEnvironment
     from nodedb.context.context import SessionContext
@@ -47,14 +47,6 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import AnyDescriptor, Database
 
 _PAUSE_SECONDS: Final = 0.002
-_NAMING_TYPES: Final = frozenset(
-    (
-        *(types.REGCLASS, types.REGTYPE, types.REGPROC, types.REGPROCEDURE, types.REGOPER),
-        *(types.REGOPERATOR, types.REGNAMESPACE, types.REGCOLLATION, types.REGCONFIG),
-        types.REGDICTIONARY,
-    )
-)
-"""Their values are OIDs of a database's objects."""
 
 
 async def copy_database(
@@ -73,8 +65,11 @@ async def copy_database(
     unfilled = []
     for old, new in pairs:
         if isinstance(old, Table) and isinstance(new, Table):
-            left = await _copy_rows(session, store, old, new, copy)
-            unfilled += [(new, index) for index in new.indexes if index.index_id in left]
+            table = replace(new, columns=NamedValues(old, copy.ids).columns(new))
+            if table != new:
+                env.overlay.put(table)
+            left = await _copy_rows(session, store, old, table, copy)
+            unfilled += [(old, table, index) for index in table.indexes if index.index_id in left]
     # After the snapshot, so that none is behind a value that a row of it has.
     states = await session.node.sequences.read_all(
         [s for s in originals if isinstance(s, Sequence)]
@@ -82,8 +77,10 @@ async def copy_database(
     sequences = (new for _, new in pairs if isinstance(new, Sequence))
     for sequence, (value, is_called) in zip(sequences, states, strict=True):
         await env.begin_sequence(sequence, value, is_called=is_called)
-    for table, index in unfilled:
-        await env.backfill_index(table, index)
+    for original, table, index in unfilled:
+        build = partial(env.backfill_index, table, index)
+        if error := await run_as_owner(session, table, build, original):
+            raise error
 
 
 async def _hold(
@@ -120,35 +117,17 @@ async def _copy_rows(
     """Copy a table's rows; returns the ``index_id`` of the indexes that have no entries yet."""
     transaction = session.block.transaction
     assert transaction is not None
-    naming = {
-        column.position
-        for column in old.visible_columns
-        if (column.type.base.element or column.type).base in _NAMING_TYPES
-    }
-    if not naming:
+    values = NamedValues(old, copy.ids)
+    if not values.positions:
         return await StorageCopy(store, transaction, old, new.storage_id, session.checkpoint).run()
     with as_owner_of(session, new):
         access = table_access(session.catalog(), replace(new, indexes=()))
     scan = store.scan_stored(old)
     while rows := await scan.next_batch():
-        for row in map(partial(_renamed, naming, copy.ids), rows):
+        for row in map(values.row, rows):
             if len(row) > LONG_LENGTH and session.node.transactions.may_write_chunks():
                 await put_long(store, transaction, access, row)
             else:
                 put_stored(transaction, access, [row])
         await session.checkpoint()
-    return [index.index_id for index in new.indexes]
-
-
-def _renamed(positions: set[int], ids: Mapping[int, int], row: bytes) -> bytes:
-    """Return a stored row whose values at some positions name the copy's objects."""
-
-    def changed(form: Any) -> Any:
-        if isinstance(form, list):  # An array: its elements, then its shape.
-            return [list(map(changed, form[0])), *form[1:]]
-        return ids.get(form, form)
-
-    values = enumerate(decode_stored(row))
-    return encode_stored(
-        tuple(changed(value) if at in positions else value for at, value in values)
-    )
+    return [index.index_id for index in new.indexes if not index.is_unbuilt]

@@ -354,7 +354,9 @@ class TableCodec:
         self.encode_clustering = key_codec.encode
         self.decode_clustering = key_codec.decode
         self.decode_clusterings = key_codec.batch_decoder(None)
-        self.indexes = tuple(IndexCodec(table, index) for index in table.indexes)
+        self.indexes = tuple(
+            IndexCodec(table, index) for index in table.indexes if not index.is_unbuilt
+        )
         self.filled_indexes = tuple(index for index in self.indexes if index.is_filled)
         self.has_settled_indexes = all(
             index.is_public and not index.is_deferrable for index in self.indexes

@@ -13,8 +13,9 @@ from msgspec.structs import replace
 from nodedb.catalog.acl import column_acls
 from nodedb.catalog.ddl.rewrite import rename_row
 from nodedb.catalog.ddl.type_use import map_trees
+from nodedb.catalog.derived import contents
 from nodedb.catalog.renumber import renumbered
-from nodedb.catalog.restored_catalog import late_indexes, staged_form, staging_home
+from nodedb.catalog.restored_catalog import late_indexes, staged_form, staging_home, with_row_arrays
 from nodedb.catalog.restored_tables.fitting import moved_labels
 from nodedb.storage.row_codec import decode_stored, encode_stored
 from sql.ast.query import TypeName
@@ -200,6 +201,16 @@ class ChosenDescriptors:
         if old < FIRST_USER_ID:
             return old
         return self._place_of(old)
+
+    def new_ids(self) -> dict[int, int]:
+        """Return what the backup's ids stand for, after ``final``: a live namesake comes first."""
+        ids = dict(self._ids)
+        homes = {self._saved.database_of(table) for table in self._choice.tables}
+        for old in contents(self._saved, *homes):
+            live = self._matching.namesake(old)
+            if live is not None:
+                ids[old.id] = live.id
+        return with_row_arrays(ids)
 
     def _place_of(self, old: int) -> int:
         """Do so for a database or a schema too, whose id may be a low one."""

@@ -1,0 +1,82 @@
+"""Evaluating a table's expressions for a session that is not in the table's database.
+
+A restore and the copy of a template do that. Their own search path means nothing there.
+"""
+
+from __future__ import annotations
+
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Final
+
+from nodedb.context.roles import as_owner_of
+from sql.catalog.descriptor import Database
+from sql.errors import SqlError
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Iterable, Iterator
+
+    from nodedb.context.context import SessionContext
+    from sql.catalog.descriptor import Table
+    from sql.catalog.snapshot import CatalogSnapshot
+
+_DEFAULT_PATH: Final = '"$user", public'
+_OF_THE_CLUSTER: Final = ("08", "40", "53100", "55P03", "57", "58")
+"""Errors that say nothing about an expression: the same command may succeed later."""
+
+
+def _is_lasting(error: SqlError) -> bool:
+    """Tell whether an error would come again. A function may raise any code, and that counts."""
+    return error.routine == "exec_stmt_raise" or not error.sqlstate.startswith(_OF_THE_CLUSTER)
+
+
+async def run_as_owner(
+    session: SessionContext,
+    table: Table,
+    work: Callable[[], Awaitable[object]],
+    original: Table | None = None,
+) -> SqlError | None:
+    """Do what evaluates a table's expressions; returns the error if it fails and was taken back.
+
+    Functions find their helpers along the search path with which the owner would log in to the
+    table's database, or else along that of the database. For a copy, that is the database of
+    its ``original``.
+    """
+    first = None
+    for path in _search_paths(session.catalog().all_databases, original or table):
+        position = session.block.begin_subtransaction()
+        try:
+            with _searching(session, path), as_owner_of(session, table):
+                await work()
+        except SqlError as error:
+            session.block.end_subtransaction(position, keep=False)
+            if not _is_lasting(error):
+                raise
+            first = first or error
+        except BaseException:
+            session.block.end_subtransaction(position, keep=True)  # The caller undoes more.
+            raise
+        else:
+            session.block.end_subtransaction(position, keep=True)
+            return None
+    return first
+
+
+def _search_paths(snapshot: CatalogSnapshot, table: Table) -> Iterable[str]:
+    database, owner = snapshot.get(snapshot.database_of(table)), snapshot.role_by_id(table.owner)
+    assert isinstance(database, Database), table.name
+    paths = [dict(database.settings).get("search_path", _DEFAULT_PATH)]
+    for place in (0, database.id) if owner is not None else ():
+        paths += (
+            value for at, name, value in owner.settings if (at, name) == (place, "search_path")
+        )
+    return dict.fromkeys((paths[-1], paths[0]))
+
+
+@contextmanager
+def _searching(session: SessionContext, path: str) -> Iterator[None]:
+    mark = session.settings.mark()
+    session.settings.set("search_path", path, local=True)
+    try:
+        yield
+    finally:
+        session.settings.rollback_to(mark)
