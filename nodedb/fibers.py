@@ -20,6 +20,7 @@ from greenlet import getcurrent, greenlet
 from nodedb.waiter import Runner, Waiter
 from sql.functions.long_calls import GIVING_UP, TakesLong
 from sql.functions.programs import INDEX_CALLER
+from sql.types.room import ROOM_CHECK
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
@@ -66,6 +67,7 @@ class Fiber(greenlet):
     def run(self) -> None:
         """Run steps for ever."""
         INDEX_CALLER.set(self._index_caller)
+        ROOM_CHECK.set(self._check_room)
         while True:
             assert self.runner is not None
             error: BaseException | None = None
@@ -120,6 +122,10 @@ class Fiber(greenlet):
         """Who waits for what runs here, if that is a connection."""
         return None if self.runner is None else self.runner.client
 
+    def _check_room(self, byte_count: int) -> None:
+        if self.runner is not None and self.runner.check_room is not None:
+            self.runner.check_room(byte_count)
+
     def _index_caller(self, table: Table) -> RoutineCaller:
         """Return who runs the functions of an index for the coroutine that makes its entry.
 
@@ -156,7 +162,7 @@ class FiberRunner(Runner):
     it.
     """
 
-    __slots__ = ("_fiber", "client", "index_caller", "on_pause", "tick_count")
+    __slots__ = ("_fiber", "check_room", "client", "index_caller", "on_pause", "tick_count")
 
     def __init__(
         self,
@@ -168,6 +174,8 @@ class FiberRunner(Runner):
         self.on_pause: Callable[[], Coroutine[Any, None, None]] | None = None
         self.client: WaitingClient | None = None
         self.index_caller: Callable[[Table], RoutineCaller] | None = None
+        self.check_room: Callable[[int], None] | None = None
+        """Holds a value that is computed to its session's limit (``sql.types.room``)."""
         self.tick_count = 0
         """Ticks of ``nodedb.preemption`` since it last waited."""
 

@@ -1,9 +1,9 @@
 """What a session keeps from one statement to the next, and the limit on it (ADR 0100).
 
-Cursors, prepared statements, variables and what a transaction will do at its end all take memory
-that no query's limit covers. Whoever adds to them calls ``grow`` with a guess. When the guesses
-amount to a step, the session's holdings are counted. Nothing is told when it is freed: the next
-count knows. A step is an eighth of the last count, so counting takes linear time in all.
+Cursors, prepared statements, variables, savepoints and what a transaction will do at its end take
+memory that no query's limit covers. Whoever adds to them calls ``grow`` with an estimate. When the
+estimates amount to a step, the session's holdings are counted. Nobody reports what is freed: the
+next count finds that out. A step is an eighth of the last count, so counting takes linear time.
 """
 
 from __future__ import annotations
@@ -24,6 +24,7 @@ BYTES_PER_CHARACTER: Final = 64
 """The tree and the plan of a statement take about so much for each character of its text."""
 ITEM_BYTES: Final = 400
 """A notification, a channel, a variable's value or a large object's descriptor, without text."""
+SAVEPOINT_BYTES: Final = 1024
 LIMIT_BYTES_MIN: Final = 64 << 20
 """A low ``query_memory_limit`` is meant for queries."""
 NODE_SHARE: Final = 8
@@ -64,6 +65,7 @@ def _held(session: SessionContext) -> dict[str, int]:
         "cursors": sum(cursors) - max(cursors, default=0),
         "prepared statements": sum(map(statement_bytes, session.prepared.values())),
         "variables": session.settings.held_bytes(ITEM_BYTES),
+        "savepoints": session.block.depth * SAVEPOINT_BYTES,
         "channels": len(session.channels) * ITEM_BYTES,
         "notifications and other work for the end of the transaction": pending_bytes
         + len(session.block.on_rollback) * ITEM_BYTES,
@@ -80,7 +82,4 @@ def cursor_bytes(portal: Portal) -> int:
 
 def statement_bytes(prepared: PreparedStatement) -> int:
     """Return about how much a prepared statement holds."""
-    span = getattr(prepared.statement, "span", None)
-    # The text of a PREPARE is that of all statements which were sent with it.
-    length = span.end - span.start if prepared.from_sql and span else len(prepared.text)
-    return STATEMENT_BYTES + length * BYTES_PER_CHARACTER
+    return STATEMENT_BYTES + prepared.length * BYTES_PER_CHARACTER

@@ -53,6 +53,7 @@ class PreparedStatement:
         "from_sql",
         "is_shared",
         "is_unplanned",
+        "length",
         "name",
         "names",
         "parameter_types",
@@ -86,6 +87,8 @@ class PreparedStatement:
         self.fixed_parameters = False
         self.names: ProgramNames | None = None
         self.from_sql = False
+        self.length = len(text)
+        """Of the statement alone: the text of a PREPARE is all that was sent with it."""
         self.is_shared = False
         """Other sessions have it too: none may see it while it is being planned."""
         self.is_unplanned = False

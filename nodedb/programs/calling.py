@@ -44,7 +44,7 @@ if TYPE_CHECKING:
     from sql.functions.ddl_event import DdlEvent
     from sql.functions.programs import RoutineCall, RowFields, TriggerCall
     from sql.programs.host import RowReceiver
-    from sql.types.base import Datum, Row
+    from sql.types.base import Datum, Row, SqlType
 
 
 class SessionPrograms:
@@ -133,6 +133,18 @@ class SessionPrograms:
 
         host.refresh()
         host.run(Activation(context, is_volatile=False), run, ())
+
+    def write(self, text: str, types: Sequence[SqlType], rows: Sequence[Row], context: Any) -> None:
+        """Run a statement once for each row of parameters, as a volatile function would."""
+        host = self.host
+
+        def run() -> None:
+            prepared = host.prepare(text, host.parse(text)[0], types)
+            for row in rows:
+                prepared.execute(row)
+
+        host.refresh()
+        host.run(Activation(context, is_volatile=True), run, ())
 
     def fetch(self, name: str, count: int | None, context: Any) -> tuple[RowFields, Sequence[Row]]:
         """Return a cursor's columns, and so many next rows, for a built-in function; 34000."""

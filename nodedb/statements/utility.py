@@ -14,7 +14,7 @@ from nodedb.admin.alter_system import alter_system
 from nodedb.backup.scheduled.settings import check_backup_text
 from nodedb.catalog import acl
 from nodedb.catalog.session_catalog import permission_denied, relation_kind
-from nodedb.context import assignment, roles
+from nodedb.context import assignment, holdings, roles
 from nodedb.context.api import Result, ResultColumn
 from nodedb.context.prepared import Portal, PreparedStatement
 from nodedb.copy import copying
@@ -78,6 +78,7 @@ async def execute_utility(  # one case per statement
         case u.Rollback():
             return await transactions.rollback(session, statement)
         case u.Savepoint():
+            holdings.grow(session, holdings.SAVEPOINT_BYTES)
             session.block.savepoint(statement.name)
             return Result("SAVEPOINT")
         case u.ReleaseSavepoint():
@@ -133,6 +134,7 @@ async def execute_utility(  # one case per statement
             return await copying.copy(session, statement)
         case u.Listen():
             session.check_leader("LISTEN")
+            holdings.grow(session, holdings.ITEM_BYTES)
             session.node.notifications.listen(session, statement.channel)
             return Result("LISTEN")
         case u.Unlisten():
@@ -304,6 +306,8 @@ async def _prepare(session: SessionContext, statement: u.PrepareStatement) -> Re
             await admission.new_context(session, (), None)
             session.block.has_snapshot = True
     prepared.text = session.query_text
+    prepared.length = statement.span.end - statement.span.start
+    holdings.grow(session, holdings.statement_bytes(prepared))
     session.prepared[statement.name] = prepared
     return Result("PREPARE")
 

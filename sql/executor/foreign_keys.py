@@ -38,6 +38,7 @@ from sql.executor.key_lookups import (
 )
 from sql.executor.key_partitions import Key
 from sql.executor.node import BATCH_ROWS, chunks, datum_bytes
+from sql.executor.ruled_actions import act_by_statements, has_rules
 from sql.executor.violations import describe_key
 from sql.functions.trigger_functions import are_identical
 
@@ -431,7 +432,12 @@ class ForeignKeyWork:
         columns = constraint.key.columns
         if next(iter(keys.values())) is None:
             columns = () if action == "cascade" else constraint.key.on_delete_columns or columns
-        check_identity(context.catalog, constraint.child, "update" if columns else "delete")
+        event = "update" if columns else "delete"
+        if constraint.child.rules and has_rules(constraint, event, context):
+            await act_by_statements(constraint, action, keys, columns, context)
+            await check_children(constraint, keys, context)  # A rule may have kept some.
+            return
+        check_identity(context.catalog, constraint.child, event)
         find = partial(self._children, constraint, action, keys, columns, context)
         await self._targets.of_table(constraint.child).cascade(find, frozenset(columns), context)
         if action == "set default":

@@ -14,7 +14,8 @@ Limits and differences: Triggers and rules
   trigger fires. Use ``NEW.id`` there, not ``currval``.
 * Foreign keys are not triggers: ``pg_trigger`` has no ``RI_ConstraintTrigger`` rows to disable one
   by one, and errors in a cascade have no context line for its internal statement.
-* A referential action fires the table's triggers, but ignores its rules.
+* A rule that keeps a referential action from changing a row makes the statement fail (23503).
+  PostgreSQL fails with XX000, or leaves the row without its parent.
 * A role that has grants on single columns only also needs them for the columns of that relation
   which its rules read or write.
 * A SELECT among a rule's actions runs, and its rows are dropped. PostgreSQL sends them in the

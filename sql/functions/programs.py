@@ -127,6 +127,9 @@ class Programs(RoutineCaller, Protocol):
     ) -> None:
         """Run a query that changes nothing for a built-in function, which gets each batch."""
 
+    def write(self, text: str, types: Sequence[SqlType], rows: Sequence[Row], context: Any) -> None:
+        """Run a statement once for each row of parameters, as a volatile function would."""
+
     def fetch(self, name: str, count: int | None, context: Any) -> tuple[RowFields, Sequence[Row]]:
         """Return a cursor's columns, and so many next rows, for a built-in function; 34000."""
 

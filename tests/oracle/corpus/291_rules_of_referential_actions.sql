@@ -1,0 +1,22 @@
+-- A referential action is rewritten by the rules of the referencing table.
+create table parent (a int, b text, primary key (a, b));
+create table child (id int primary key, a int, b text, foreign key (a, b) references parent on delete cascade on update cascade);
+create table orphaned (id int primary key, a int default 9, b text default 'z', foreign key (a, b) references parent on delete set null (b) on update set default);
+create table noted (what text, id int, a int);
+create rule deleted as on delete to child do also insert into noted values ('deleted', old.id, old.a);
+create rule updated as on update to child do also insert into noted values ('updated', new.id, new.a);
+create rule updated as on update to orphaned do also insert into noted values ('orphaned', new.id, new.a);
+insert into parent values (1, 'x'), (2, 'y'), (3, 'y'), (9, 'z');
+insert into child values (1, 1, 'x'), (2, 1, 'x'), (3, 2, 'y'), (4, 3, 'y');
+insert into orphaned values (1, 1, 'x'), (2, 2, 'y');
+delete from parent where a = 1 and b = 'x';
+update parent set a = a + 10 where b = 'y';
+select * from noted order by what, id;
+select * from child order by id;
+select * from orphaned order by id;
+alter table child disable rule deleted;
+delete from parent where a = 12;
+select count(*) from noted;
+select * from child order by id;
+delete from parent where a = 9;
+select * from orphaned order by id;
