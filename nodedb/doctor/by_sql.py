@@ -42,6 +42,9 @@ _INVALID_INDEXES: Final = """
     WHERE NOT i.indisvalid AND c.relkind = 'i' AND NOT EXISTS (
         SELECT FROM pg_stat_progress_create_index p
         WHERE p.relid = i.indrelid OR p.index_relid = i.indexrelid)"""
+_OUTDATED_INDEXES: Final = """
+    SELECT format('%I.%I', schema_name, index_name) AS name, reason
+    FROM nodedb_internal.outdated_indexes"""
 _SEQUENCES: Final = """
     SELECT format('%I.%I', schemaname, sequencename) AS name, data_type::text AS data_type,
            increment_by > 0 AS is_ascending,
@@ -147,6 +150,7 @@ def _database(asker: _Asker, name: str) -> f.ExaminedDatabase:
         found.invalid_indexes = [row["name"] for row in invalid]
         found.sequences = asker.must(_SEQUENCES, f.ExaminedSequence, name)
         found.failing_schedules = asker.must(_SCHEDULES, f.FailingSchedule, name)
+        found.outdated_indexes = asker.must(_OUTDATED_INDEXES, f.OutdatedIndex, name)
     except NotAnswered as error:
         asker.unseen.append(f"database {name}: {error}")
     return found

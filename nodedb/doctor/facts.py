@@ -137,12 +137,20 @@ class FailingSchedule(msgspec.Struct, frozen=True, kw_only=True):
     name: str
 
 
+class OutdatedIndex(msgspec.Struct, frozen=True, kw_only=True):
+    """An index with entries of another version of what ``reason`` names."""
+
+    name: str
+    reason: str
+
+
 class ExaminedDatabase(msgspec.Struct, kw_only=True):
     """Names are quoted for SQL, and have their schemas."""
 
     name: str
     has_tables: bool = False
     invalid_indexes: list[str] = []
+    outdated_indexes: list[OutdatedIndex] = []
     sequences: list[ExaminedSequence] = []
     failing_schedules: list[FailingSchedule] = []
 

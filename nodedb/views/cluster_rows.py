@@ -49,6 +49,7 @@ _FOR_EVERYBODY: Final = (
     "schedules",
     "schedule_history",
     "collections",
+    "outdated_indexes",
     "lock_waits",
     "statements",
 )
@@ -415,6 +416,7 @@ def kill_connection(session: SessionContext, address: str) -> Result:
 
 _ROWS: Final[dict[str, Callable[[Any], list[Row]]]] = {
     "collections": object_rows.collection_rows,
+    "outdated_indexes": object_rows.outdated_index_rows,
     "routing": _routing,
     "schema_version": _schema_version,
     "nodes": _nodes,

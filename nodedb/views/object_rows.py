@@ -17,6 +17,7 @@ from nodedb.txn import run_records
 from sql.catalog.collections import collection_created_at
 from sql.catalog.descriptor import Database, Schema, Table
 from sql.catalog.schedules import CronSchedule
+from sql.catalog.unicode_keys import outdated_by
 from sql.errors import InsufficientPrivilege, UndefinedObject, WrongObjectType
 from sql.functions.reg import RegResolver
 
@@ -153,6 +154,20 @@ def collection_rows(session: SessionContext) -> list[Row]:
         (table.name, acl.role_name(snapshot, table.owner), created_at, schemas[table.schema_id])
         for table in snapshot.all(Table)
         if table.schema_id in schemas and (created_at := collection_created_at(table)) is not None
+    )
+
+
+def outdated_index_rows(session: SessionContext) -> list[Row]:
+    """Return the indexes of the session's database that REINDEX DATABASE would build again."""
+    catalog = session.catalog()
+    snapshot = catalog.snapshot
+    schemas = {s.id: s.name for s in snapshot.all(Schema) if s.database_id == session.database_id}
+    return sorted(
+        (schemas[table.schema_id], index.name, reason)
+        for table in snapshot.all(Table)
+        if table.schema_id in schemas
+        for index in table.indexes
+        if (reason := outdated_by(catalog, table, index))
     )
 
 

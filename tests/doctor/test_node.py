@@ -27,6 +27,7 @@ from tests.doctor.practice import (
 )
 from tests.lib.cluster_process import http, query
 from tests.lib.node_process import NODEDB, NodeProcess, running
+from tests.lib.releases import unpack
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -123,6 +124,39 @@ def test_an_index_whose_build_has_failed(node: NodeProcess, doctor: Doctor) -> N
     commands = [line for line in run_doctor("--url", url(node))[1].splitlines() if "$ é" in line]
     assert not [line for line in commands if line.startswith("    $ é")], "a name is no command"
     doctor.mends(finding)
+
+
+@causes("index-outdated")
+@pytest.mark.slow
+def test_indexes_of_a_release_that_took_unicode_from_its_interpreter(
+    tmp_path: Path, doctor: Doctor
+) -> None:
+    with contextlib.ExitStack() as stack:
+        node = NodeProcess(tmp_path / "store")
+        stack.callback(node.kill)
+        node.environment = unpack("4457c64", tmp_path / "release")
+        query(
+            node.start(),
+            "CREATE EXTENSION citext; CREATE EXTENSION pg_trgm;"
+            "CREATE TABLE w (id int PRIMARY KEY, name text, mail citext);"
+            "CREATE INDEX capitals ON w (upper(name));"
+            "CREATE INDEX mails ON w (mail);"
+            "CREATE INDEX trigrams ON w USING gin (name gin_trgm_ops);"
+            "CREATE INDEX words ON w USING gin (to_tsvector('dutch', name));"
+            "CREATE INDEX wordy ON w (id) WHERE name ~ '[[:alpha:]]';"
+            "CREATE INDEX plain ON w (name, (id + 1), substring(name, 1, 2)) WHERE name LIKE 'a%'",
+        )
+        assert node.stop() == 0
+        node.environment = {}
+        query(node.start(), "CREATE INDEX recent ON w (lower(name))")
+        listing = "SELECT index_name FROM nodedb_internal.outdated_indexes"
+        names = [name for (name,) in query(node, listing)]
+        assert names == ["capitals", "mails", "trigrams", "words", "wordy"]
+        finding = doctor.at("--url", url(node)).names("index-outdated", "public.capitals")
+        shell(finding["command"])
+        assert len(query(node, listing)) == len(names) - 1
+        query(node, "REINDEX DATABASE nodedb")
+        doctor.misses("index-outdated")
 
 
 @causes("sequence-runs-out")

@@ -77,6 +77,21 @@ def test_regular_expressions_know_only_ascii_under_c(connection: psycopg.Connect
         assert connection.execute(text.format(collation)).fetchall() == [row]
 
 
+def test_no_new_index_is_outdated(connection: psycopg.Connection) -> None:
+    connection.execute(
+        "CREATE EXTENSION citext;"
+        "CREATE TABLE w (mail citext UNIQUE, name text, EXCLUDE (lower(name) WITH =));"
+        "CREATE TABLE copied (LIKE w INCLUDING ALL);"
+        "CREATE TABLE parted (id int, name text) PARTITION BY LIST (id);"
+        "CREATE INDEX ON parted (upper(name));"
+        "CREATE TABLE part PARTITION OF parted DEFAULT;"
+        "CREATE INDEX ON part (name);"
+        "ALTER TABLE parted ALTER name TYPE citext"
+    )
+    connection.execute("CREATE INDEX CONCURRENTLY ON w (initcap(name))")
+    assert connection.execute("TABLE nodedb_internal.outdated_indexes").fetchall() == []
+
+
 def test_no_function_knows_what_only_the_interpreter_does() -> None:
     """This makes any interpreter a later one, by taking characters out of our table."""
     command = [sys.executable, "-m", "tests.e2e.test_unicode"]

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from nodedb.catalog.ddl.key_collations import ordered_index
+from nodedb.catalog.ddl.key_collations import ordered_index, with_unicode_version
 from nodedb.catalog.ddl.names import choose_name
 from nodedb.catalog.ddl.objects import is_relation_name_taken, split_name
 from nodedb.catalog.ddl.system_names import SYSTEM_COLUMNS
@@ -138,7 +138,7 @@ class TableEditor:
 
     def add_index(self, index: Index, *, fill: bool = True) -> None:
         """Add an index under the table's next index id, with entries for the rows there are."""
-        index = ordered_index(self.env, self.table, index)
+        index = with_unicode_version(self.env, ordered_index(self.env, self.table, index))
         self.change(
             indexes=(*self.table.indexes, index), next_index_id=self.table.next_index_id + 1
         )
@@ -148,6 +148,7 @@ class TableEditor:
     def rebuild_index(self, old: Index, new: Index) -> None:
         """Replace an index by one whose entries look different."""
         new = msgspec.structs.replace(new, index_id=self.table.next_index_id)
+        new = with_unicode_version(self.env, new)
         self.change(
             indexes=tuple(new if index is old else index for index in self.table.indexes),
             next_index_id=self.table.next_index_id + 1,

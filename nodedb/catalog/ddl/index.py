@@ -19,7 +19,12 @@ from nodedb.catalog.ddl.index_classes import (
     index_options,
     with_class,
 )
-from nodedb.catalog.ddl.key_collations import ordered_index, with_collation, without_clauses
+from nodedb.catalog.ddl.key_collations import (
+    ordered_index,
+    with_collation,
+    with_unicode_version,
+    without_clauses,
+)
 from nodedb.catalog.ddl.names import index_column_names, join_column_names
 from nodedb.catalog.ddl.objects import (
     find_any,
@@ -37,9 +42,9 @@ from sql.ast.query import ColumnRef, Expression
 from sql.binder.scope import SYSTEM_COLUMNS
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Column, Index, IndexKey, Schema, Table
-from sql.catalog.key_orders import is_outdated
 from sql.catalog.partitioned_indexes import all_indexes, partitions_of
 from sql.catalog.snapshot import IndexPlace
+from sql.catalog.unicode_keys import outdated_by
 from sql.errors import (
     ActiveSqlTransaction,
     DuplicateTable,
@@ -207,7 +212,7 @@ def _made_up_name(editor: TableEditor, statement: CreateIndex) -> str:
 async def reindex(env: DdlEnvironment, statement: Reindex) -> str:
     """REINDEX: indexes are made anew for tables and indexes.
 
-    Of schemas and databases only those that a new version of a collation has outdated.
+    Of schemas and databases only those that another collation or Unicode version has made.
     """
     name = statement.name
     kind = statement.kind.lower()
@@ -218,7 +223,7 @@ async def reindex(env: DdlEnvironment, statement: Reindex) -> str:
         schema = env.overlay.snapshot.get(schema_id)
         if isinstance(schema, Schema):
             require_owner(env, schema)
-        await _renew_orderings(env, {schema_id})
+        await _renew_outdated(env, {schema_id})
         return "REINDEX"
     if kind in ("database", "system"):
         if name.name and name.name != env.catalog.database_name:
@@ -227,7 +232,7 @@ async def reindex(env: DdlEnvironment, statement: Reindex) -> str:
         assert database is not None
         require_owner(env, database)
         schemas = (s.id for s in env.overlay.snapshot.all(Schema) if s.database_id == database.id)
-        await _renew_orderings(env, set(schemas) if kind == "database" else set())
+        await _renew_outdated(env, set(schemas) if kind == "database" else set())
         return "REINDEX"
     found = find_any(env, name)
     if found is None:
@@ -255,10 +260,10 @@ async def reindex(env: DdlEnvironment, statement: Reindex) -> str:
     return "REINDEX"
 
 
-async def _renew_orderings(env: DdlEnvironment, schema_ids: set[int]) -> None:
-    """Make the indexes anew that another version of their collation has ordered."""
+async def _renew_outdated(env: DdlEnvironment, schema_ids: set[int]) -> None:
+    """Make the indexes anew that have entries of another version of a collation or of Unicode."""
     for table in list(env.overlay.snapshot.all(Table)):
-        oids = {index.id for index in table.indexes if any(map(is_outdated, index.keys))}
+        oids = {index.id for index in table.indexes if outdated_by(env.catalog, table, index)}
         if oids and table.schema_id in schema_ids:
             await _rebuild(env, table.id, oids, "REINDEX", is_all=False)
 
@@ -277,7 +282,7 @@ async def _rebuild(
         return
     for index in [index for index in table.indexes if index.id in oids]:
         fresh = msgspec.structs.replace(index, index_id=table.next_index_id, state="public")
-        fresh = ordered_index(env, table, fresh)
+        fresh = with_unicode_version(env, ordered_index(env, table, fresh))
         new = msgspec.structs.replace(
             table,
             next_index_id=table.next_index_id + 1,

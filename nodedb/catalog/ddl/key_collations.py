@@ -16,9 +16,11 @@ from sql.binder.statement import derived_collation
 from sql.catalog.collations import locale_of
 from sql.catalog.key_orders import column_equality
 from sql.catalog.row_types import attributes_of, layouts_of
+from sql.catalog.unicode_keys import PINNED_UNICODE_VERSION
 from sql.errors import FeatureNotSupported
 from sql.functions.collated import collatable, collation_of_type, indeterminate
 from sql.indexes.classes import key_type
+from sql.types import unicode
 from sql.types.catalog import known_type
 from sql.types.collated import CollationKey, ordering_of
 from sql.types.domains import type_collation
@@ -106,6 +108,12 @@ def ordered_index(env: DdlEnvironment, table: Table, index: Index) -> Index:
         return index
     keys = (ordered_key(env, table, key, is_sorted=index.method == "btree") for key in index.keys)
     return replace(index, keys=tuple(keys))
+
+
+def with_unicode_version(env: DdlEnvironment, index: Index) -> Index:
+    """Return an index that is about to get all its entries; an older node may still add its own."""
+    is_pinned = env.has_version(PINNED_UNICODE_VERSION)
+    return replace(index, unicode_version=unicode.VERSION if is_pinned else 0)
 
 
 def _hidden_collation(env: DdlEnvironment, sql_type: SqlType) -> str:

@@ -302,6 +302,7 @@ INTERNAL_VIEWS: Final[dict[str, Columns]] = {
         ("message", TEXT),
         ("node_id", INT8),
     ),
+    "outdated_indexes": (("schema_name", TEXT), ("index_name", TEXT), ("reason", TEXT)),
 }
 """By name; the order gives the OIDs, so new views come last."""
 

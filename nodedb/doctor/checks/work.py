@@ -10,6 +10,7 @@ from nodedb.doctor.facts import ClusterFacts
 from nodedb.doctor.findings import CheckList, DoctorFinding, FindingWeight, time_words
 from nodedb.doctor.mends import identifier, literal, sql_command
 from nodedb.feed.lsn import timestamp_of
+from sql.catalog.unicode_keys import PINNED_UNICODE_VERSION
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -136,6 +137,28 @@ def index_invalid(
                 f"index {name} in database {database.name} is invalid: no query uses it",
                 "Drop it, mend what made its build fail, and create it again.",
                 sql_command(facts, f"DROP INDEX {name}", database=database.name),
+            )
+
+
+@CHECKS.add
+def index_outdated(
+    cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
+) -> Iterator[DoctorFinding]:
+    """Find an index whose entries another version of a collation or of Unicode may have made."""
+    for database in cluster.databases:
+        for index in database.outdated_indexes:
+            action = "Build it again; writers of its table wait meanwhile."
+            if index.reason == "collation":
+                fault = "is in the order of another version of its collation: writes fail"
+            else:
+                fault = "may miss rows: an earlier release has classed characters otherwise"
+                if 0 < cluster.cluster_version < PINNED_UNICODE_VERSION:
+                    action = f"Raise the cluster version first. {action}"
+            yield DoctorFinding(
+                FindingWeight.WARNING,
+                f"index {index.name} in database {database.name} {fault}",
+                action,
+                sql_command(facts, f"REINDEX INDEX {index.name}", database=database.name),
             )
 
 
