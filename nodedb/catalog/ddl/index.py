@@ -212,7 +212,7 @@ def _made_up_name(editor: TableEditor, statement: CreateIndex) -> str:
 async def reindex(env: DdlEnvironment, statement: Reindex) -> str:
     """REINDEX: indexes are made anew for tables and indexes.
 
-    Of schemas and databases only those that another collation or Unicode version has made.
+    Of schemas and databases only those that are outdated, or that a restore could not build.
     """
     name = statement.name
     kind = statement.kind.lower()
@@ -261,9 +261,9 @@ async def reindex(env: DdlEnvironment, statement: Reindex) -> str:
 
 
 async def _renew_outdated(env: DdlEnvironment, schema_ids: set[int]) -> None:
-    """Make the indexes anew that have entries of another version of a collation or of Unicode."""
+    """Make the indexes anew that are outdated, or that a restore has left without entries."""
     for table in list(env.overlay.snapshot.all(Table)):
-        oids = {index.id for index in table.indexes if outdated_by(env.catalog, table, index)}
+        oids = {i.id for i in table.indexes if i.is_unbuilt or outdated_by(env.catalog, table, i)}
         if oids and table.schema_id in schema_ids:
             await _rebuild(env, table.id, oids, "REINDEX", is_all=False)
 
