@@ -158,7 +158,7 @@ def collection_rows(session: SessionContext) -> list[Row]:
 
 
 def outdated_index_rows(session: SessionContext) -> list[Row]:
-    """Return the indexes of the session's database whose entries may be outdated, with the reason."""
+    """Return the indexes of the session's database whose entries may be outdated, and why."""
     catalog = session.catalog()
     snapshot = catalog.snapshot
     schemas = {s.id: s.name for s in snapshot.all(Schema) if s.database_id == session.database_id}
