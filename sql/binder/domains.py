@@ -12,7 +12,7 @@ from sql.binder.bound import BoundExpr, Const
 from sql.binder.coerce import coerce
 from sql.binder.dispatch import bind
 from sql.binder.scope import Scope
-from sql.catalog.user_types import Domain
+from sql.catalog.standard_domains import domain_of
 
 if TYPE_CHECKING:
     from sql.binder.state import BindState
@@ -21,8 +21,8 @@ if TYPE_CHECKING:
 
 def type_default(state: BindState, sql_type: SqlType, typmod: int) -> BoundExpr:
     """Bind the default of a type: a domain's own, else NULL, which a domain may refuse."""
-    domain = state.catalog.snapshot.get(sql_type.oid) if sql_type.kind == "d" else None
-    if not isinstance(domain, Domain):
+    domain = domain_of(state.catalog.snapshot, sql_type.oid) if sql_type.kind == "d" else None
+    if domain is None:
         return Const(None, sql_type, typmod)
     if domain.default is None:
         return coerce(state, Const(None, sql_type.base), sql_type, "assignment")

@@ -21,6 +21,7 @@ from sql.binder.user_routines import (
     own_operators,
     type_of,
 )
+from sql.binder.xmin_order import with_checked_bound
 from sql.catalog.routines import UserOperator
 from sql.errors import (
     AmbiguousFunction,
@@ -207,7 +208,9 @@ def call_operator(
     if folded is not None:
         return replace(folded, span=span) if left is None else folded
     call = CallExpr(function, args, result, operator, span=span)
-    return with_page_bound(state, call) if operator.right is TID else call
+    if state.recorder is not None:
+        return call
+    return with_page_bound(call) if operator.right is TID else with_checked_bound(call)
 
 
 def polymorphic_signature(

@@ -10,7 +10,6 @@ from sql.types.catalog import BOOL
 
 if TYPE_CHECKING:
     from sql.binder.bound import BoundExpr
-    from sql.binder.state import BindState
 
 _FLIPPED: Final = {"<": ">", "<=": ">=", ">": "<", ">=": "<="}
 
@@ -21,9 +20,9 @@ def _is_any_ctid(expression: BoundExpr) -> bool:
     )
 
 
-def with_page_bound(state: BindState, call: CallExpr) -> CallExpr:
+def with_page_bound(call: CallExpr) -> CallExpr:
     """Return an operator's call; ``ctid < bound`` and its kin as a call that knows of pages."""
-    if state.recorder is not None or call.operator is None or len(call.args) != 2:
+    if call.operator is None or len(call.args) != 2:
         return call
     (left, right), comparison = call.args, call.operator.comparison
     if comparison not in calls.BOUNDED or _is_any_ctid(left) == _is_any_ctid(right):

@@ -55,11 +55,10 @@ from sql.binder.bound import (
     SubqueryExpr,
 )
 from sql.binder.operators import EQUALS, make_operator
-from sql.binder.page_bounds import with_page_bound
 from sql.binder.state import note_column, var_of
 from sql.binder.targets import TargetEntry
 from sql.binder.tree import called_function, expression_key, walk
-from sql.binder.xmin_order import refuse_as_sort_key, with_checked_bound
+from sql.binder.xmin_order import refuse_as_sort_key
 from sql.errors import FeatureNotSupported
 from sql.functions import system_columns as calls
 from sql.span import NO_SPAN
@@ -230,7 +229,6 @@ def by_keys(state: BindState, condition: BoundExpr) -> BoundExpr:
         operands = tuple([by_keys(state, each) for each in condition.operands])
         found = None if operands == condition.operands else replace(condition, operands=operands)
     elif type(condition) is CallExpr and len(condition.args) == 2:
-        condition = with_checked_bound(with_page_bound(state, condition))
         if condition.function in _BOUNDED:
             found = _bounded(state, condition, _BOUNDED[condition.function])
         elif condition.operator is not None and condition.operator.comparison == "=":

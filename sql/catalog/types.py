@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from sql.ast.query import TypeName
 from sql.catalog.descriptor import PG_CATALOG_ID
 from sql.catalog.row_types import RowRelation, row_type
+from sql.catalog.standard_domains import standard_domain
 from sql.types.catalog import type_by_name, type_by_oid
 
 if TYPE_CHECKING:
@@ -70,6 +71,8 @@ def _named(catalog: Catalog, name: str, schema: str) -> SqlType | None:
     for schema_id in (catalog.schema_id(schema),) if schema else catalog.search_path_ids():
         if own is not None and own.schema_id == schema_id:
             break
+        if (standard := standard_domain(schema_id, name)) is not None:
+            return standard.type
         relation = None if schema_id is None else catalog.relation_in(schema_id, name)
         if isinstance(relation, RowRelation):
             return row_type(relation)

@@ -16,7 +16,8 @@ Limits and differences: Domains, composite types and ranges
 * A parameter of a domain is checked where the statement uses it, not at Bind.
 * A table's whole row cannot be an index key, and a view that has it keeps the table's columns from
   being dropped.
-* The domains of ``information_schema`` do not exist as types.
+* The columns of ``information_schema``'s views have the base types of its domains, as drivers see
+  them in PostgreSQL too. The domains themselves cannot be altered or dropped.
 * A value of type ``record`` can be cast to a composite type whatever made it; fields of another
   type convert through their text.
 * ``*<`` and its kin order by the fields' binary format.
@@ -26,8 +27,6 @@ Limits and differences: Domains, composite types and ranges
 * Filters and aggregates on a table with a composite column run at the node of the session, not
   where the rows are.
 * The rows of a cursor ``WITH HOLD`` keep the attributes that they had when it was filled.
-* A stored expression that names a field as ``field(row)`` may not follow ``RENAME ATTRIBUTE``:
-  write ``(row).field``.
 """
 
 from collections.abc import Iterable, Iterator

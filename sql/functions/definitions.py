@@ -23,6 +23,7 @@ from sql.catalog.descriptor import ForeignKey, Index, IndexKey, Table, View
 from sql.catalog.extensions import Extension
 from sql.catalog.hash_classes import HashClass
 from sql.catalog.partitioned_indexes import all_indexes, find_index
+from sql.catalog.standard_domains import standard_domain_of_check
 from sql.catalog.user_types import Domain
 from sql.functions.context import ExecutionContext
 from sql.functions.hash_classes import class_name
@@ -96,7 +97,7 @@ def _exclusion(context: ExecutionContext, table: Table, index: Index, *, pretty:
 
 @implements("pg_get_constraintdef(oid)", "pg_get_constraintdef(oid,bool)", context=True)
 def _constraint_definition(context: ExecutionContext, oid: int, pretty: bool = False) -> str | None:  # noqa: FBT001, FBT002
-    owner = context.catalog.snapshot.owner_of_part(oid)
+    owner = context.catalog.snapshot.owner_of_part(oid) or standard_domain_of_check(oid)
     if not isinstance(owner, Table | Domain):
         return None
     for check in owner.checks:

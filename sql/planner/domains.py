@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from sql.binder.bound import OutputColumn
 from sql.binder.statement import bind_expression
+from sql.catalog.standard_domains import domain_of
 from sql.catalog.user_types import Domain
 from sql.errors import CheckViolation, FeatureNotSupported, NotNullViolation, UndefinedObject
 from sql.functions.context import ExecutionContext
@@ -32,10 +33,10 @@ def compile_domain(catalog: Catalog, sql_type: SqlType) -> ValueCheck:
     The constraints of the domains below it come first, each one's in the order of their names.
     """
     chain: list[Domain] = []
-    found = catalog.snapshot.get(sql_type.oid)
-    while isinstance(found, Domain):
+    found = domain_of(catalog.snapshot, sql_type.oid)
+    while found is not None:
         chain.append(found)
-        found = catalog.snapshot.get(found.base_oid)
+        found = domain_of(catalog.snapshot, found.base_oid)
     if not chain:
         raise UndefinedObject(f"type {sql_type.display_name} does not exist")
     not_null = any(domain.not_null for domain in chain)

@@ -94,7 +94,7 @@ def test_what_depends_on_the_order_of_xmin_is_refused(node: NodeProcess) -> None
     with node.connect() as connection:
         for tail in (
             "WHERE xmin::text::bigint >= 1000",
-            "WHERE 100 > age(xmin)",
+            "WHERE 100 > age(xmin) OR random() < 0",
             "ORDER BY age(xmin)",
             "ORDER BY xmin::text::bigint DESC",
         ):

@@ -29,7 +29,7 @@ from nodedb.catalog.ddl.rewrite import columns_in, has_whole_row
 from nodedb.catalog.ddl.sequence import change_sequence
 from sql.ast.query import NullLiteral
 from sql.catalog.descriptor import Sequence
-from sql.catalog.user_types import Domain
+from sql.catalog.standard_domains import domain_of
 from sql.errors import (
     DuplicateColumn,
     FeatureNotSupported,
@@ -55,6 +55,7 @@ if TYPE_CHECKING:
     )
     from sql.ast.query import Expression
     from sql.catalog.descriptor import Column, Table
+    from sql.catalog.user_types import Domain
 
 
 async def add(family: Family, action: AddColumn) -> list[TableConstraint]:
@@ -95,10 +96,10 @@ async def add(family: Family, action: AddColumn) -> list[TableConstraint]:
 def _domains_of(env: DdlEnvironment, column: Column) -> list[Domain]:
     """Return a column's domain, and those below it."""
     domains = []
-    found = env.overlay.snapshot.get(column.type_oid)
-    while isinstance(found, Domain):
+    found = domain_of(env.overlay.snapshot, column.type_oid)
+    while found is not None:
         domains.append(found)
-        found = env.overlay.snapshot.get(found.base_oid)
+        found = domain_of(env.overlay.snapshot, found.base_oid)
     return domains
 
 

@@ -29,6 +29,7 @@ from sql.ast.ddl import (
 from sql.ast.query import NullLiteral, TypeName
 from sql.ast.user_types import AlterDomain, CreateDomain
 from sql.catalog.descriptor import Check, Column
+from sql.catalog.standard_domains import domain_of
 from sql.catalog.user_types import Domain
 from sql.errors import (
     CheckViolation,
@@ -64,7 +65,7 @@ async def create_domain(env: DdlEnvironment, statement: CreateDomain) -> None:
     if (base.element or base).kind == "p":
         shown = written_type(statement.type_name)
         raise DatatypeMismatch(f'"{shown}" is not a valid base type for a domain')
-    parent = env.overlay.snapshot.get(base.oid)
+    parent = domain_of(env.overlay.snapshot, base.oid)
     domain = Domain(
         array_id=env.overlay.allocate_id(),
         id=env.overlay.allocate_id(),
@@ -75,7 +76,7 @@ async def create_domain(env: DdlEnvironment, statement: CreateDomain) -> None:
         base_oid=base.oid,
         typmod=typmod,
         collation=check_collation(env, statement.collation, base),
-        default=parent.default if isinstance(parent, Domain) else None,
+        default=None if parent is None else parent.default,
     )
     env.overlay.put(_constrained(env, domain, statement.constraints))
 

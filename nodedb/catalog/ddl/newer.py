@@ -15,6 +15,7 @@ from sql.catalog.hash_classes import HashClass
 from sql.catalog.large_objects import STORE_SCHEMA
 from sql.catalog.publications import Publication
 from sql.catalog.routines import Routine
+from sql.catalog.standard_domains import standard_domain_with
 from sql.catalog.table_methods import TableMethod
 from sql.catalog.text_search import TextSearchObject
 from sql.catalog.user_types import BaseType
@@ -37,6 +38,8 @@ TOOLS_VERSION: Final = 9
 """The one of templates, access methods, large objects, publications, slots and foreign data."""
 PINS_VERSION: Final = 10
 """The one from which stored expressions have pins. Below it they are stored without."""
+STANDARD_DOMAINS_VERSION: Final = 10
+"""The one of the domains of information_schema."""
 _OLDER_COLLATIONS: Final = (
     "",
     "default",
@@ -147,6 +150,14 @@ def tool_feature(descriptor: AnyDescriptor | None) -> str:
     if isinstance(descriptor, Database) and descriptor.template_mark is not None:
         return "IS_TEMPLATE"
     return "" if descriptor is None else _TOOL_KINDS.get(type(descriptor), "")
+
+
+def standard_domain_feature(descriptor: AnyDescriptor | None) -> str:
+    """Name what in a definition needs ``STANDARD_DOMAINS_VERSION``, "" if nothing does."""
+    for need in () if descriptor is None else descriptor.needs():
+        if (domain := standard_domain_with(need.on)) is not None:
+            return f"type {domain.type.display_name}"
+    return ""
 
 
 def _has_locale(part: object) -> bool:

@@ -10,7 +10,7 @@ Limits and differences: Programs in the catalogs
   that the view reads and the origins of its columns, but no expressions; that of a rule is empty.
 * Shown definitions: Implicit casts are not spelled out in grouped or DISTINCT queries, arguments of
   aggregates, sort keys, and operations on constants. The meaning is the same.
-* ON CONFLICT in a rule or body: The collation and operator class of a key are not kept.
+* ON CONFLICT in a rule or body: The operator class of a key is not kept.
 * ``pg_trigger``: The four internal triggers of a foreign key are listed, and show whether it is
   disabled. Deferrable unique constraints have none.
 * ``pg_language``: ``plpython3u`` is there without its extension, and has no handler: ``\dL`` lists

@@ -22,6 +22,7 @@ from sql.catalog.descriptor import (
     View,
 )
 from sql.catalog.large_objects import STORE_SCHEMA
+from sql.catalog.standard_domains import STANDARD_DOMAINS
 from sql.catalog.system_oids import catalog_of
 from sql.types.array import ArrayValue
 
@@ -106,8 +107,9 @@ class CatalogView:
         return *self.tables, *self.views
 
     def defined(self, kind: type[DescriptorT]) -> list[DescriptorT]:
-        """Return the definitions of a class."""
-        return [each for each in self.definitions if isinstance(each, kind)]
+        """Return the definitions of a class, with the domains that are built in."""
+        found = self.definitions if self.is_part else (*STANDARD_DOMAINS, *self.definitions)
+        return [each for each in found if isinstance(each, kind)]
 
     def has(self, descriptor: Descriptor) -> bool:
         """Tell whether an object is among the subjects of the whole database."""

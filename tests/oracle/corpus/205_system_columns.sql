@@ -83,6 +83,8 @@ select count(*) from events where ctid >= '(0,1)' and ctid < '(1,1)';
 select count(*) from orders where ctid >= '(1,0)';
 select count(*) from pairs where '(1,0)' > ctid and ctid > '(0,0)';
 select count(*) from orders o left join pairs p on p.c = o.id + 5 and o.id = 1 where p.ctid < '(9,0)';
+select count(*) filter (where ctid < '(5,0)'), count(*) filter (where not ctid < '(5,0)' or ctid > '(9,0)') from pairs;
+select count(*) from pairs p join (values ('(0,0)'::tid, '(1,0)'::tid), ('(1,0)', '(2,0)')) r (low, high) on p.ctid >= low and p.ctid < high;
 select '''(1,2)'''::tid, 'x(1,2)y'::tid, ',1,2)'::tid, '( +1, -0)'::tid, '(,)'::tid, '(000000000000000000001,0000002)'::tid, '(-1,0)'::tid;
 select '(-2147483649,1)'::tid;
 select '((1,2))'::tid;

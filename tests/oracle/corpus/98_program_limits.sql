@@ -14,9 +14,7 @@ create cast (int as mark) with function mark_of(int);
 create view marked as select 7::mark;
 create table checked (n int check (n::mark = 'high'));
 drop cast (int as mark);
--- @differs: a view looks its casts up when it is planned
 select * from marked;
--- @differs: so does a check
 insert into checked values (7);
 create cast (int as mark) with function mark_of(int);
 select * from marked;
@@ -45,7 +43,6 @@ create procedure empty(out n int) language sql as 'select 1 where false';
 call empty(null);
 -- @differs: a domain's check cannot call built-in functions that wait
 create domain drawn as int check (value < nextval('turns'));
--- @differs: the domains of information_schema are no types
 select 1::information_schema.cardinal_number;
 -- @differs: there are no shell types
 create type shell;

@@ -108,6 +108,8 @@ def test_pg_constraint(filled):
         "c_a_check": "c",
         "c_p_b_key": "u",
         "c_p_fkey": "f",
+        "cardinal_number_domain_check": "c",
+        "yes_or_no_check": "c",
     }
     assert found["c_p_fkey"]["confdeltype"] == "n"
     assert found["c_p_fkey"]["conkey"].elements == (2,)
