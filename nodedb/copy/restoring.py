@@ -20,6 +20,7 @@ from nodedb.catalog.restored_catalog import RestoredCatalog, not_begun, staged_t
 from nodedb.catalog.saved import decode_saved
 from nodedb.context.api import CopyIn, Result
 from nodedb.context.cluster_version import has_version, require_version
+from nodedb.context.roles import as_owner_of
 from nodedb.copy.backup import RESTORE, require_alone
 from nodedb.copy.backup_message import (
     REPORT_NOTICE,
@@ -183,7 +184,8 @@ async def _load(session: SessionContext, request: LoadRows) -> None:
         await manager.table_locks.take(transaction, table.id, ACCESS_EXCLUSIVE)
     # In a turn in which this node may serve.
     context = await admission.new_context(session, (), None)
-    access = table_access(session.catalog(), table)
+    with as_owner_of(session, table):  # Its indexes may name the types of the staging database.
+        access = table_access(session.catalog(), table)
     try:
         rows = split_rows(request.rows)
     except ValueError as error:
