@@ -29,7 +29,7 @@ _BOOLEANS: Final = {"true": True, "on": True, "1": True, "false": False, "off": 
 _TEXT_DELIMITERS_REFUSED: Final = "\\.abcdefghijklmnopqrstuvwxyz0123456789"
 _KNOWN: Final = frozenset(
     ("format", "delimiter", "null", "header", "quote", "escape", "encoding", "freeze",
-     "force_quote", "force_not_null", "force_null", "as_owner")
+     "force_quote", "force_not_null", "force_null")
 )  # fmt: skip
 _FORCE_DIRECTIONS: Final = {
     "force_quote": "COPY TO",
@@ -118,14 +118,6 @@ def parse_options(statement: u.Copy, client_encoding: str) -> ParsedOptions:
     return ParsedOptions(kind, options, given.get("freeze", False), forced)
 
 
-def is_as_owner(statement: u.Copy) -> bool:
-    """Tell whether the written table's expressions are to run as its owner; nodedb's own option."""
-    return any(
-        option.name == "as_owner" and _boolean(option, "a Boolean value")
-        for option in statement.options
-    )
-
-
 def _given(statement: u.Copy) -> dict[str, Any]:
     """Return the options by name, each checked by itself, in the order in which they stand."""
     given: dict[str, Any] = {}
@@ -142,7 +134,7 @@ def _given(statement: u.Copy) -> dict[str, Any]:
 def _value(option: u.CopyOption, *, is_from: bool) -> Any:
     """Return an option's value as it is meant."""
     name, value = option.name, option.value
-    if name in ("freeze", "as_owner"):
+    if name == "freeze":
         return _boolean(option, "a Boolean value")
     if name == "header":
         if str(value).lower() != "match":

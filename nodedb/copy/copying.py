@@ -14,8 +14,6 @@ from contextlib import nullcontext
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from msgspec.structs import replace
-
 from nodedb.context.api import CopyIn, Result
 from nodedb.context.prepared import Portal, PreparedStatement
 from nodedb.context.progress import begin_progress, end_progress
@@ -25,7 +23,7 @@ from nodedb.copy.copy_binary import HEADER, TRAILER, BinaryCopyDecoder, binary_r
 from nodedb.copy.copy_fields import FieldReader
 from nodedb.copy.copy_format import CsvCopyDecoder, RowFault, TextCopyDecoder
 from nodedb.copy.copy_hints import HEAD_BYTES, DataSample, hint
-from nodedb.copy.copy_options import ParsedOptions, is_as_owner, parse_options
+from nodedb.copy.copy_options import ParsedOptions, parse_options
 from nodedb.copy.copy_rows import Lines, RowSink
 from nodedb.copy.copy_writing import (
     csv_row_writer,
@@ -35,6 +33,7 @@ from nodedb.copy.copy_writing import (
 )
 from nodedb.copy.log_out import LOG, send_log
 from nodedb.copy.restoring import receive_restore
+from nodedb.ddl.owners_work import is_owner_asked_for
 from nodedb.execution import admission, planned, preparing
 from nodedb.transaction_control import committing
 from sql.ast import query as q
@@ -107,19 +106,16 @@ async def copy(session: SessionContext, statement: u.Copy) -> Result:
 
 
 def _acting(session: SessionContext, statement: u.Copy) -> _Acting:
-    """Return as whom rows are written. With AS_OWNER that is their table's owner: 42501, 0A000.
+    """Return as whom rows are written: under ``nodedb.run_as_owner``, as their table's owner.
 
     ``nodedb import`` loads rows so, for a check or a trigger must not get the importer's rights.
     """
-    if not is_as_owner(statement):
-        return nullcontext
+    name = statement.table if statement.is_from else None
     if isinstance(statement.query, q.Insert):
-        statement = replace(statement, table=statement.query.table)
-    elif not statement.is_from:
-        raise FeatureNotSupported("COPY AS_OWNER needs FROM or an INSERT")
-    table = _copy_table(session, statement)
-    if not session.catalog().owns(table):
-        raise InsufficientPrivilege(f"must be owner of table {table.name}")
+        name = statement.query.table
+    table = None if name is None else session.catalog().find_relation(name)
+    if not (isinstance(table, Table) and is_owner_asked_for(session, table)):
+        return nullcontext
     # At COMMIT a deferred check would run as the session's own role.
     session.block.ensure_transaction(session.query_start)
     session.block.set_constraints(None, deferred=False)

@@ -1,11 +1,12 @@
-"""Evaluating a table's expressions for a session that is not in the table's database.
+"""Evaluating tables' expressions for an administrator who brings in a whole database.
 
-A restore and the copy of a template do that. Their own search path means nothing there.
+A restore and the copy of a template do that from another database, where their own search path
+means nothing. An import does it by ordinary statements, under ``nodedb.run_as_owner``.
 """
 
 from __future__ import annotations
 
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from typing import TYPE_CHECKING, Final
 
 from nodedb.context.roles import as_owner_of
@@ -14,6 +15,7 @@ from sql.errors import SqlError
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable, Iterator
+    from contextlib import AbstractContextManager
 
     from nodedb.context.context import SessionContext
     from sql.catalog.descriptor import Table
@@ -22,6 +24,16 @@ if TYPE_CHECKING:
 _DEFAULT_PATH: Final = '"$user", public'
 _OF_THE_CLUSTER: Final = ("08", "40", "53100", "55P03", "57", "58")
 """Errors that say nothing about an expression: the same command may succeed later."""
+
+
+def is_owner_asked_for(session: SessionContext, table: Table) -> bool:
+    """Tell whether ``nodedb.run_as_owner`` is on, and the role has the owner's rights."""
+    return session.settings.get("nodedb.run_as_owner") == "on" and session.catalog().owns(table)
+
+
+def as_owner_if_asked(session: SessionContext, table: Table) -> AbstractContextManager[None]:
+    """Return the context for expressions that PostgreSQL runs as whoever gives the statement."""
+    return as_owner_of(session, table) if is_owner_asked_for(session, table) else nullcontext()
 
 
 def _is_lasting(error: SqlError) -> bool:

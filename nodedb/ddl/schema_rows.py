@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from nodedb.catalog.ddl.rewrite import columns_in
 from nodedb.catalog.replacements import Rewritten
 from nodedb.context.roles import as_owner_of
+from nodedb.ddl.owners_work import as_owner_if_asked
 from nodedb.ddl.referenced_rows import validate_by_lookups
 from nodedb.execution import admission, planned, preparing
 from nodedb.schema_change.backfill import is_duplicated
@@ -304,7 +305,9 @@ async def validate_check(session: SessionContext, table: Table, check: Check) ->
     """Raise CheckViolation (23514) if a row makes the check false."""
     if table.partitioning is not None:
         return  # Each partition has the check too.
-    if await _is_violated(session, table, check):
+    with as_owner_if_asked(session, table):
+        is_violated = await _is_violated(session, table, check)
+    if is_violated:
         raise CheckViolation(
             f'check constraint "{check.name}" of relation "{table.name}" is violated by some row',
             schema=session.catalog().schema_name(table.schema_id),
@@ -332,11 +335,12 @@ async def any_row(
     session: SessionContext, table: Table, test: Callable[[Row, ExecutionContext], bool]
 ) -> bool:
     """Tell whether a test holds for some row of a table, whoever may read it."""
-    cursor, context = await _scan(session, table)
-    while batch := await cursor.next_batch():
-        if any(test(row, context) for row in batch):
-            return True
-        await session.checkpoint()
+    with as_owner_if_asked(session, table):
+        cursor, context = await _scan(session, table)
+        while batch := await cursor.next_batch():
+            if any(test(row, context) for row in batch):
+                return True
+            await session.checkpoint()
     return False
 
 
@@ -359,10 +363,15 @@ def _may_read_all(catalog: SessionCatalog, table: Table) -> bool:
 async def validate_foreign_key(
     session: SessionContext, table: Table, foreign_key: ForeignKey
 ) -> None:
-    """Raise ForeignKeyViolation (23503) if a row refers to nothing.
+    """Raise ForeignKeyViolation (23503) if a row refers to nothing."""
+    with as_owner_if_asked(session, table):
+        await _validate_foreign_key(session, table, foreign_key)
 
-    A left join that finds no parent.
-    """
+
+async def _validate_foreign_key(
+    session: SessionContext, table: Table, foreign_key: ForeignKey
+) -> None:
+    """Do that by a left join that finds no parent."""
     catalog = session.catalog()
     parent = catalog.snapshot.table(foreign_key.referenced_table_id)
     assert parent is not None

@@ -2900,6 +2900,18 @@ VARIABLES: Final = (
         "Fails the first statement of transaction blocks with 40001, to test an application's retry loop.",
     ),
     (
+        "nodedb.run_as_owner",
+        "bool",
+        "off",
+        "",
+        "",
+        "",
+        "",
+        "user",
+        "nodedb",
+        "Has COPY, and DDL that checks rows, run a table's functions as its owner if you have that role's rights.",
+    ),
+    (
         "nodedb.read_consistency",
         "string",
         "strong",

@@ -248,6 +248,8 @@ INSERT INTO public.t VALUES (2, 2, DEFAULT, 2);
 -- Name: apart; Type: CONSTRAINT; Schema: public; Owner: alice
 ALTER TABLE ONLY public.t
     ADD CONSTRAINT apart EXCLUDE (public.watched(n) WITH =) DEFERRABLE INITIALLY DEFERRED;
+ALTER TABLE public.t ADD CONSTRAINT late CHECK (public.watched(n) < 9);
+ALTER DOMAIN public.seen ADD CONSTRAINT late CHECK (public.watched(VALUE) < 9);
 CREATE INDEX i ON public.t (public.watched(n));
 GRANT USAGE ON SCHEMA closed TO alice;
 REFRESH MATERIALIZED VIEW public.m;
@@ -266,11 +268,14 @@ def test_an_import(site: Site, capsys: pytest.CaptureFixture[str], tmp_path: Pat
     assert site.sql("moved", "SELECT rolsuper FROM pg_roles WHERE rolname = 'alice'") == [(False,)]
 
 
-def test_only_who_has_the_owners_rights_copies_as_the_owner(site: Site) -> None:
-    site.sql("nodedb", "CREATE TABLE theirs (n int); GRANT ALL ON theirs TO alice")
+def test_only_who_has_the_owners_rights_runs_as_the_owner(site: Site) -> None:
+    site.sql("nodedb", "CREATE TABLE theirs (who name DEFAULT current_user, n int)")
+    site.sql("nodedb", "GRANT ALL ON theirs TO alice")
     with psycopg.connect(site.node.dsn(user="alice"), autocommit=True) as connection:
-        with pytest.raises(psycopg.errors.InsufficientPrivilege, match="must be owner"):
-            connection.execute("COPY theirs FROM STDIN (AS_OWNER)")
+        connection.execute("SET nodedb.run_as_owner = on")
+        with connection.cursor().copy("COPY theirs (n) FROM STDIN") as copy:
+            copy.write_row((1,))
+    assert site.sql("nodedb", "SELECT who FROM theirs") == [("alice",)]
 
 
 def test_the_doctor_is_not_caught(site: Site, capsys: pytest.CaptureFixture[str]) -> None:

@@ -277,8 +277,8 @@ class PostgresqlDump:
             self._staging.query("BEGIN")
         self._staging.are_counts_known &= _WRITES.match(sql) is None
         self._is_in_order |= _ORDERS_ROWS.match(sql) is not None
-        if self._has_plain_inserts and _ROUTINE.match(sql):
-            self._staging.loads_as_owners = self._choices.has_owners
+        if self._has_plain_inserts and self._choices.has_owners and _ROUTINE.match(sql):
+            self._staging.load_as_owners()
         error = (self._staging.attempt_insert if is_row else self._staging.attempt)(sql)
         if sql.startswith("SELECT pg_catalog.lo_close("):
             self._staging.query("COMMIT")

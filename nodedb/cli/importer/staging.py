@@ -115,10 +115,10 @@ class StagingDatabase:
         return None
 
     def attempt_insert(self, sql: str) -> SqlFailed | None:
-        """Run an INSERT as rows are loaded, and return its error."""
+        """Run an INSERT, inside COPY where that makes it run as the owner, and return its error."""
         if not self.loads_as_owners:
             return self.attempt(sql)
-        statement = f"COPY ({sql} RETURNING 1) TO STDOUT (AS_OWNER)"
+        statement = f"COPY ({sql} RETURNING 1) TO STDOUT"
         try:
             patiently(lambda: self._client.receive(statement, len))
         except SqlFailed as error:
@@ -141,6 +141,11 @@ class StagingDatabase:
             self._pool.settings.append(sql)
         return error
 
+    def load_as_owners(self) -> None:
+        """From now on have tables' functions run as the tables' owners."""
+        if not self.loads_as_owners:
+            self.loads_as_owners = self.set_everywhere("SET nodedb.run_as_owner = on") is None
+
     def define_side_by_side(self, title: str, lanes: list[list[ImportStep]]) -> None:
         """Run the steps of each lane in order, and the lanes at the same time."""
         self.settle()
@@ -162,7 +167,6 @@ class StagingDatabase:
     ) -> None:
         """Say where the next rows go; both are SQL, and no columns means all."""
         statement = f"COPY {table} {f'({columns}) ' if columns else ''}FROM STDIN"
-        statement += " (AS_OWNER)" if self.loads_as_owners else ""
         if self._batch is None or self._batch.statement != statement:
             self._send()
             self._batch = LoadBatch(table, statement, locate, hint)
