@@ -489,12 +489,14 @@ class DistributedTransaction:
 
     async def _prepare_in(self, group_id: int, request: r.Prepare) -> tuple[r.Answer, bool]:
         """Prepare in one group. Where it has no locks, a change of leader costs it nothing."""
-        for _ in range(RENEWALS_MAX):
+        renewals = 0
+        while True:
             answer, is_open = await self._served(group_id, request, COMMIT_SECONDS)
-            if not isinstance(answer, r.Refused) or answer.reason != r.BEFORE_TERM:
-                break
+            is_stale = isinstance(answer, r.Refused) and answer.reason == r.BEFORE_TERM
+            if not is_stale or renewals == RENEWALS_MAX:
+                return answer, is_open
+            renewals += 1
             request = replace(request, renewed=await self._coordinator.timestamp(COMMIT_SECONDS))
-        return answer, is_open
 
     async def _commit_timestamp(self, groups: list[int], bound: int) -> int:
         """Take a timestamp, now that all are prepared; without one nothing has happened.

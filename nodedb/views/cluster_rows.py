@@ -43,9 +43,7 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 _FOR_EVERYBODY: Final = (
-    "routing",
     "schema_version",
-    "settings",
     "schedules",
     "schedule_history",
     "collections",
@@ -90,6 +88,7 @@ async def show(session: SessionContext, statement: u.ShowCluster) -> Result:
     elif what == "fields" and statement.table is not None:
         rows = object_rows.field_rows(session, statement.table)
     elif statement.table is not None:
+        _require_monitor(session, what)
         vshard = vshard_of_key(session, statement.table, statement.args)
         rows = [_route(session.node.cluster, vshard)]
     else:

@@ -11,7 +11,8 @@ Limits and differences: Triggers and rules
   change. Row triggers fire in that order, which decides whether a BEFORE trigger that changes other
   rows of its table meets 27000.
 * A statement computes defaults and takes row locks for up to 1,024 rows before their first BEFORE
-  trigger fires. Use ``NEW.id`` there, not ``currval``.
+  trigger fires. It draws from sequences row by row if a function names ``currval`` or
+  ``lastval``.
 * Foreign keys are not triggers: ``pg_trigger`` has no ``RI_ConstraintTrigger`` rows to disable one
   by one, and errors in a cascade have no context line for its internal statement.
 * A rule that keeps a referential action from changing a row makes the statement fail (23503).

@@ -14,8 +14,10 @@ from sql.functions.implementation import implements, register
 from sql.functions.prepared import prepares
 from sql.functions.regex_translate import RegexFlags, compile_matcher, compile_regex, parse_flags
 from sql.types.array import ArrayValue
+from sql.types.room import PART_BYTES, ask_for
 from sql.types.unicode import lower
 
+_PARTS_PER_ASKING: Final = 65_536
 _WILDCARD: Final = re.compile(r"[%_\\]")
 
 
@@ -441,6 +443,8 @@ def _split(value: str, pattern: str, flags: RegexFlags) -> list[str]:
         if match.start() < len(value) and match.end() > previous_end:
             parts.append(value[end : match.start()])
             end = match.end()
+            if not len(parts) % _PARTS_PER_ASKING:
+                ask_for(len(parts) * PART_BYTES)
         previous_end = match.end()
     parts.append(value[end:])
     return parts

@@ -32,6 +32,7 @@ from sql.types.base import Datum, SqlType
 from sql.types.catalog import BOOL, BPCHAR, INET
 from sql.types.io import text_output
 from sql.types.network import cidr_out
+from sql.types.room import ask_for_parts
 from sql.types.unicode import lower, normalize, upper
 
 register("lower(text)", lower)
@@ -198,7 +199,9 @@ def _chr(code: int) -> str:
 def _split_part(value: str, delimiter: str, field: int) -> str:
     if field == 0:
         raise InvalidParameterValue("field position must not be zero")
-    parts = value.split(delimiter) if delimiter else [value]
+    if field < 0 and delimiter:
+        ask_for_parts(value, delimiter)
+    parts = value.split(delimiter, max(field, -1)) if delimiter else [value]
     index = field - 1 if field > 0 else len(parts) + field
     return parts[index] if 0 <= index < len(parts) else ""
 
@@ -377,8 +380,12 @@ def _split(value: str, delimiter: str | None) -> list[str]:
     if not value:
         return []
     if delimiter is None:
+        ask_for_parts(value, "", part_bytes=16)  # Short texts are shared: only their places count.
         return list(value)
-    return value.split(delimiter) if delimiter else [value]
+    if not delimiter:
+        return [value]
+    ask_for_parts(value, delimiter)
+    return value.split(delimiter)
 
 
 @implements("string_to_array(text,text)", "string_to_array(text,text,text)")

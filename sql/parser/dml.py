@@ -35,7 +35,8 @@ from sql.errors import SqlSyntaxError
 from sql.parser.cursor import COL_ID
 from sql.parser.expressions import NO_OPERATORS
 from sql.parser.functions import VALUE_FUNCTIONS
-from sql.parser.queries import NESTED_QUERY_LEVELS, QueryParser
+from sql.parser.nesting import NESTED_QUERY_LEVELS
+from sql.parser.queries import QueryParser
 from sql.span import Span
 
 _Overriding = Literal["", "system", "user"]

@@ -1,10 +1,19 @@
 """Which sequences a batch of rows is sure to draw from: their values can be asked for together."""
 
 from collections.abc import Iterable
-from typing import Any
+from functools import lru_cache
+from typing import Any, Final
 
+from sql.ast.query import FunctionCall
+from sql.ast.walk import walk as walk_tree
 from sql.binder import bound as b
+from sql.catalog.catalog import Catalog
+from sql.catalog.descriptor import Table
+from sql.catalog.partitioned_indexes import family_of
+from sql.catalog.routines import Routine
 from sql.planner.walk import walk
+
+CURRVAL_NAMES: Final = ("currval", "lastval")
 
 
 def drawn_sequences(expressions: Iterable[Any]) -> tuple[int, ...]:
@@ -29,3 +38,30 @@ def _may_interfere(node: Any) -> bool:
     if not isinstance(node, b.CallExpr) or node.function.volatility != "volatile":
         return False
     return node.function.name not in ("random", "gen_random_uuid", "clock_timestamp")
+
+
+def is_currval_watched(catalog: Catalog, tables: Iterable[Table]) -> bool:
+    """Tell whether a trigger of a written table may ask for the value that its row has drawn.
+
+    Then the next row must not draw before it has fired. Nobody knows what a trigger's function
+    will call, so it is enough that any routine of the database names ``currval`` or ``lastval``.
+    """
+    snapshot = catalog.snapshot
+    return any(each.triggers for table in tables for each in family_of(snapshot, table)) and any(
+        _names_currval(routine.source) or _calls_currval(routine)
+        for routine in snapshot.all(Routine)
+    )
+
+
+@lru_cache(maxsize=4096)
+def _names_currval(source: str) -> bool:
+    return any(name in source.lower() for name in CURRVAL_NAMES)
+
+
+def _calls_currval(routine: Routine) -> bool:
+    statements = () if routine.standard_body is None else routine.standard_body.statements
+    return any(
+        isinstance(node, FunctionCall) and node.name[-1] in CURRVAL_NAMES
+        for statement in statements
+        for node in walk_tree(statement)
+    )

@@ -9,10 +9,11 @@ Source: PostgreSQL docs, "Function Volatility Categories".
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
 from sql.binder.barriers import is_leakproof
+from sql.planner.draws import CURRVAL_NAMES, is_currval_watched
 from sql.planner.walk import (
     called_functions,
     free_columns,
@@ -22,6 +23,9 @@ from sql.planner.walk import (
     used_columns,
     walk,
 )
+
+if TYPE_CHECKING:
+    from sql.catalog.catalog import Catalog
 
 
 def comparisons_first(conditions: list[Any]) -> list[Any]:
@@ -43,7 +47,12 @@ def wanted_calls(calls: tuple[Any, ...], conditions: list[Any], needed: set[int]
 class CallRules:
     """What the calls of one statement ask of its plan."""
 
-    def __init__(self, bound: b.BoundStatement | None = None) -> None:
+    def __init__(
+        self, bound: b.BoundStatement | None = None, catalog: Catalog | None = None
+    ) -> None:
+        self._draws_singly = (
+            bound is not None and catalog is not None and _draws_singly(bound, catalog)
+        )
         self._runs_routines = bound is not None and bound.runs_routines
         self._is_volatile = bound is not None and bound.volatile
         self._plan = None if bound is None else bound.plan
@@ -55,6 +64,8 @@ class CallRules:
 
         Below a limit that holds for all routines, and for what draws numbers, locks or sleeps.
         """
+        if self._draws_singly and _calls(tuple(expressions), ("nextval",)):
+            return True
         is_limited = self.open_limits > 0
         if not (self._runs_routines or (is_limited and self._is_volatile)):
             return False
@@ -80,6 +91,18 @@ class CallRules:
             return False
         repeated = tuple(map(_repeated_part, walk(self._plan)))
         return any(node is call for node in walk(repeated))
+
+
+def _draws_singly(bound: b.BoundStatement, catalog: Catalog) -> bool:
+    """Tell whether a write may read ``currval`` between drawing for one row and for the next."""
+    if not bound.volatile or (bound.kind == "select" and type(bound.plan) is not b.WithPlan):
+        return False
+    tables = filter(None, map(catalog.snapshot.table, bound.relations))
+    return _calls(bound.plan, CURRVAL_NAMES) or is_currval_watched(catalog, tables)
+
+
+def _calls(node: Any, names: tuple[str, ...]) -> bool:
+    return any(function.name in names for function in called_functions(node))
 
 
 def _repeated_part(node: Any) -> b.LogicalPlan | None:

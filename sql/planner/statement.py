@@ -64,7 +64,7 @@ def plan_statement(
 
 
 def _plan_root(planner: Planner, bound: BoundStatement) -> PlanNode:
-    planner.calls = CallRules(bound)
+    planner.calls = CallRules(bound, planner.catalog)
     root = planner.plan_root(bound.plan)
     planner.compile_stages()
     return root

@@ -16,6 +16,7 @@ from typing import Any, Final, NamedTuple
 from sql.errors import InvalidParameterValue, InvalidXmlContent, InvalidXmlDocument
 from sql.types import unicode
 from sql.types.encoding import encoding_named
+from sql.types.room import ask_for_parts
 
 _BLANK: Final = r"[ \t\r\n]"
 _VALUE: Final = rf"""{_BLANK}*={_BLANK}*(?:"([^"]*)"|'([^']*)')"""
@@ -29,6 +30,8 @@ _BEFORE_DOCTYPE: Final = re.compile(
 )
 _ESCAPES: Final = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;", "\r": "&#x0d;"})
 _ESCAPED_NAME: Final = re.compile(r"_x([0-9A-F]{4,6})_")
+_TAG_BYTES: Final = 120
+"""A node of libxml2: an element, or the text before an end tag."""
 _FAULTS_SHOWN: Final = 4
 
 
@@ -81,6 +84,7 @@ def parsed(text: str, *, is_strict: bool) -> tuple[Any, str]:
 
     Only a strict reading replaces entities, and minds faults of namespaces.
     """
+    ask_for_parts(text, "<", _TAG_BYTES)
     library = etree()
     parser = library.XMLParser(
         encoding="utf-8",
