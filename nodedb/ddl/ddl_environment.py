@@ -18,6 +18,7 @@ from nodedb.context.roles import as_owner_of
 from nodedb.ddl import database_sessions, materialized, referenced_rows, schema_rows, templates
 from nodedb.ddl.foreign_tables import foreign_schema, truncate_foreign
 from nodedb.ddl.lock_modes import LOCK_MODES
+from nodedb.ddl.owners_work import as_owner_if_asked
 from nodedb.ddl.truncate_triggers import fire_truncate
 from nodedb.execution import admission, constraints, planned, preparing
 from nodedb.execution.large_objects import newest_rows
@@ -315,6 +316,11 @@ class SessionDdlEnvironment:
     async def evaluate(self, expression: BoundExpr) -> Datum:
         """Compute an expression without columns."""
         return await planned.evaluate(self._session, expression)
+
+    async def evaluate_bound(self, expression: BoundExpr, parent: Table) -> Datum:
+        """Compute a value of a partition's bound."""
+        with as_owner_if_asked(self._session, parent):
+            return await self.evaluate(expression)
 
     async def missing_value(self, column: Column) -> bytes | None:
         """Evaluate a new column's default once; None: volatile."""

@@ -218,6 +218,28 @@ def test_tables(site: Site, capsys: pytest.CaptureFixture[str]) -> None:
         assert site.sql("shop", rows) == [(1, False)]
 
 
+def test_an_index_that_is_too_large_for_the_last_transaction(
+    site: Site, capsys: pytest.CaptureFixture[str], tmp_path: Path
+) -> None:
+    site.sql("nodedb", "CREATE DATABASE wide")
+    site.sql(
+        "wide",
+        """CREATE FUNCTION long(n int) RETURNS text IMMUTABLE RETURN n || repeat('x', 400);
+        CREATE TABLE big AS SELECT generate_series(1, 5000) n; CREATE INDEX large ON big (long(n));
+        CREATE TABLE small AS SELECT 1 n; CREATE INDEX little ON small (long(n))""",
+    )
+    own = Site(site.node, tmp_path / "wide")
+    assert main(["backup", "--url", site.url(), own.repository]) == 0
+    site.sql("nodedb", "ALTER DATABASE traps SET max_transaction_bytes = '1MB'")
+    try:
+        assert named(own.restore(capsys, 1, "--database", "wide=narrow")) == ["large"]
+    finally:
+        site.sql("nodedb", "ALTER DATABASE traps RESET max_transaction_bytes")
+    site.sql("narrow", "CREATE TABLE alike (LIKE big INCLUDING ALL)")
+    assert site.sql("narrow", INVALID) == [("large",)]
+    assert site.sql("narrow", "SELECT count(*) FROM big") == [(5000,)]
+
+
 DUMP = f"""--
 -- PostgreSQL database dump
 --
@@ -241,6 +263,11 @@ CREATE TABLE public.t (n int CHECK (public.watched(n) > 0), d public.seen,
 ALTER TABLE public.t OWNER TO alice;
 CREATE MATERIALIZED VIEW public.m AS SELECT public.watched(n) FROM public.t WITH NO DATA;
 ALTER TABLE public.m OWNER TO alice;
+CREATE TABLE public.p (d public.seen) PARTITION BY LIST (d);
+ALTER TABLE public.p OWNER TO alice;
+CREATE TABLE public.p_one (d public.seen);
+ALTER TABLE public.p_one OWNER TO alice;
+ALTER TABLE ONLY public.p ATTACH PARTITION public.p_one FOR VALUES IN (1);
 COPY public.t (n, d) FROM stdin;
 1\t1
 \\.

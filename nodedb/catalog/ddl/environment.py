@@ -172,6 +172,9 @@ class DdlEnvironment(Protocol):
         Raises ObjectInUse (55006).
         """
 
+    async def evaluate_bound(self, expression: BoundExpr, parent: Table) -> Datum:
+        """Compute a value of a partition's bound, which runs the checks of its key's domain."""
+
     async def evaluate(self, expression: BoundExpr) -> Datum:
         """Compute an expression without columns."""
 

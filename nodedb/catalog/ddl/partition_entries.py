@@ -33,6 +33,7 @@ class NewBound:
 
     def __init__(self, env: DdlEnvironment, parent: Table, spec: BoundSpec) -> None:
         self._env = env
+        self._parent = parent
         self._spec = spec
         self._bounds: Bounds = bounds_of(env.catalog, parent)
         self._spans: dict[int, Span] = {}
@@ -87,7 +88,7 @@ class NewBound:
             target=target,
         )
         self._spans[id(expression)] = location(bound)
-        return bound_text(env.catalog, await env.evaluate(bound), key.type)
+        return bound_text(env.catalog, await env.evaluate_bound(bound, self._parent), key.type)
 
     def _span(self, expression: Expression) -> Span:
         return self._spans.get(id(expression)) or expression.span

@@ -85,6 +85,7 @@ _ENCODINGS: Final = {"sql_ascii": "utf-8", "unicode": "utf-8", "koi8r": "koi8-r"
 _KEY: Final = _statement(
     rf"ALTER TABLE ONLY {_PATH} ADD CONSTRAINT {_NAME} (?:PRIMARY|UNIQUE|EXCLUDE)"
 )
+_ATTACH: Final = _statement(rf"ALTER TABLE ONLY {_PATH} ATTACH PARTITION ")
 _ROUTINE: Final = _statement(r"CREATE (?:OR REPLACE )?FUNCTION ")
 
 
@@ -279,11 +280,20 @@ class PostgresqlDump:
         self._is_in_order |= _ORDERS_ROWS.match(sql) is not None
         if self._has_plain_inserts and self._choices.has_owners and _ROUTINE.match(sql):
             self._staging.load_as_owners()
+        elif _ATTACH.match(sql):  # All tables are there by now.
+            self._grant()
         error = (self._staging.attempt_insert if is_row else self._staging.attempt)(sql)
         if sql.startswith("SELECT pg_catalog.lo_close("):
             self._staging.query("COMMIT")
         if error is not None:
             self._list(step, error.fields, error.whole_message)
+
+    def _grant(self) -> None:
+        """Give the rights that functions may need. What fails is tried again in its place."""
+        if self._grants and self._staging.loads_as_owners:
+            grants, self._grants = self._grants, []
+            for sql in grants:
+                self._staging.attempt(sql)
 
     def _list(self, step: ImportStep, fields: dict[str, str], reason: str) -> None:
         role = re.fullmatch(r'role "(.*)" does not exist', fields.get("M", ""))
@@ -326,9 +336,7 @@ class PostgresqlDump:
         # One that fails is tried again in its place, and listed with its line.
         self._keys_added.update(sql for sql in self._keys_to_add if not self._staging.attempt(sql))
         self._keys_to_add.clear()
-        for sql in self._grants if self._staging.loads_as_owners else ():
-            self._staging.attempt(sql)
-        self._grants.clear()
+        self._grant()
         if self._is_in_order and table != self._last_table:
             self._staging.settle()
         self._last_table = table
