@@ -24,6 +24,7 @@ from nodedb.catalog.ddl.execute import execute_ddl
 from nodedb.catalog.ddl.newer import (
     PROGRAMS_VERSION,
     SEARCH_VERSION,
+    STANDARD_DOMAINS_VERSION,
     STATISTICS_VERSION,
     TABLES_VERSION,
     TOOLS_VERSION,
@@ -31,6 +32,7 @@ from nodedb.catalog.ddl.newer import (
     newer_feature,
     program_feature,
     search_feature,
+    standard_domain_feature,
     table_feature,
     tool_feature,
 )
@@ -125,7 +127,7 @@ async def change_catalog(
             changed = overlay.changed_since(before)
             if await follow_row_changes(environment, _in_use(overlay.base, changed)):
                 changed = overlay.changed_since(before)
-            if not has_version(session.node, TOOLS_VERSION):
+            if not has_version(session.node, STANDARD_DOMAINS_VERSION):
                 for _, after in changed:
                     _require_versions(session.node, after)
             for claim in claims(changed):
@@ -165,6 +167,8 @@ def _in_use(base: CatalogSnapshot, changed: list[CatalogPair]) -> list[CatalogPa
 
 def _require_versions(node: NodeContext, after: AnyDescriptor | None) -> None:
     """Refuse (55000) a definition that some node of a cluster being upgraded could not read."""
+    if feature := standard_domain_feature(after):
+        require_version(node, STANDARD_DOMAINS_VERSION, feature)
     if feature := tool_feature(after):
         require_version(node, TOOLS_VERSION, feature)
     if feature := table_feature(after):

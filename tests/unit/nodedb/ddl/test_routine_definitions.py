@@ -140,3 +140,20 @@ def test_older_nodes_get_nothing_that_they_cannot_read(user: User, statement: st
     assert user.fails(statement).endswith("needs cluster version 8")
     cluster.cluster_version = PROGRAMS_VERSION
     user.run(statement)
+
+
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "CREATE TABLE u (names information_schema.sql_identifier[])",
+        "CREATE VIEW v AS SELECT 1::information_schema.cardinal_number > 0 AS b",
+        "CREATE DOMAIN d AS information_schema.yes_or_no",
+        "CREATE FUNCTION g(information_schema.time_stamp) RETURNS int RETURN 1",
+    ],
+)
+def test_older_nodes_get_no_domain_of_information_schema(user: User, statement: str) -> None:
+    cluster = user.context.node.metadata.cluster
+    cluster.cluster_id, cluster.cluster_version = "upgrading", 9
+    assert user.fails(statement).endswith("needs cluster version 10")
+    cluster.cluster_version = 10
+    user.run(statement)
