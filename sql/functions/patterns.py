@@ -14,10 +14,9 @@ from sql.functions.implementation import implements, register
 from sql.functions.prepared import prepares
 from sql.functions.regex_translate import RegexFlags, compile_matcher, compile_regex, parse_flags
 from sql.types.array import ArrayValue
-from sql.types.room import PART_BYTES, ask_for
+from sql.types.room import PART_BYTES, gathered
 from sql.types.unicode import lower
 
-_PARTS_PER_ASKING: Final = 65_536
 _WILDCARD: Final = re.compile(r"[%_\\]")
 
 
@@ -288,7 +287,7 @@ def _regexp_matches(value: str, pattern: str, flags: str = "") -> list[ArrayValu
     parsed, is_global = parse_flags(flags)
     matches = compile_matcher(pattern, parsed).finditer(value)
     if is_global:
-        return [_groups(match) for match in matches]
+        return gathered(map(_groups, matches), 4 * PART_BYTES)
     first = next(matches, None)
     return [] if first is None else [_groups(first)]
 
@@ -436,18 +435,18 @@ def _regexp_substr(
 
 
 def _split(value: str, pattern: str, flags: RegexFlags) -> list[str]:
+    return gathered(_parts(value, pattern, flags), PART_BYTES)
+
+
+def _parts(value: str, pattern: str, flags: RegexFlags) -> Iterator[str]:
     """Split; an empty match at either end or right after the previous one separates nothing."""
-    parts: list[str] = []
     end = previous_end = 0
     for match in compile_matcher(pattern, flags).finditer(value):
         if match.start() < len(value) and match.end() > previous_end:
-            parts.append(value[end : match.start()])
+            yield value[end : match.start()]
             end = match.end()
-            if not len(parts) % _PARTS_PER_ASKING:
-                ask_for(len(parts) * PART_BYTES)
         previous_end = match.end()
-    parts.append(value[end:])
-    return parts
+    yield value[end:]
 
 
 @implements("regexp_split_to_array(text,text)", "regexp_split_to_array(text,text,text)")

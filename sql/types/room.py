@@ -4,15 +4,18 @@ Input functions have no execution context, so whoever runs statements sets ``ROO
 asks before it begins, with a guess from the separators that it counts. Only long texts are counted.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextvars import ContextVar
-from typing import Final
+from itertools import islice
+from typing import Final, TypeVar
 
 ROOM_CHECK: Final[ContextVar[Callable[[int], None] | None]] = ContextVar("room_check", default=None)
 """Raises OutOfMemory (53200) unless the running statement may take so many bytes."""
 UNCOUNTED_CHARACTERS_MAX: Final = 256 * 1024
 PART_BYTES: Final = 48
 """A short text or a number, and its place in a list."""
+_PARTS_PER_ASKING: Final = 65_536
+_Part = TypeVar("_Part")
 
 
 def ask_for(byte_count: int) -> None:
@@ -26,3 +29,16 @@ def ask_for_parts(text: str, separator: str, part_bytes: int = PART_BYTES) -> No
     """Do so for the parts of a text; with an empty separator, for its characters."""
     if len(text) > UNCOUNTED_CHARACTERS_MAX:
         ask_for(text.count(separator) * part_bytes)
+
+
+def gathered(parts: Iterable[_Part], part_bytes: int) -> list[_Part]:
+    """Make a list of parts that cannot be counted beforehand, asking as it grows."""
+    source = iter(parts)
+    result = list(islice(source, _PARTS_PER_ASKING))
+    while result and not len(result) % _PARTS_PER_ASKING:
+        count = len(result)
+        ask_for(count * part_bytes)
+        result += islice(source, _PARTS_PER_ASKING)
+        if len(result) == count:
+            break
+    return result

@@ -32,6 +32,8 @@ DOCUMENTS = [
     "('{' || repeat('ab,', 3000000) || 'c}')::text[]",
     "string_to_array(repeat('ab,', 3000000), ',')",
     "regexp_split_to_array(repeat('ab,', 3000000), ',')",
+    "(SELECT min(m) FROM regexp_matches(repeat('a', 3000000), 'a', 'g') m)",
+    "to_tsvector(repeat('ab ', 3000000))",
     "('<a>' || repeat('<b/>', 2000000) || '</a>')::xml",
 ]
 

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from sql.functions.text_search.parser import ASCII_WORD, tokens_of
 from sql.functions.text_search.thesaurus import Thesaurus
+from sql.types.room import PART_BYTES, gathered
 from sql.types.tsvector import (
     END,
     LEXEME_BYTES_MAX,
@@ -63,7 +64,7 @@ class Analyzer:
     ) -> Iterator[tuple[Sequence[Token], Lexemes]]:
         """Yield all tokens with what they stand for; only a thesaurus takes several at once."""
         tokens = []
-        for token in tokens_of(text):
+        for token in gathered(tokens_of(text), 2 * PART_BYTES):
             if len(token[1]) * 4 > LEXEME_BYTES_MAX and len(token[1].encode()) > LEXEME_BYTES_MAX:
                 on_long_word()
             else:
