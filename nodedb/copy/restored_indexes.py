@@ -40,7 +40,7 @@ async def build_indexes(
 ) -> None:
     """Build the indexes that staging tables were loaded without, now that all has its name."""
     # A function may read any table, and must find no index there that lacks its entries.
-    pending = []
+    pending: list[tuple[int, int]] = []
     for staged in loaded:
         table, filled = current(env, staged.id), {index.index_id for index in staged.indexes}
         if table.partitioning is None:

@@ -77,10 +77,9 @@ def _search_paths(snapshot: CatalogSnapshot, table: Table) -> Iterable[str]:
     database, owner = snapshot.get(snapshot.database_of(table)), snapshot.role_by_id(table.owner)
     assert isinstance(database, Database), table.name
     paths = [dict(database.settings).get("search_path", _DEFAULT_PATH)]
-    for place in (0, database.id) if owner is not None else ():
-        paths += (
-            value for at, name, value in owner.settings if (at, name) == (place, "search_path")
-        )
+    settings = () if owner is None else owner.settings
+    for place in (0, database.id):
+        paths += (value for at, name, value in settings if (at, name) == (place, "search_path"))
     return dict.fromkeys((paths[-1], paths[0]))
 
 

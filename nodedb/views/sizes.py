@@ -64,12 +64,12 @@ async def bytes_of_each(
     for at in range(0, len(prefixes), PREFIXES_MAX):
         some = tuple(prefixes[at : at + PREFIXES_MAX])
         found, is_whole = await _sizes(session, some)
-        for place, prefix, size in zip(places[at : at + PREFIXES_MAX], some, found, strict=True):
+        for place, start, size in zip(places[at : at + PREFIXES_MAX], some, found, strict=True):
             if not (size or is_whole or with_long_values):
                 raise CannotConnectNow(
                     "could not measure the relation: a data group does not answer"
                 )
-            sizes[place] += _whole_blocks(size or _has_own_keys(session, prefix))
+            sizes[place] += _whole_blocks(size or _has_own_keys(session, start))
         await session.checkpoint()
     return sizes
 

@@ -1,7 +1,7 @@
 """Naming users' routines and operators by id in trees that are stored.
 
-Neither a new name, another search path nor a new overload changes what such a tree calls. Casts, and
-the operators that CASE, NULLIF, USING and their like imply, have no name in the tree. Those of
+Neither a new name, another search path nor a new overload changes what such a tree calls. Casts,
+and the operators that CASE, NULLIF, USING and their like imply, have no name in the tree. Those of
 users are listed in the tree's ``Pins``, and the binder sees no others while it binds that tree
 (ADR 0103).
 """

@@ -484,8 +484,9 @@ class _DatabaseSnapshot(CatalogSnapshot):
         for name in CatalogSnapshot.__slots__:
             setattr(self, name, getattr(whole, name))
         # It has no reference to the whole, so both are freed without the cycle collector.
-        self._every, self._every_of_kind = whole._by_id, whole._of_kind
-        self._by_id = _OwnDescriptors(whole._by_id, database_id)
+        self._every: _Descriptors = self._by_id
+        self._every_of_kind = self._of_kind
+        self._by_id = _OwnDescriptors(self._every, database_id)
         self._of_kind, self._within = {}, {}
         self.database_id = database_id
 

@@ -15,10 +15,10 @@ from sql.ast.deparse_names import quote_identifier
 from sql.ast.query import QualifiedName
 from sql.catalog.catalog import BindableRelation, Catalog, VirtualTable
 from sql.catalog.collation_names import collation_named, shown_collation
-from sql.catalog.descriptor import FIRST_USER_ID, Enum, Schema
+from sql.catalog.descriptor import Enum, Schema
 from sql.catalog.routines import Routine, UserOperator
 from sql.catalog.row_types import fields_of
-from sql.catalog.snapshot import CatalogSnapshot
+from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES, CatalogSnapshot
 from sql.catalog.text_search import TextSearchConfiguration, TextSearchDictionary, TextSearchObject
 from sql.catalog.text_search_names import object_by_oid, object_named, shown_name
 from sql.catalog.type_names import resolve_type
@@ -56,6 +56,7 @@ from sql.types.enums import invalid_label
 from sql.types.record import Fields
 from sql.types.scalar_text import oid_in
 
+_TOAST_SCHEMA_ID: Final = 99
 _PART: Final = re.compile(r'\s*(?:"((?:[^"]|"")+)"|([^\s".][^\s.]*))\s*(\.|$)')
 _TEXT_SEARCH: Final[dict[SqlType, type[TextSearchObject]]] = {
     REGCONFIG: TextSearchConfiguration,
@@ -287,11 +288,10 @@ class RegResolver:
         raise UndefinedFunction(f"operator does not exist: {text}")
 
     def _schema_name(self, schema_id: int) -> str | None:
-        name = self._catalog.schema_name(schema_id)
-        is_schema = schema_id < FIRST_USER_ID or isinstance(
-            self._catalog.snapshot.get(schema_id), Schema
-        )
-        return quote_identifier(name) if is_schema and name != str(schema_id) else None
+        is_stored = isinstance(self._catalog.snapshot.get(schema_id), Schema)
+        if is_stored or schema_id in BUILTIN_SCHEMA_NAMES.values():
+            return quote_identifier(self._catalog.schema_name(schema_id))
+        return "pg_toast" if schema_id == _TOAST_SCHEMA_ID else None
 
     def relation_place(self, oid: int) -> tuple[str, int] | None:
         """Return the name and the schema of anything in pg_class."""

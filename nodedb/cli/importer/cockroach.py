@@ -158,7 +158,7 @@ class CockroachDump(postgresql.PostgresqlDump):
     def __init__(
         self, stream: DumpStream, staging: StagingDatabase, choices: ImportChoices
     ) -> None:
-        super().__init__(stream, staging, choices)
+        super().__init__(stream, staging, choices, postgresql.LateStatements())
         self._has_plain_inserts = self._has_created = True
         self._translator = CockroachTranslator()
         self._builder = SchemaBuilder(staging, self._translator)

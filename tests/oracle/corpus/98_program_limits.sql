@@ -58,5 +58,4 @@ select * from xs;
 create table stamped (id serial, seen int8);
 create function see() returns trigger language plpgsql as $$begin new.seen := currval('stamped_id_seq'); return new; end$$;
 create trigger see before insert on stamped for each row execute function see();
--- @differs: the defaults of a batch of rows are computed before its first BEFORE trigger fires
 insert into stamped (seen) values (0), (0) returning *;

@@ -251,7 +251,7 @@ CLUSTER_VIEWS = {name: each for name, each in INTERNAL_VIEWS.items() if name not
 def test_who_may_look() -> None:
     clerk = session(FakeView(), is_superuser=False)
     for view in CLUSTER_VIEWS:
-        if view in ("routing", "schema_version", "settings"):
+        if view == "schema_version":
             assert rows_of(clerk, view)
         else:
             with pytest.raises(InsufficientPrivilege, match="must be superuser"):
