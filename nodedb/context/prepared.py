@@ -280,9 +280,9 @@ def declared_type(oid: int) -> SqlType | None:
 
 
 def declared_types(catalog: Catalog, oids: Sequence[int]) -> tuple[SqlType | None, ...]:
-    """Do so for a whole message. InternalError (XX000) for a type that the database has not."""
+    """Do so for a whole message. InternalError (XX000) for a type of another database."""
     for oid in oids:
-        if oid >= FIRST_USER_ID and visible_type(catalog, oid) is None:
+        if oid >= FIRST_USER_ID and type_by_oid(oid) and visible_type(catalog, oid) is None:
             raise InternalError(f"cache lookup failed for type {oid}")
     return tuple(map(declared_type, oids))
 

@@ -155,7 +155,7 @@ def test_few_keys_of_a_join_are_sent(local: Connection, keys: int, fetched: int)
     query = f"SELECT count(*) FROM generate_series(1, {keys}) g JOIN item ON id = g"
     assert rows(local, query) == [(fetched,)]
     plan = rows(local, f"EXPLAIN (ANALYZE, COSTS OFF, TIMING OFF) {query}")
-    assert any(f"Foreign Scan on item  (actual rows={fetched} " in line for (line,) in plan), plan
+    assert any(f"Foreign Scan on item (actual rows={fetched} " in line for (line,) in plan), plan
 
 
 def test_savepoints_and_errors(local: Connection, remote: Connection) -> None:
