@@ -6,9 +6,16 @@ import psycopg
 import pytest
 from psycopg import errors
 
-from tests.lib.node_process import NodeProcess
+from tests.lib.node_process import NodeProcess, running
 
 Rows = list[tuple[object, ...]]
+
+
+@pytest.fixture(scope="module")
+def shared_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
+    """Always a node by itself, whatever ``--cluster`` says."""
+    with running(tmp_path_factory.mktemp("shown") / "store") as node:
+        yield node
 
 
 @pytest.fixture
