@@ -61,12 +61,6 @@ EXPECTED: Final[tuple[Known, ...]] = (
         "^message insert or update on table .* violates foreign key",
     ),
     Known(
-        "a column that nobody reads is computed all the same; PostgreSQL leaves it out",
-        "select from (select array_agg('{}'::text[])) r",
-        "array_agg",
-        "^refused: (2202E|22004) cannot accumulate",
-    ),
-    Known(
         "a portal whose statement has failed is gone with its transaction; PostgreSQL answers its "
         "Execute as that of an empty statement",
         (
