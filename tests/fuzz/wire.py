@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from random import Random
 
 ANSWER_SECONDS = 30.0
-_KNOWN_TAGS = frozenset(b"RSKZTDCENA123nsIGHdctvW")
+_KNOWN_TAGS = frozenset(b"RSKZTDCENA123nsIGHdctvVW")
 
 
 class NoAnswer(Exception):
