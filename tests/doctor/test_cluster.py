@@ -217,7 +217,7 @@ def test_a_frozen_process_of_a_node(store: Path, doctor: Doctor) -> None:
 
 @causes("mixed-releases", "version-not-raised")
 def test_amid_an_upgrade_and_after_it(tmp_path: Path, doctor: Doctor) -> None:
-    old = unpack(LAST_COMMITS[VERSION - 1], tmp_path / "old")
+    old = unpack(LAST_COMMITS[8], tmp_path / "old")  # It lacks views that doctor reads.
     with running_cluster(tmp_path, environment=old) as cluster:
         first = cluster.nodes[0]
         is_well(doctor.at("--url", url(first)), set())
