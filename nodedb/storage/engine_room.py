@@ -7,7 +7,7 @@ statements that add something are refused when that would be touched.
 Three things are room: free disk, pages of the file that are free, and blocks allocated behind its
 last page, the *tail*. On a disk that gets full the reserve is really allocated, as the tail, where
 no other program can take it; the log borrows of it when it has to grow. Once there is plenty of
-free disk again, the tail is given back.
+free disk again, all but a megabyte of the tail is given back.
 """
 
 from collections.abc import Callable
@@ -21,6 +21,9 @@ TAIL_BYTES_MAX: Final = 256 * 1024 * 1024
 """A larger reserve is only counted, not allocated."""
 SCARCE_FACTOR: Final = 4
 """A disk with less than so many tails left is getting full."""
+_ROOMY_TAIL_BYTES_MAX: Final = 1024 * 1024
+"""Kept on any disk, for the commit under way when another program fills it between two looks."""
+_SMALL_COMMIT_PAGES: Final = 8
 _FLOOR_DIVISOR: Final = 8
 _LAST_DIVISOR: Final = 32
 """Of the reserve these parts are left to small entries alone, and to none."""
@@ -155,13 +158,19 @@ class EngineRoom:
         """Tell whether the pages that an entry takes surely fit, reserve included."""
         if not self.is_scarce:
             return True
-        # What the last commit has freed cannot be written over before the next but one.
-        aging = max(self._free - self._free_before, 0)
-        left = free_bytes(self._path) + self._reusable() - aging
         kept = self._tail_bytes // (
             _FLOOR_DIVISOR if byte_count > self._page_bytes else _LAST_DIVISOR
         )
-        return left - byte_count > kept
+        return self._usable() - byte_count > kept
+
+    def can_commit(self) -> bool:
+        """Tell whether a commit of one key surely fits."""
+        return self._usable() >= _SMALL_COMMIT_PAGES * self._page_bytes
+
+    def _usable(self) -> int:
+        # What the last commit has freed cannot be written over before the next but one.
+        aging = max(self._free - self._free_before, 0)
+        return free_bytes(self._path) + self._reusable() - aging
 
     def begin_copy(self, used_pages: int) -> bool:
         """Tell whether the disk has room for a copy of the pages in use, and some more.
@@ -213,8 +222,11 @@ class EngineRoom:
         self.is_scarce = disk_free + tail < self._scarce_bytes * factor
         if not self.is_scarce:
             self._has_holes = True
-            if tail and may_cut:
-                self._file.cut(end)
+            least = min(self._tail_bytes // _KEPT_DIVISOR, _ROOMY_TAIL_BYTES_MAX)
+            if tail > least and may_cut:
+                self._file.cut(end + least)
+            elif tail < least // 2:
+                self._file.allocate(end + tail, end + least)
             return
         if self._has_holes:
             self._has_holes = not self._file.allocate(0, end)

@@ -348,6 +348,8 @@ class LmdbEngine:
         if self._room.can_take(byte_count):
             return True
         for _ in range(2):
+            if not self._room.can_commit():
+                return False
             # Pages that were freed can be used two commits later, if these have written anything.
             self._meta.put(_TICK, self._transaction_id.to_bytes(8, "big"))
             self.commit()
