@@ -16,11 +16,11 @@ def free_ports(count: int) -> list[int]:
     """
     chosen: list[int] = []
     for port in random.Random().sample(_CANDIDATES, len(_CANDIDATES)):
+        if len(chosen) == count:
+            return chosen
         if port not in _given and _is_free(port):
             _given.add(port)
             chosen.append(port)
-            if len(chosen) == count:
-                return chosen
     raise OSError(f"fewer than {count} ports are free on 127.0.0.1")
 
 

@@ -579,11 +579,15 @@ class FrontendDecoder:
         if length > self.message_bytes_max and not is_skipped:
             raise FatalError(self._too_long(length))
 
-    def check_coming(self) -> None:
-        """Raise ProgramLimitExceeded (54000) if the message that is coming is too long."""
+    def check_coming(self, *, is_awaited: bool) -> None:
+        """Raise ProgramLimitExceeded (54000) if the message that is coming is too long.
+
+        Only a session that awaits the message survives its refusal, so a busy one gets some time.
+        """
         assert self._coming is not None, "no message is coming"
         length = self._coming.tell() + self._wanted - 1
-        if length > self.message_bytes_max:
+        is_due = is_awaited or self._coming.tell() > self.message_bytes_max // 2
+        if length > self.message_bytes_max and is_due:
             raise self._too_long(length)
 
     def _too_long(self, length: int) -> SqlError:

@@ -271,7 +271,7 @@ class Connection(DirectAnswers):
 
     def _hold_input(self, byte_count: int) -> None:
         """Count what has come of a long message, or refuse the message."""
-        error = self._long_input.take(byte_count, self.decoder)
+        error = self._long_input.take(byte_count, self.decoder, is_awaited=self._input is not None)
         if error is not None and self._input is None:
             # Another node has the beginning of the batch, and waits for its end.
             self.terminate(FatalError(error))

@@ -21,13 +21,18 @@ class LongInput:
         self._held = Share(buffers)
         self.is_coming = False
 
-    def take(self, byte_count: int, decoder: FrontendDecoder) -> SqlError | None:
-        """Count what has come; returns the error that the message is refused with from now on."""
+    def take(
+        self, byte_count: int, decoder: FrontendDecoder, *, is_awaited: bool
+    ) -> SqlError | None:
+        """Count what has come; returns the error that the message is refused with from now on.
+
+        ``is_awaited``: the session has finished all messages before this one.
+        """
         self.is_coming = True
         if decoder.is_refusing:
             return None
         try:
-            decoder.check_coming()
+            decoder.check_coming(is_awaited=is_awaited)
             self._held.take(byte_count)
         except SqlError as error:
             self._held.release()
