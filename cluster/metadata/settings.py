@@ -39,6 +39,10 @@ TIMESTAMPS_AHEAD: Final = "timestamps_ahead"
 """How timestamps went on after a clock was ahead (``cluster.metadata.time_line``)."""
 ORACLE_STARTS: Final = "oracle_starts"
 """When oracles began ahead of the clock (``cluster.metadata.oracle_starts``)."""
+TIMESTAMP_GAPS: Final = "timestamp_gaps"
+"""When timestamps stood still beside a long commit (``nodedb.txn.timestamp_gaps``)."""
+ROWS_APPEARED: Final = "rows_appeared"
+"""The last transaction whose rows have followed its definitions (``nodedb.catalog.changed``)."""
 LACKS_PROCESSOR: Final = "lacks_processor"
 """What a node says of itself that gets too little time (``nodedb.member.processor``)."""
 PROMISES_VERSION: Final = 5
@@ -50,6 +54,8 @@ WRITTEN_BY_NODES: Final = (
     YIELDS_BECAUSE,
     TIMESTAMPS_AHEAD,
     ORACLE_STARTS,
+    TIMESTAMP_GAPS,
+    ROWS_APPEARED,
     LACKS_PROCESSOR,
     MACHINE,
     BACKUP_SLOT,

@@ -17,12 +17,19 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from cluster.metadata.command import CatalogChangeWithRows, CatalogCommand, Command, decode_command
+from cluster.metadata.command import (
+    CatalogChangeWithRows,
+    CatalogCommand,
+    Command,
+    Setting,
+    decode_command,
+)
 from cluster.metadata.outcome import APPLIED, Applied, CommandRefused, Outcome
+from cluster.metadata.settings import ROWS_APPEARED
 from cluster.metadata.slots import needed_above
 from cluster.metadata.state import ClusterState
 from nodedb.catalog.audit import Audit
-from nodedb.catalog.changed import ChangeTimes
+from nodedb.catalog.changed import AWAITING_VERSION, ChangeTimes
 from nodedb.catalog.changes import apply_change, decode_change
 from nodedb.catalog.claims import needed_relations
 from nodedb.catalog.past import PastChanges
@@ -180,6 +187,8 @@ class MetadataState:
             awaited = value.transaction_id if type(value) is CatalogCommand else 0
             for payload in outcome.payloads:
                 self._apply_catalog(payload, index, rows_at=rows_at, awaited=awaited)
+            if isinstance(value, Setting) and value.name == ROWS_APPEARED and value.value:
+                self.changed.note_rows(*map(int, value.value.split()))
         if self.past.byte_count:
             needed = needed_above(self.cluster)
             self.past.forget(TIMESTAMP_MAX if needed is None else needed)
@@ -202,7 +211,10 @@ class MetadataState:
                 self.schedules[descriptor.id] = descriptor
         self.audit.note(change, index)
         # Only a node by itself gives the rows a later timestamp than their change in one entry.
-        self.changed.note(self.catalog, change, 0 if self.cluster.nodes else rows_at)
+        is_told = self.cluster.cluster_version >= AWAITING_VERSION
+        self.changed.note(
+            self.catalog, change, 0 if self.cluster.nodes else rows_at, awaited if is_told else 0
+        )
         if needed_above(self.cluster) is not None:
             self.past.note(
                 self.change_count, self.catalog, change, rows_at=rows_at, awaited=awaited

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from msgspec.structs import replace
 
@@ -35,11 +35,13 @@ class NamedValues:
     Values that differ stay different, also those that name nothing.
     """
 
+    TYPES: ClassVar[frozenset[SqlType]] = _NAMING_TYPES
+
     def __init__(
         self, table: Table, ids: Mapping[int, int], done: Collection[SqlType] = ()
     ) -> None:
         self._table, self._ids = table, ids
-        self._types = _NAMING_TYPES.difference(done)
+        self._types = self.TYPES.difference(done)
         self._olds: dict[int, int] | None = None
         stored = {column.position: column.stored_type for column in table.visible_columns}
         self._changes = {
@@ -91,6 +93,23 @@ class NamedValues:
         while self._olds.get(oid, -1) >= least:
             oid = self._olds[oid]
         return oid
+
+
+class PlainOids(NamedValues):
+    """Finds values of ``oid`` that are the old OIDs of ``ids``.
+
+    They are not changed, for such a number may as well mean a large object, or nothing.
+    """
+
+    TYPES = frozenset((types.OID,))
+
+    def naming(self, stored: bytes) -> set[int]:
+        """Return the positions at which a row has one."""
+        old, new = decode_stored(stored), decode_stored(self.row(stored))
+        return {at for at in self.positions if at < len(old) and old[at] != new[at]}
+
+    def _new(self, oid: int, least: int) -> int:  # noqa: ARG002  as in the base
+        return self._ids.get(oid, oid)
 
 
 def _changed(change: Change | None, form: Any) -> Any:

@@ -14,6 +14,7 @@ from nodedb.backup.log.archiver import INTERVAL_SECONDS, Archiver, slot_name, st
 from nodedb.backup.log.history import catalog_events
 from nodedb.backup.log.moments import parse_moment
 from nodedb.backup.log.segments import SEGMENTS
+from nodedb.backup.log.starts import archived_starts, last_timestamp, on_clock
 from nodedb.backup.manifest import moment_of
 from nodedb.backup.parallel import in_background
 from nodedb.backup.repository import Repository
@@ -31,6 +32,7 @@ if TYPE_CHECKING:
     import argparse
     from concurrent.futures import Future
 
+    from cluster.metadata.oracle_starts import OracleStarts
     from nodedb.backup.log.archiver import ArchiveStatus
     from nodedb.backup.log.history import CatalogEvent
 
@@ -66,7 +68,8 @@ def run_archive(arguments: argparse.Namespace) -> int:
         else:
             _follow(archiver, watch, status)
     status = archiver.status
-    print(f"archived up to {moment_of(status.until)}, {size_in_words(status.byte_count)} written")
+    written = size_in_words(status.byte_count)
+    print(f"archived up to {moment_of(status.until_time)}, {written} written")
     return 0
 
 
@@ -74,7 +77,8 @@ def _follow(archiver: Archiver, watch: _ArchiveWatch, status: ArchiveStatus) -> 
     stop = threading.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         signal.signal(number, lambda *_: stop.set())
-    print(f"archiving to {watch.repository.location} from {moment_of(status.until)}", flush=True)
+    since = moment_of(status.until_time)
+    print(f"archiving to {watch.repository.location} from {since}", flush=True)
     watch.report(status)
 
     def follow() -> None:
@@ -103,9 +107,9 @@ class _ArchiveWatch:
         if status.gap:
             _warn(f"{status.gap}: no moment from then to the next backup can be restored")
         if status.error and status.error != self.error:
-            _warn(f"{status.error}; trying again (archived up to {moment_of(status.until)})")
+            _warn(f"{status.error}; trying again (archived up to {moment_of(status.until_time)})")
         elif self.error and not status.error:
-            print(f"archiving again, up to {moment_of(status.until)}", flush=True)
+            print(f"archiving again, up to {moment_of(status.until_time)}", flush=True)
         self.error = status.error
 
     def report(self, status: ArchiveStatus) -> None:
@@ -135,8 +139,10 @@ def run_changes(arguments: argparse.Namespace) -> int:
         raise CommandFailed("--since is a time")
     if next(repository.list(SEGMENTS), None) is None:
         raise CommandFailed(f"{repository.location} has no log: see nodedb backup archive")
+    starts = archived_starts(repository)
+    since = last_timestamp(starts, since)
     events = [
-        _plain(event)
+        _plain(event, starts)
         for event in catalog_events(repository, since)
         if arguments.name is None or event.concerns(arguments.name)
     ]
@@ -149,11 +155,11 @@ def run_changes(arguments: argparse.Namespace) -> int:
     return 0
 
 
-def _plain(event: CatalogEvent) -> dict[str, object]:
+def _plain(event: CatalogEvent, starts: OracleStarts) -> dict[str, object]:
     changed = event.changed
     return {
-        "before": moment_of(event.before),
-        "at": moment_of(event.appeared),
+        "before": moment_of(on_clock(starts, event.timestamp) - 1),
+        "at": moment_of(on_clock(starts, event.appeared)),
         "user": event.user,
         "action": changed.action,
         "kind": changed.kind,

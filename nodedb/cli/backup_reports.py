@@ -12,6 +12,7 @@ from nodedb.backup.backups import StoredBackup, find_backup, list_backups
 from nodedb.backup.log.as_of import ClusterAsOf
 from nodedb.backup.log.moments import spans_of
 from nodedb.backup.log.segments import log_runs
+from nodedb.backup.log.starts import archived_starts
 from nodedb.backup.manifest import BackupManifest, moment_of
 from nodedb.cli.backup import describe_stored
 from nodedb.cli.backup_options import open_repository
@@ -33,6 +34,8 @@ def run_list(arguments: argparse.Namespace) -> int:
     total_bytes = sum(each.size for each in repository.list(""))
     timestamps = [each.timestamp for each in backups]
     spans = spans_of(timestamps, log_runs(repository, min(timestamps, default=0)))
+    starts = archived_starts(repository, [])
+    spans = [each.on_clock(starts) for each in spans]
     if arguments.json:
         listed = {
             "location": repository.location,

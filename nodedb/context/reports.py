@@ -16,7 +16,7 @@ from nodedb.health.alerts import NodeAlert
 from nodedb.health.events import NodeEvent
 from nodedb.health.history import HistorySample
 from nodedb.health.vitals import Vitals
-from nodedb.txn.exported import SnapshotFacts
+from nodedb.txn.exported import SnapshotCatalog, SnapshotFacts
 from nodedb.txn.relocation_status import RelocationStatus
 from nodedb.txn.wait_graph import WaitReport
 from nodedb.txn.written_rows import Written
@@ -40,6 +40,7 @@ Subject = Literal[
     "statements' history",
     "statements' reset",
     "snapshot",
+    "snapshot's catalog",
     "objects",
     "log",
     "progress",
@@ -278,6 +279,7 @@ _TYPES: Final[dict[Subject, Any]] = {
     "statements' history": StatementsHistory,
     "statements' reset": None,
     "snapshot": SnapshotFacts | None,
+    "snapshot's catalog": SnapshotCatalog | None,
     "objects": ObjectCounts,
     "log": dict[str, LogCounts],
     "progress": list[ProgressRow],

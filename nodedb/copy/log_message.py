@@ -79,6 +79,7 @@ class LogEnd(_LogMessage, frozen=True, tag=5):
     ``finished`` says when the rows of transactions appeared that changes may have ``awaited``.
     ``sequences`` are their stored values, in the form of ``LogRows.rows``.
     ``is_needed``: the cluster keeps something for this stretch, if only of temporary tables.
+    ``oracle_starts`` is the cluster's setting; earlier releases neither send nor read it.
     """
 
     end: int
@@ -86,6 +87,7 @@ class LogEnd(_LogMessage, frozen=True, tag=5):
     sequences: list[tuple[bytes, bytes]]
     is_needed: bool
     has_more: bool
+    oracle_starts: str = ""
 
 
 LogMessage = LogBegin | LogRows | LongPiece | LoggedChange | LogEnd

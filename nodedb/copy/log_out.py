@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
+from cluster.metadata.oracle_starts import oracle_starts_of
 from nodedb.context.api import Result
 from nodedb.copy.boundary import take_boundary
 from nodedb.copy.changed_objects import changed_objects
@@ -134,7 +135,8 @@ class _SegmentOut:
             )
         is_needed = self._has_entries or bool(changes)
         has_more = self._end < self._now
-        yield LogEnd(self._end, self._finished, self._sequences, is_needed, has_more)
+        starts = oracle_starts_of(self._session.node.metadata.cluster).text()
+        yield LogEnd(self._end, self._finished, self._sequences, is_needed, has_more, starts)
         self._session.end_command()
 
     async def _rows(self, changes: list[PastChange]) -> AsyncIterator[LogMessage]:

@@ -8,7 +8,8 @@ Limits and differences: Template databases
 
 * A copy is one transaction, so it must fit ``max_transaction_bytes``.
 * A copy's objects have new OIDs. Values of ``regclass`` and the other ``reg`` types follow; those
-  of ``oid`` do not. Large objects keep their numbers.
+  of ``oid`` do not: a warning names each column in which one is the OID of an object of the
+  template. Large objects keep their numbers.
 * An empty template may be copied while it has sessions, and with another locale.
 * ``UPDATE pg_database SET datistemplate = false WHERE datname = 'old'``, as pg_dump writes it, is
   understood in this form only, also for ``datallowconn``.
@@ -25,7 +26,7 @@ from nodedb.book.message import CATALOG_COMMIT
 from nodedb.catalog.claims import Claim, object_resource
 from nodedb.catalog.database_copy import DatabaseCopy
 from nodedb.catalog.derived import contents
-from nodedb.catalog.named_values import NamedValues
+from nodedb.catalog.named_values import NamedValues, PlainOids
 from nodedb.catalog.saved import kept
 from nodedb.context.roles import as_owner_of
 from nodedb.ddl.owners_work import run_as_owner
@@ -34,7 +35,7 @@ from nodedb.kv.locks import ACCESS_SHARE
 from nodedb.storage.long_values import LONG_LENGTH
 from nodedb.txn.loading import put_long, put_stored
 from nodedb.txn.storage_copy import StorageCopy
-from sql.catalog.descriptor import Sequence, Table
+from sql.catalog.descriptor import Schema, Sequence, Table
 from sql.errors import InvalidCatalogName
 from sql.planner.tables import table_access
 
@@ -69,6 +70,7 @@ async def copy_database(
             if table != new:
                 env.overlay.put(table)
             left = await _copy_rows(session, store, old, table, copy)
+            await _warn_of_oids(session, store, old, copy)
             unfilled += [(old, table, index) for index in table.indexes if index.index_id in left]
     # After the snapshot, so that none is behind a value that a row of it has.
     states = await session.node.sequences.read_all(
@@ -109,6 +111,29 @@ async def _hold(
         newest = session.node.metadata.catalog
         if newest is snapshot or contents(kept(newest), template.id) == originals:
             return originals, manager.statement_store(transaction).newest()
+
+
+async def _warn_of_oids(
+    session: SessionContext, store: StatementStore, table: Table, copy: DatabaseCopy
+) -> None:
+    """Name the columns of ``oid`` whose values go on naming the template's objects."""
+    oids = PlainOids(table, copy.ids)
+    schema = session.node.metadata.catalog.get(table.schema_id)
+    if not oids.positions or not isinstance(schema, Schema):
+        return
+    found: set[int] = set()
+    scan = store.scan_stored(table)
+    while found != oids.positions and (rows := await scan.next_batch()):
+        found.update(*map(oids.naming, rows))
+        await session.checkpoint()
+    for column in table.visible_columns:
+        if column.position in found:
+            session.notice(
+                "WARNING",
+                "01000",
+                f'column "{column.name}" of table "{schema.name}.{table.name}" holds OIDs of '
+                "the template's objects, whose copies have other OIDs",
+            )
 
 
 async def _copy_rows(

@@ -136,6 +136,12 @@ async def _settle(session: SessionContext, time: int) -> int:
         raise InvalidParameterValue(
             f"AS OF SYSTEM TIME: cannot specify timestamp in the future ({asked} > {now})"
         )
+    if until_ms := manager.timestamps.gaps.forgotten_until(timestamp):
+        raise SnapshotTooOld(
+            "snapshot too old",
+            detail="A large commit was under way at that time, and the node has restarted since.",
+            hint=f"Read {_shown(session, pack_timestamp(until_ms + 1))} or later.",
+        )
     timestamp = manager.timestamps.gaps.read_at(timestamp)
     await manager.settle_at(timestamp, session.interrupts)
     return timestamp

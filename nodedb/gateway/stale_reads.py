@@ -122,6 +122,8 @@ class StaleReads:
             return self._applied(seen)
         if choice.timestamp and self._metadata.changed.newest_of(relations) > choice.timestamp:
             return Choice(0, refusal=ReadRefusal.DEFINITIONS)
+        if isinstance(wanted, AsOf) and self._metadata.changed.is_awaiting(relations):
+            return Choice(0, refusal=ReadRefusal.DEFINITIONS)
         if choice.timestamp and choice.timestamp < self._group.watermark:
             return Choice(0, refusal=ReadRefusal.TOO_OLD)
         return choice

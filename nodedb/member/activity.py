@@ -24,6 +24,7 @@ from nodedb.context.reports import SESSIONS_MAX, TEXTS_BYTES_MAX, PeerAnswer, Su
 from nodedb.gateway.calls import begin_call
 from nodedb.gateway.signals import Signals
 from nodedb.lives.calls import in_background
+from nodedb.transaction_control.snapshots import catalog_for_importer
 from nodedb.views import database_rows
 from nodedb.views.activity_rows import report_sessions
 from nodedb.views.backup_rows import report_backups
@@ -197,6 +198,12 @@ async def _report_snapshot(node: SessionManager, key: tuple[int, ...]) -> object
     return None if found is None else found.facts
 
 
+async def _report_catalog(node: SessionManager, arguments: tuple[int, ...]) -> object:
+    """Answer for a snapshot's key, which the version of the importer's catalog follows."""
+    found = node.transactions.exported.find(arguments[:-1], node.transactions.life)
+    return None if found is None else catalog_for_importer(found.catalog, arguments[-1])
+
+
 async def _report_databases(node: SessionManager, arguments: tuple[int, ...]) -> object:
     """Leave the last fields out for a node of an earlier release, which sends no argument."""
     found = await database_rows.report_databases(node)
@@ -215,6 +222,7 @@ _REPORTS: Final[dict[Subject, Callable[[SessionManager, tuple[int, ...]], Awaita
     "load": lambda node, _: report_load(node),
     "written": _report_written,
     "snapshot": _report_snapshot,
+    "snapshot's catalog": _report_catalog,
     "statements": lambda node, _: report_statements(node),
     "statements' history": lambda node, _: report_history(node),
     "statements' reset": reset_here,

@@ -26,7 +26,7 @@ from cluster.metadata.command import CatalogFence, Command, encode_command
 from cluster.metadata.oracle import TimestampOracle, pack_timestamp
 from cluster.metadata.outcome import CommandRefused
 from nodedb.gateway.leadership import GROUP_WITH_THE_ROWS
-from nodedb.txn.catalog_commit import finish_orphans
+from nodedb.txn.catalog_commit import finish_orphans, tell_appeared
 from nodedb.waiter import Interrupts, Runner, Waiter
 from sql.errors import SqlError
 
@@ -322,6 +322,8 @@ class DataLeadership:
         await manager.timestamps.ready(Interrupts())
         await self.before_begin(term)
         await finish_orphans(manager, lambda number: number in metadata.cluster.decisions)
+        for transaction_id in sorted(metadata.changed.awaiting):
+            await tell_appeared(manager, transaction_id, manager.group.last_timestamp)
         if not self._leads_in(term):
             return
         self.leader_term = term

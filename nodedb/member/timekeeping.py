@@ -16,8 +16,9 @@ from cluster.ids import METADATA_GROUP
 from cluster.metadata.command import Setting, encode_command
 from cluster.metadata.oracle import LEAD_MS_MAX, physical_ms
 from cluster.metadata.oracle_starts import oracle_starts_of
-from cluster.metadata.settings import ORACLE_STARTS, TIMESTAMPS_AHEAD
+from cluster.metadata.settings import ORACLE_STARTS, TIMESTAMP_GAPS, TIMESTAMPS_AHEAD
 from cluster.metadata.time_line import time_line_of
+from nodedb.txn.timestamp_gaps import GapTimes, gap_times_of
 
 if TYPE_CHECKING:
     from cluster.metadata.state import ClusterState
@@ -59,8 +60,12 @@ class Timekeeping:
         self._starts = ""
         """What the metadata group has to remember because of this node's last oracle."""
         transactions.timestamps.on_reset = self._note_start
+        kept, newest = gap_times_of(metadata.cluster), metadata.timestamp_window - 1
+        transactions.timestamps.gaps.follow(kept, newest, self._keep_gaps)
         if transactions.leader_term:
             self._note_start()
+            if (closed := kept.closed(physical_ms(newest))) != kept:
+                self._keep_gaps(closed)
 
     def run(self) -> None:
         """Look again and again."""
@@ -106,6 +111,11 @@ class Timekeeping:
             self._starts = starts.with_start(timestamps.start_oracle()).text()
             command = Setting(0, ORACLE_STARTS, self._starts)
             self._transactions.replicator.propose(METADATA_GROUP, encode_command(command), command)
+
+    def _keep_gaps(self, times: GapTimes) -> None:
+        """Log them ahead of the commits that get their timestamps from the newest."""
+        command = Setting(0, TIMESTAMP_GAPS, times.text())
+        self._transactions.replicator.propose(METADATA_GROUP, encode_command(command), command)
 
     def _offset(self) -> int:
         return self._real.wall_us() - round(self._real.monotonic() * 1_000_000)

@@ -1,7 +1,8 @@
 """pg_export_snapshot and SET TRANSACTION SNAPSHOT: transactions that read at one timestamp.
 
 A snapshot stays at the process whose transaction has exported it, which keeps its versions from
-being collected. An importer that does not find it there asks the other processes.
+being collected. An importer that does not find it there asks the other processes, and fetches the
+snapshot's catalog if definitions have changed since.
 
 Source: PostgreSQL docs, "Snapshot Synchronization Functions", "SET TRANSACTION".
 
@@ -17,25 +18,26 @@ Limits and differences: Exported snapshots and dumps
 * A snapshot is lost with the node that runs its transaction. Start the dump again.
 * As in PostgreSQL, a table that is truncated or rewritten after the snapshot, and before
   ``pg_dump`` has locked it, is dumped without rows.
-* With several data groups, an importer at another process than the exporter's sees the catalogs as
-  they are when it imports. The workers of ``pg_dump --jobs`` read only rows; ``pg_dump --snapshot``
-  reads definitions too.
+* While a node of 4457c64 is the exporter or the importer, an importer at another process sees the
+  catalogs as they are when it imports.
 * ``information_schema``, and transactions that may write, always show the newest definitions.
 """
 
 from __future__ import annotations
 
 import re
+import zlib
 from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from nodedb.catalog.changes import CatalogChange, decode_change
 from nodedb.catalog.ddl.newer import TOOLS_VERSION
 from nodedb.context.api import Result
-from nodedb.context.cluster_version import require_version
+from nodedb.context.cluster_version import has_version, require_version
 from nodedb.context.reports import type_of
 from nodedb.execution import admission
-from nodedb.txn.exported import ExportedSnapshot, SnapshotFacts
+from nodedb.txn.exported import ExportedSnapshot, SnapshotCatalog, SnapshotFacts
 from nodedb.waiter import Interrupts
 from sql.catalog.descriptor import Table
 from sql.errors import ActiveSqlTransaction, FeatureNotSupported, InvalidParameterValue
@@ -48,6 +50,7 @@ if TYPE_CHECKING:
     from sql.catalog.snapshot import CatalogSnapshot
 
 _NAME: Final = re.compile(r"([0-9A-F]{8,15})-([0-9A-F]{8,15})-([0-9]{1,9})")
+CATALOGS_TRAVEL_VERSION: Final = 10
 
 
 def _name(key: SnapshotKey) -> str:
@@ -102,7 +105,7 @@ async def import_snapshot(session: SessionContext, statement: ImportSnapshot) ->
 
 
 async def _find(session: SessionContext, name: str) -> tuple[SnapshotFacts, CatalogSnapshot | None]:
-    """Return a snapshot, with its catalog if it is of this process; 22023."""
+    """Return a snapshot, with its catalog unless an earlier release keeps that; 22023."""
     node, parts = session.node, _NAME.fullmatch(name)
     key = (int(parts[1], 16), int(parts[2], 16), int(parts[3])) if parts else ()
     manager = node.transactions
@@ -114,8 +117,45 @@ async def _find(session: SessionContext, name: str) -> tuple[SnapshotFacts, Cata
             if answer.payload is None:
                 silent = f"Node {answer.node_id} does not answer: {answer.reason}."
             elif facts := msgspec.msgpack.decode(answer.payload, type=type_of("snapshot")):
-                return facts, None
+                catalog = await _fetch_catalog(session, key)
+                if catalog is not None or not has_version(node, CATALOGS_TRAVEL_VERSION):
+                    return facts, catalog
+                silent = f"Node {answer.node_id} has not sent the snapshot's definitions."
+                break
     raise InvalidParameterValue(f'invalid snapshot identifier: "{name}"', detail=silent)
+
+
+def catalog_for_importer(catalog: CatalogSnapshot, known_version: int) -> SnapshotCatalog:
+    """Return what an importer whose own catalog has a version needs of a snapshot's."""
+    if catalog.schema_version == known_version:
+        return SnapshotCatalog(known_version, b"")
+    whole = CatalogChange(puts=tuple(catalog.everything()), next_id=catalog.next_id)
+    return SnapshotCatalog(catalog.schema_version, zlib.compress(whole.encode(), 1))
+
+
+async def _fetch_catalog(session: SessionContext, key: SnapshotKey) -> CatalogSnapshot | None:
+    """Return the catalog of another process's snapshot, None if nobody sends it."""
+    node = session.node
+    assert node.colleagues is not None
+    await node.transactions.catch_up(session.interrupts)
+    own, subject = node.metadata.catalog, type_of("snapshot's catalog")
+    asked = *key, own.schema_version
+    for answer in await node.colleagues.ask("snapshot's catalog", session.interrupts, asked):
+        if answer.payload and (sent := msgspec.msgpack.decode(answer.payload, type=subject)):
+            return _as_sent(own, sent) if sent.payload else own
+    return None
+
+
+def _as_sent(own: CatalogSnapshot, sent: SnapshotCatalog) -> CatalogSnapshot:
+    """Return a catalog that was sent; it shares with this process's what has not changed."""
+    whole = decode_change(zlib.decompress(sent.payload))
+    ids = {each.id for each in whole.puts}
+    return own.with_changes(
+        [each for each in whole.puts if own.get(each.id) != each],
+        [each.id for each in own.everything() if each.id not in ids],
+        schema_version=sent.schema_version,
+        next_id=whole.next_id,
+    )
 
 
 def _require_compatible(session: SessionContext, facts: SnapshotFacts) -> None:

@@ -5,6 +5,7 @@ Then one entry of the metadata group changes the catalog and is the decision for
 55); after it the rows are given a timestamp and made visible by a last entry of the data group. The
 client is answered then. From the decision to that last entry nothing begins on the leader
 (``RunningTransactions.finishing_count``), so nobody sees the one half without the other.
+For readers of the past the metadata group is then told the rows' timestamp (``tell_appeared``).
 
 A decision carries the term of the data group's leader, its *fence*. A new leader writes its own
 term into the metadata group before anything else; what an older one proposes after that is refused.
@@ -14,10 +15,12 @@ finds prepared: decided transactions are finished, the others dropped (``finish_
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from cluster.ids import METADATA_GROUP
-from cluster.metadata.command import CatalogCommand, encode_command
+from cluster.metadata.command import CatalogCommand, Setting, encode_command
+from cluster.metadata.settings import ROWS_APPEARED
 from nodedb.kv.effects import FinishPrepared
 from nodedb.txn.prepared_rows import RETRY_SECONDS, drop, name_of, prepare, propose
 from nodedb.txn.timestamps import leader_has_changed
@@ -107,10 +110,22 @@ async def _finish(
             if not is_decided:
                 raise
         else:
+            if is_decided:
+                await tell_appeared(manager, transaction_id, outcome.commit_timestamp)
             return
         await manager.pause(RETRY_SECONDS)
         if manager.leader_term != leader_term:
             return
+
+
+async def tell_appeared(manager: RunningTransactions, transaction_id: int, timestamp: int) -> None:
+    """Have a transaction's definitions count from a timestamp at which its rows are visible.
+
+    What is lost here, the next leader tells.
+    """
+    command = Setting(0, ROWS_APPEARED, f"{transaction_id} {timestamp}")
+    with suppress(DiskFull, SerializationFailure, StatementCompletionUnknown):
+        await manager.replicator.propose(METADATA_GROUP, encode_command(command), command)
 
 
 async def finish_orphans(manager: RunningTransactions, decided: Callable[[int], bool]) -> list[int]:

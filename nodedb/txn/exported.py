@@ -18,6 +18,13 @@ class SnapshotFacts(NamedTuple):
     is_read_only: bool
 
 
+class SnapshotCatalog(NamedTuple):
+    """A snapshot's definitions for another process; no ``payload`` if that has this version."""
+
+    schema_version: int
+    payload: bytes
+
+
 class ExportedSnapshot(NamedTuple):
     """It lasts while ``holder`` runs; ``catalog`` has the definitions of its time."""
 

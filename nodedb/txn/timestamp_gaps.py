@@ -1,19 +1,57 @@
 """Timestamps that are kept free below that of a commit which is not decided yet (ADR 0096).
 
 While a gap is open all timestamps come from it, so they fall behind the clock. For readers of the
-past it is remembered when each was given.
+past it is remembered when each was given, in memory. The metadata group keeps only from when to
+when each gap was open (``GapTimes``), so that after a restart such a time is refused.
 """
 
 from __future__ import annotations
 
 from array import array
 from bisect import bisect_left
-from typing import Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from cluster.metadata.oracle import physical_ms
+from cluster.metadata.oracle_starts import STARTS_MAX
+from cluster.metadata.settings import TIMESTAMP_GAPS
+from cluster.metadata.time_line import TimeLine, TimeLineStep, read_time_line
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from cluster.metadata.state import ClusterState
 
 GAP_TIMESTAMPS: Final = 1 << 22
 """Those of 16 ms."""
+
+
+class GapTimes(NamedTuple):
+    """The oracle's milliseconds at the beginning and the end of gaps; they are equal while open."""
+
+    spans: tuple[tuple[int, int], ...] = ()
+
+    def opened(self, first_ms: int) -> GapTimes:
+        """Return them with one more; for want of room the oldest two become one."""
+        spans = self.spans
+        if len(spans) >= STARTS_MAX:
+            spans = ((spans[0][0], spans[1][1]), *spans[2:])
+        return GapTimes((*spans, (first_ms, first_ms)))
+
+    def closed(self, until_ms: int) -> GapTimes:
+        """Return them with none open."""
+        return GapTimes(
+            tuple((a, max(until_ms, a + 1) if a == b else b) for a, b in self.spans),
+        )
+
+    def text(self) -> str:
+        """Return them as the setting's value, which is written like a time line."""
+        return TimeLine(tuple(TimeLineStep(*each) for each in self.spans)).text()
+
+
+def gap_times_of(cluster: ClusterState) -> GapTimes:
+    """Return what the metadata group has kept."""
+    steps = read_time_line(cluster.setting(TIMESTAMP_GAPS) or "").steps
+    return GapTimes(tuple((first_ms, until_ms) for first_ms, until_ms in steps))
 
 
 class _Gap:
@@ -36,12 +74,29 @@ class TimestampGaps:
     def __init__(self) -> None:
         self.owner = 0
         self._gaps: list[_Gap] = []
+        self._times = self._earlier = GapTimes()
+        self._keep: Callable[[GapTimes], None] = lambda _: None
+
+    def follow(self, kept: GapTimes, newest: int, keep: Callable[[GapTimes], None]) -> None:
+        """Go on from the gaps before a start, which all ended by ``newest``."""
+        self._times = self._earlier = kept.closed(physical_ms(newest))
+        self._keep = keep
+
+    def forgotten_until(self, timestamp: int) -> int:
+        """Return the last millisecond of the gap before the start that has a timestamp, or 0."""
+        at = physical_ms(timestamp)
+        return next((until for first, until in self._earlier.spans if first < at <= until), 0)
+
+    def _note(self, times: GapTimes) -> None:
+        self._times = times
+        self._keep(times)
 
     def open(self, owner: int, first: int, count: int) -> int:
         """Begin to give from so many timestamps of the oracle; returns the owner's."""
         assert not self.owner
         self.owner = owner
         self._gaps.append(_Gap(first, first + count - 1))
+        self._note(self._times.opened(physical_ms(first)))
         return self._gaps[-1].last
 
     def take(self, fresh: int, count: int) -> int:
@@ -61,6 +116,7 @@ class TimestampGaps:
     def close(self, fresh: int) -> int:
         """End the open gap at a fresh timestamp; returns its owner's."""
         self.owner, self._gaps[-1].until = 0, fresh
+        self._note(self._times.closed(physical_ms(fresh)))
         return self._gaps[-1].last
 
     def read_at(self, timestamp: int) -> int:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import psycopg
 
-from tests.lib.cluster_process import READY_SECONDS, query, wait_for
+from tests.lib.cluster_process import READY_SECONDS, query, running_cluster, wait_for
 from tests.lib.node_process import running
 from tests.lib.servers import default_cluster
 
@@ -72,3 +72,23 @@ def test_after_changes_of_the_metadata_leader(tmp_path: Path) -> None:
         cluster.leader().kill()
         history.add(first)
         history.check(*cluster.running())
+
+
+def test_a_table_that_is_made_with_its_rows_is_never_seen_empty(tmp_path: Path) -> None:
+    with running_cluster(tmp_path, 3, "--num-groups", "1", "--gc-ttl-seconds", "600") as cluster:
+        leader = cluster.leader()
+        with leader.connect() as session:
+            began = time.time_ns()
+            session.execute("CREATE TABLE t AS SELECT generate_series(1, 1000)")
+            ended = time.time_ns() + MARGIN_NS
+        wait_for(lambda: time.time_ns() > ended + MARGIN_NS, READY_SECONDS, "the clock")
+        for node in cluster.nodes:
+            answers: set[object] = set()
+            with node.connect() as session:
+                for at in range(ended, max(began, ended - 200_000_000), -1_000_000):
+                    try:
+                        text = f"SELECT count(*) FROM t AS OF SYSTEM TIME '{at}'".encode()
+                        answers.update(session.execute(text))
+                    except psycopg.errors.ObjectNotInPrerequisiteState:
+                        break
+            assert answers == {(1000,)}

@@ -20,6 +20,7 @@ from nodedb.backup.log.as_of import ClusterAsOf
 from nodedb.backup.log.history import catalog_events
 from nodedb.backup.log.moments import restorable
 from nodedb.backup.log.segments import PARTS, read_segment, stored_segments
+from nodedb.backup.log.starts import STARTS
 from nodedb.backup.log.upkeep import log_faults, needless_log
 from nodedb.backup.manifest import moment_of
 from nodedb.backup.pruning import Retention, prune
@@ -460,3 +461,42 @@ def test_a_disk_without_a_free_byte_is_still_backed_up_and_archived(
         archived.archiver.close()
     assert values(archived) == ["kept", "later"]
     assert archived.compare_all() == 1
+
+
+def test_times_just_after_a_restart_are_those_of_the_clock(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    with running(tmp_path / "store") as node:
+        query(node, "CREATE TABLE t (id serial PRIMARY KEY, v text)")
+        archived, times = Archived([node], tmp_path), []
+        archived.archiver.step()
+        archived.back_up()
+        for _ in range(2):
+            archived.archiver.close()
+            node.kill()
+            node.start()
+            for _ in range(2):
+                query(node, "INSERT INTO t (v) VALUES (%s)", str(len(times)))
+                [(_, at, _)] = query(
+                    node, "SELECT pg_sleep(0.003), clock_timestamp(), pg_sleep(0.003)"
+                )
+                times.append(at.isoformat())
+        query(node, "DROP TABLE t")
+        status = archived.archiver.step()
+        archived.archiver.close()
+    assert [len(values(archived, at)) for at in times] == [1, 2, 3, 4]
+    place = "--repository", archived.location, "--json"
+    changes = "backup", "changes", *place, "--name", "t", "--since", times[-1]
+    (event,) = json.loads(command(capsys, *changes))
+    assert len(values(archived, event["before"])) == 4
+    (span,) = json.loads(command(capsys, "backup", "list", *place))["restorable"]
+    assert span["to"] == moment_of(status.until_time)
+    assert archived.rows(event["at"], "t") is archived.rows(span["to"], "t") is None
+    assert log_faults(archived.repository) == []
+    starts = list(archived.repository.list(STARTS))
+    assert starts
+    assert not set(starts) & set(needless_log(archived.repository, status.until))
+    assert set(starts) <= set(needless_log(archived.repository, 2 * status.until))
+    for each in starts:  # As an earlier release has left it.
+        archived.repository.delete(each.name)
+    assert archived.rows(moment_of(status.until), "t") is None

@@ -168,6 +168,28 @@ def test_a_dump_lists_the_definitions_of_its_snapshot(sessions: Sessions) -> Non
     writer.execute("DROP VIEW later")
 
 
+def test_an_importer_lists_the_definitions_of_the_snapshot(sessions: Sessions) -> None:
+    exporter, importer, writer = sessions
+    listed = (
+        "SELECT array_agg(relname || '.' || attname ORDER BY relname, attnum) FROM pg_attribute"
+        " JOIN pg_class c ON c.oid = attrelid"
+        " WHERE relnamespace = 'public'::regnamespace AND relkind = 'r' AND attnum > 0"
+    )
+    writer.execute("CREATE TYPE mood AS ENUM ('glad'); CREATE TABLE earlier (m mood)")
+    name = export(exporter)
+    for change in (
+        "SELECT 1",
+        "DROP TABLE earlier; DROP TYPE mood; CREATE TABLE later (n int); ALTER TABLE account ADD x int",
+    ):
+        writer.execute(change)
+        begin_at(importer, name, f"{REPEATABLE} READ ONLY")
+        assert one(importer, listed) == ["account.id", "account.amount", "earlier.m"]
+        assert total(importer) == 1000
+        importer.execute("COMMIT")
+    assert one(importer, listed) == ["account.id", "account.amount", "account.x", "later.n"]
+    writer.execute("DROP TABLE later")
+
+
 @pytest.mark.slow
 def test_versions_are_kept_for_a_snapshot_that_nobody_reads_yet(tmp_path: Path) -> None:
     with running(tmp_path / "store", "--gc-ttl-seconds", "1") as node:

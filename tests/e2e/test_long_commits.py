@@ -80,3 +80,17 @@ def test_the_past_shows_commits_beside_a_long_one_at_their_times(tmp_path: Path)
             ((count,),) = other.execute(past)
             assert count <= number
         assert writer.execute("SELECT count(*) FROM t").fetchall() == [(3 * ROWS,)]
+        node.kill()
+        node.start()
+        refused = 0
+        with node.connect() as again:
+            for number, at in list(enumerate(times))[:: len(times) // 200 + 1]:
+                past = f"SELECT count(*) FROM ticks AS OF SYSTEM TIME '{at}'".encode()
+                try:
+                    assert again.execute(past).fetchall()[0][0] <= number
+                except psycopg.errors.SnapshotTooOld:
+                    refused += 1
+                    assert number > 0
+            assert refused
+            present = "SELECT count(*) FROM ticks AS OF SYSTEM TIME '-1ms'"
+            assert again.execute(present).fetchall() == [(len(times),)]

@@ -147,6 +147,17 @@ def test_backups_follow_the_schedule_and_old_ones_go(node: NodeProcess, tmp_path
     assert not (tmp_path / "backups" / first["name"]).exists()
 
 
+def test_each_full_backup_is_followed_by_a_pruning(node: NodeProcess, tmp_path: Path) -> None:
+    settings = {"archive_log": "off", "full_interval": 0, "retention": "1ms"}
+    set_up(node, schedule="1 second", **settings, location=tmp_path)
+    for _ in range(2):  # The second time no setting has changed that would ask for one.
+        newest = wait_for(lambda: shown(node, "SHOW BACKUPS"), SECONDS, "a backup")[-1]
+        assert newest["kind"] == "full"
+        summary = tmp_path / "backups" / newest["name"]
+        wait_for(lambda summary=summary: not summary.exists(), SECONDS, "its pruning")
+    assert list((tmp_path / "backups").iterdir())
+
+
 def test_a_failure_is_shown_until_it_is_mended(node: NodeProcess, tmp_path: Path) -> None:
     (tmp_path / "disk").write_text("no folder")
     set_up(node, location=tmp_path / "disk" / "backups")

@@ -240,3 +240,22 @@ def test_a_dropped_database_gives_its_keys_back(node: NodeProcess) -> None:
     admin.execute("DROP DATABASE roomy")
     admin.execute("DROP DATABASE roomier")
     wait_for(lambda: key_count() <= before, node.lag_seconds, "keys given back")
+
+
+def test_a_warning_names_columns_of_oid_that_name_the_template_s_objects(tmp_path: Path) -> None:
+    with running(tmp_path / "store") as node, node.connect() as session:
+        session.execute("CREATE DATABASE pattern")
+        with node.connect(dbname="pattern") as inside:
+            inside.execute(
+                "CREATE TABLE t (one oid, many oid[], built_in oid, large oid, named regclass);"
+                "INSERT INTO t VALUES ('t'::regclass, ARRAY[1, 't'::regclass::oid], 23,"
+                " lo_from_bytea(0, 'x'), 't')"
+            )
+        said: list[str | None] = []
+        session.add_notice_handler(lambda notice: said.append(notice.message_primary))
+        session.execute("CREATE DATABASE made TEMPLATE pattern")
+        assert said == [
+            f'column "{name}" of table "public.t" holds OIDs of the template\'s objects, '
+            "whose copies have other OIDs"
+            for name in ("one", "many")
+        ]

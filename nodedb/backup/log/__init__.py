@@ -2,9 +2,11 @@
 
 Limits and differences: The archived log
 
-* A time means the end of its millisecond, by the timestamps of commits. After a restart or a change
-  of leader these may be up to 3 s ahead of the clock, and more after a clock was set back: such a
-  commit counts as that much later. ``nodedb backup changes`` gives times that are exact.
+* A time means the end of its millisecond, by the clock of the metadata group's leader. After that
+  clock was set back by more than 5 s, commits count as later until it has caught up; ``nodedb
+  backup changes`` gives times that are exact then too.
+* Timestamps run up to 3 s ahead of the clock after a restart or a change of leader. A backup is
+  named and listed by its timestamp. In a log that 4457c64 has sent or archived, so is a commit.
 * What was committed since the last segment is lost with the cluster. While nothing is committed,
   the end of what can be restored moves on at least once a minute.
 * A sequence is restored as a crash would leave it: up to 1,024 values ahead, or its cache.

@@ -10,9 +10,11 @@ import contextlib
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
 from cluster.metadata.oracle import physical_ms
+from cluster.metadata.oracle_starts import OracleStarts, read_oracle_starts
 from nodedb.backup.backups import backup_ids, find_backup
 from nodedb.backup.log.moments import gap_in_words
 from nodedb.backup.log.segments import SegmentName, runs_of, stored_segments
+from nodedb.backup.log.starts import on_clock, write_starts
 from nodedb.backup.log.writing import SegmentWriter
 from nodedb.backup.taking import BackupConnection, cluster_of
 
@@ -54,6 +56,12 @@ class ArchiveStatus(NamedTuple):
     needs_backup: bool = False
     gap: str = ""
     error: str = ""
+    starts: OracleStarts = OracleStarts()
+
+    @property
+    def until_time(self) -> int:
+        """The time of the clock, packed, by which a restore names ``until``."""
+        return on_clock(self.starts, self.until)
 
 
 def slot_name(repository: Repository) -> str:
@@ -154,6 +162,10 @@ class Archiver:
         writer = SegmentWriter(self._repository)
         self._connected().receive(f"COPY nodedb_internal.log TO STDOUT ({options})", writer.take)
         name, end = writer.received()
+        starts = read_oracle_starts(end.oracle_starts)
+        if starts.starts and starts != self.status.starts:
+            write_starts(self._repository, starts)
+            self.status = self.status._replace(starts=starts)
         if not _follows(name, last):
             last = self._last = self._written_by_another(name) or last
         is_first = not _follows(name, last)

@@ -19,7 +19,7 @@ from nodedb.backup.errors import BackupFailed
 from nodedb.backup.lease import reading
 from nodedb.backup.log.changed_rows import ChangedRows
 from nodedb.backup.log.merging import MergedTable
-from nodedb.backup.log.moments import choose_moment, parse_moment, spans_of
+from nodedb.backup.log.moments import choose_moment, parse_moment, place_time, spans_of
 from nodedb.backup.log.replayed_catalog import ReplayedCatalog
 from nodedb.backup.log.segments import (
     PARTS,
@@ -28,6 +28,7 @@ from nodedb.backup.log.segments import (
     read_segment,
     start_of_part,
 )
+from nodedb.backup.log.starts import archived_starts, on_clock
 from nodedb.backup.manifest import BackupManifest, FileEntry, TableEntry, moment_of
 from nodedb.backup.parallel import map_ahead
 from nodedb.backup.progress import SILENT, BackupProgress
@@ -91,6 +92,7 @@ class ClusterAsOf:
     ) -> None:
         self._repository = repository
         self._wanted = when if isinstance(when, int) else parse_moment(when)
+        self._is_time = isinstance(when, str)
         self._progress = progress
         self._stack = contextlib.ExitStack()
         self._segments: list[SegmentName] = []
@@ -102,8 +104,15 @@ class ClusterAsOf:
         timestamps = [each.timestamp for each in backups]
         runs = log_runs(repository, min(timestamps, default=0))
         spans = spans_of(timestamps, runs)
-        self.timestamp = choose_moment(self._wanted, spans, runs, repository.location)
-        self.name = f"{repository.location} as of {moment_of(self.timestamp)}"
+        wanted = self._wanted
+        if wanted is not None and self._is_time:
+            starts = archived_starts(repository)
+            wanted = place_time(wanted, spans, starts)
+        else:
+            starts = archived_starts(repository, [])  # Only for what is printed.
+        self.timestamp = choose_moment(wanted, spans, runs, starts, repository.location)
+        self._time = moment_of(on_clock(starts, self.timestamp))
+        self.name = f"{repository.location} as of {self._time}"
         reasons = []
         for summary in reversed([each for each in backups if each.timestamp <= self.timestamp]):
             run = next(
@@ -170,8 +179,7 @@ class ClusterAsOf:
         return [
             f"backup {self.base.id} as of {self.base.taken_at}: {len(objects):,} objects, "
             f"{sum(objects.values()):,} bytes",
-            f"the log up to {moment_of(self.timestamp)}: {count:,} segments, "
-            f"at most {byte_count:,} bytes",
+            f"the log up to {self._time}: {count:,} segments, at most {byte_count:,} bytes",
         ]
 
     def read(self, table_ids: Collection[int] | None = None) -> ComputedBackup:
@@ -249,7 +257,7 @@ class ClusterAsOf:
         catalog = self._catalog.encode()
         manifest = replace(
             self._backup.manifest,
-            taken_at=moment_of(self.timestamp),
+            taken_at=self._time,
             timestamp=self.timestamp,
             databases=[each.name for each in self._catalog.snapshot.all(Database)],
             catalog=FileEntry(len(catalog), hashlib.sha256(catalog).hexdigest()),

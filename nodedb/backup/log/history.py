@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from msgspec.structs import replace
 
-from cluster.metadata.oracle import COUNTER_BITS
 from nodedb.backup.log.segments import read_segment, runs_of, stored_segments
 from nodedb.backup.parallel import map_ahead
 
@@ -27,11 +26,6 @@ class CatalogEvent(NamedTuple):
     user: str
     statements: tuple[str, ...]
     changed: ChangedObject
-
-    @property
-    def before(self) -> int:
-        """The last moment that can be named and is without it."""
-        return (self.timestamp >> COUNTER_BITS << COUNTER_BITS) - 1
 
     def concerns(self, name: str) -> bool:
         """Tell whether it is about an object called ``[[DATABASE.]SCHEMA.]NAME``, in any case."""

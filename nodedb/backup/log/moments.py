@@ -11,11 +11,13 @@ from cluster.metadata.oracle import COUNTER_BITS, physical_ms
 from nodedb.backup.backups import list_backups
 from nodedb.backup.errors import BackupFailed
 from nodedb.backup.log.segments import log_runs
+from nodedb.backup.log.starts import last_timestamp, on_clock
 from nodedb.backup.manifest import moment_of
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from cluster.metadata.oracle_starts import OracleStarts
     from nodedb.backup.log.segments import LogRun
     from nodedb.backup.repository import Repository
 
@@ -35,6 +37,11 @@ class RestorableSpan(NamedTuple):
         """Say it for people."""
         start, end = moment_of(self.start), moment_of(self.end)
         return start if start == end else f"{start} to {end}"
+
+    def on_clock(self, starts: OracleStarts) -> RestorableSpan:
+        """Return it in times of the clock, as a restore takes them; a stretch stays one."""
+        start, end = on_clock(starts, self.start), on_clock(starts, self.end)
+        return RestorableSpan(start, end if self.start == self.end else end + 1)
 
 
 def parse_moment(text: str) -> int | None:
@@ -73,8 +80,28 @@ def spans_of(backups: Sequence[int], runs: Sequence[LogRun]) -> list[RestorableS
     return spans
 
 
+def place_time(time: int, spans: Sequence[RestorableSpan], starts: OracleStarts) -> int:
+    """Return the timestamp of a time of the clock.
+
+    A backup is listed by its timestamp. Where the log does not tell better, that names it too.
+    """
+    placed = last_timestamp(starts, time)
+    if not any(_has(span, placed, starts) for span in spans):
+        listed = (span.start for span in spans if physical_ms(span.start) == physical_ms(time))
+        return next(listed, placed)
+    return placed
+
+
+def _has(span: RestorableSpan, timestamp: int, starts: OracleStarts) -> bool:
+    return span.start <= timestamp <= last_timestamp(starts, on_clock(starts, span.end))
+
+
 def choose_moment(
-    wanted: int | None, spans: Sequence[RestorableSpan], runs: Sequence[LogRun], location: str
+    wanted: int | None,
+    spans: Sequence[RestorableSpan],
+    runs: Sequence[LogRun],
+    starts: OracleStarts,
+    location: str,
 ) -> int:
     """Return the timestamp to restore. Raises BackupFailed, which says what there is instead."""
     if not spans:
@@ -82,25 +109,28 @@ def choose_moment(
     if wanted is None:
         if not runs or runs[-1].end <= spans[-1].end:
             return spans[-1].end
-        why = f"the log goes on to {moment_of(runs[-1].end)}, but behind a gap and without a backup"
+        end = moment_of(on_clock(starts, runs[-1].end))
+        why = f"the log goes on to {end}, but behind a gap and without a backup"
     else:
         for span in reversed(spans):
-            if span.start <= wanted and physical_ms(wanted) <= physical_ms(span.end):
+            if _has(span, wanted, starts):
                 return min(wanted, span.end)
-        why = _why_not(wanted, spans, runs)
-    shown = ", ".join(map(str, spans[-SPANS_SHOWN:]))
+        why = _why_not(wanted, spans, runs, starts)
+    shown = ", ".join(str(span.on_clock(starts)) for span in spans[-SPANS_SHOWN:])
     more = f" and {len(spans) - SPANS_SHOWN} earlier" if len(spans) > SPANS_SHOWN else ""
-    what = "the latest moment" if wanted is None else moment_of(wanted)
+    what = "the latest moment" if wanted is None else moment_of(on_clock(starts, wanted))
     raise BackupFailed(f"{location} cannot restore {what}: {why}. It can restore {shown}{more}")
 
 
-def _why_not(wanted: int, spans: Sequence[RestorableSpan], runs: Sequence[LogRun]) -> str:
+def _why_not(
+    wanted: int, spans: Sequence[RestorableSpan], runs: Sequence[LogRun], starts: OracleStarts
+) -> str:
     if wanted < spans[0].start:
         return "that is before its oldest backup"
     if not runs:
         return "it has no archived log (see nodedb backup archive)"
     if wanted > runs[-1].end:
-        return f"the log is archived up to {moment_of(runs[-1].end)}"
+        return f"the log is archived up to {moment_of(on_clock(starts, runs[-1].end))}"
     for before, after in pairwise(runs):
         if before.end < wanted and not any(before.end < each.start <= wanted for each in spans):
             return gap_in_words(before.end, after.start, is_lost=before.line != after.line)

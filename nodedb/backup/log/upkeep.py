@@ -21,6 +21,7 @@ from nodedb.backup.log.segments import (
     start_of_part,
     stored_segments,
 )
+from nodedb.backup.log.starts import archived_starts, needless_starts
 from nodedb.backup.parallel import map_ahead
 from nodedb.backup.progress import SILENT, BackupProgress
 from nodedb.catalog.saved import decode_saved
@@ -40,6 +41,7 @@ def log_faults(
     The gap of a lost slot is no damage, and cannot be mended: it is a note.
     """
     faults: list[str] = []
+    archived_starts(repository, faults)
     idle = [each for each in idle_stretches(repository, faults) if each.end >= since]
     segments = stored_segments(repository, since)
     runs = runs_of([*idle, *segments])
@@ -106,4 +108,5 @@ def needless_log(repository: Repository, oldest_backup: int) -> list[StoredObjec
             if each.name in gone
         ),
         *(each for each in repository.list(PARTS) if (start_of_part(each.name) or first) < first),
+        *needless_starts(repository, oldest_backup),
     ]

@@ -16,8 +16,9 @@ from typing import TYPE_CHECKING, Final
 from nodedb.backup import keys
 from nodedb.backup.backups import backup_ids, list_backups
 from nodedb.backup.errors import StoreFull
-from nodedb.backup.log.archiver import Archiver, slot_name
+from nodedb.backup.log.archiver import Archiver, ArchiveStatus, slot_name
 from nodedb.backup.log.segments import log_runs
+from nodedb.backup.log.starts import archived_starts, on_clock
 from nodedb.backup.progress import BackupProgress
 from nodedb.backup.pruning import Retention, prune
 from nodedb.backup.repository import Repository
@@ -31,7 +32,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from nodedb.backup.backups import BackupSummary
-    from nodedb.backup.log.archiver import ArchiveStatus, LogConnection
+    from nodedb.backup.log.archiver import LogConnection
     from nodedb.backup.scheduled.message import BackupOrders
     from nodedb.clock import Clock
 
@@ -67,8 +68,8 @@ class ScheduledWork:
         self._due_us: int | None = None
         self._retry_us = {"backup": 0, "prune": 0}
         self._is_prune_wanted = True
-        self._log = (0, 0)
-        """The unbroken stretch that this process adds to, packed."""
+        self._log = ArchiveStatus()
+        """Of the unbroken stretch that this process adds to."""
         self._stop_archiver = threading.Event()
         self._dropped_slot = ""
 
@@ -93,7 +94,8 @@ class ScheduledWork:
         jobs += [self._prune] if orders.location and orders.retention_seconds else []
         listing = self._listing
         is_new, self._told_listing = listing is not self._told_listing, listing
-        (since, until), due_us = self._log, self._due_us
+        log, due_us = self._log, self._due_us
+        since, until = on_clock(log.starts, log.since), log.until_time
         return WorkerAnswer(
             report=BackupsReport(
                 jobs=list(map(copy.copy, jobs)),
@@ -164,7 +166,7 @@ class ScheduledWork:
     def _is_due(self, repository: Repository, orders: BackupOrders) -> bool:
         """Tell whether a backup is; if not, all is well, and the job says when one will be."""
         self._look(repository)
-        log_since = self._log[0] if orders.archive_seconds else 0
+        log_since = self._log.since if orders.archive_seconds else 0
         due_us = self._due_us = timetable.next_backup(
             self._backups, orders.cron, log_since=log_since, began_us=self._began_us
         )
@@ -224,9 +226,10 @@ class ScheduledWork:
             return
         backups = list_backups(repository).backups
         runs = log_runs(repository, backups[0].timestamp) if backups else []
+        starts = archived_starts(repository, [])
         listed, last_of_series = [], dict[str, str]()
         for each in backups:
-            ends = (run.end for run in runs if run.start <= each.timestamp <= run.end)
+            ends = (on_clock(starts, r.end) for r in runs if r.start <= each.timestamp <= r.end)
             times = microseconds(each.timestamp), microseconds(max(ends, default=each.timestamp))
             sizes = each.table_count, each.row_count, each.byte_count
             listed.append(
@@ -255,7 +258,7 @@ class ScheduledWork:
 
     def _release(self, slot: str) -> None:
         job = self._archive
-        job.description, self._log = f"releasing slot {slot}", (0, 0)
+        job.description, self._log = f"releasing slot {slot}", ArchiveStatus()
         with contextlib.closing(self._connect()) as connection:
             connection.run(
                 "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots "
@@ -272,10 +275,10 @@ class ScheduledWork:
             return
         if status.gap:
             self._events.append(WorkerEvent("archive", "gap", status.gap))
-        self._log = status.since, status.until
+        self._log = status
         _settle(job)
         job.status, job.byte_count = "running", status.byte_count
-        job.succeeded_us, job.seen_us = microseconds(status.until), self._now()
+        job.succeeded_us, job.seen_us = microseconds(status.until_time), self._now()
 
 
 class _JobProgress(BackupProgress):
