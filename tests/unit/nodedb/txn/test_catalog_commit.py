@@ -14,7 +14,8 @@ import pytest
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.metadata.command import CatalogCommand, CatalogFence, encode_command
 from nodedb.catalog.bootstrap import bootstrap_catalog
-from nodedb.catalog.changes import Author, CatalogOverlay
+from nodedb.catalog.changed import ChangeTimes
+from nodedb.catalog.changes import Author, CatalogChange, CatalogOverlay
 from nodedb.kv.effects import FinishPrepared, PreparedRows, encode_effects
 from nodedb.kv.group import APPLY_SLICE_ROWS
 from nodedb.txn import prepared_rows
@@ -430,3 +431,31 @@ def test_a_serializable_commit_at_any_moment_of_the_other_is_one_or_the_other(st
     two = Task(leader.manager.commit(second))
     cluster.wait_for(lambda: one.done and two.done)
     assert sorted((one.outcome, two.outcome)) in (["40001", "ok"], ["40001", "40001"])
+
+
+@pytest.mark.parametrize("is_lost", [False, True])
+def test_a_table_counts_from_when_its_rows_do(
+    monkeypatch: pytest.MonkeyPatch, *, is_lost: bool
+) -> None:
+    """Also if the leader dies before it has told when that was, and replicas start again."""
+
+    async def tell_nothing(*_: object) -> None:
+        pass
+
+    encode = CatalogChange.encode
+    monkeypatch.setattr(CatalogChange, "encode", lambda change, at=1: encode(change, at))
+    monkeypatch.setattr("nodedb.catalog.metadata.AWAITING_VERSION", 0)
+    if is_lost:
+        monkeypatch.setattr("nodedb.txn.catalog_commit.tell_appeared", tell_nothing)
+    cluster, leader = started()
+    task = begin(leader)
+    cluster.wait_for(lambda: task.outcome == "ok", 30)
+    rows_at = leader.group.last_timestamp
+    assert leader.metadata.changed.is_awaiting([TABLE]) == is_lost
+    assert ChangeTimes(leader.engine).awaiting == leader.metadata.changed.awaiting
+    for node in cluster.nodes.values():
+        cluster.stop(node)
+    settle(cluster)
+    for node in cluster.nodes.values():
+        assert node.metadata.changed.newest_of([TABLE]) == rows_at
+        assert not node.metadata.changed.awaiting
