@@ -109,6 +109,19 @@ class _Strengthened:
         self.before = before
 
 
+class _Lasting:
+    """An entry of ``LockOwner.held``: no rollback to a savepoint takes this mode of a lock.
+
+    Like ``_Strengthened`` it stands for no resource of its own.
+    """
+
+    __slots__ = ("mode", "resource")
+
+    def __init__(self, resource: Hashable, mode: int) -> None:
+        self.resource = resource
+        self.mode = mode
+
+
 def rows_in(held: Iterable[Hashable]) -> list[bytes]:
     """Return the rows among entries of ``LockOwner.held``, strengthened ones included."""
     resources = [e.lock.resource if isinstance(e, _Strengthened) else e for e in held]
@@ -380,6 +393,11 @@ class LockTable:
         if not self.holds(owner, resource, mode):
             self._grant(self._queued_lock(resource), owner, mode)
 
+    def impose_to_end(self, owner: LockOwner, resource: Hashable, mode: int) -> None:
+        """Do as ``impose``, for a lock that ``release_since`` must leave to its owner."""
+        self.impose(owner, resource, mode)
+        owner.held.append(_Lasting(resource, mode))
+
     def keep_place(
         self, owner: LockOwner, resource: Hashable, mode: int, *, is_first: bool
     ) -> LockRequest:
@@ -499,11 +517,22 @@ class LockTable:
         released = owner.held[mark:]
         del owner.held[mark:]
         weakened: list[QueuedLock] = []
+        lasting: list[_Lasting] = []
         for entry in reversed(released):
             if entry.__class__ is _Strengthened:
                 assert isinstance(entry, _Strengthened)
                 entry.lock.holders[owner] = entry.before
                 weakened.append(entry.lock)
+            elif entry.__class__ is _Lasting:
+                assert isinstance(entry, _Lasting)
+                lasting.append(entry)
+        for kept in lasting:  # Taken anew before any waiter is looked at.
+            if kept.resource in released:
+                released.remove(kept.resource)
+                lock = self._queued_lock(kept.resource)
+                del lock.holders[owner]
+                weakened.append(lock)
+            self.impose_to_end(owner, kept.resource, kept.mode)
         self._release(owner, released)
         for lock in weakened:
             if lock.queue:

@@ -4,6 +4,7 @@ The first of the statement's two transactions takes the partition out of its par
 waits for the partition's lock. Until then a REPEATABLE READ or SERIALIZABLE transaction from before
 the first plans with a catalog in which the partition is still there. If such a transaction has
 locked the parent, it is given a lock on the partition too, so that the second one waits for it.
+That lock outlasts ROLLBACK TO SAVEPOINT, as the snapshot does.
 """
 
 from __future__ import annotations
@@ -69,7 +70,7 @@ class DetachWatch:
             if partition_id and partition_id != _pending(before.table(parent.id)):
                 for transaction in older:
                     if locks.modes_of(transaction, parent.id):
-                        locks.impose(transaction, partition_id, ACCESS_SHARE)
+                        locks.impose_to_end(transaction, partition_id, ACCESS_SHARE)
 
 
 def _pending(table: Table | None) -> int:

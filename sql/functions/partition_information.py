@@ -84,17 +84,23 @@ def _relation_of_filenode(context: ExecutionContext, tablespace: int, filenode: 
 
 
 class _Place(NamedTuple):
-    """A table or index in a tree of partitions; a leaf's ``children`` are None."""
+    """A table or index in a tree of partitions; a leaf's ``children`` are None.
+
+    A partition whose detach is pending has no ``parent``: it is the root of a tree of its own.
+    """
 
     parent: int | None
     children: list[int] | None
+    is_partition: bool = False
 
 
 def _place(catalog: Catalog, oid: int) -> _Place:
     snapshot = catalog.snapshot
     if (table := snapshot.table(oid)) is not None:
-        parent = table.parent_ids[0] if table.is_partition else None
-        return _Place(parent, sorted(table.child_ids) if table.partitioning else None)
+        above = snapshot.table(table.parent_ids[0]) if table.is_partition else None
+        parent = above.id if above is not None and oid in above.child_ids else None
+        children = sorted(table.child_ids) if table.partitioning else None
+        return _Place(parent, children, table.is_partition)
     if (found := find_index(snapshot, oid)) is None:
         return _Place(None, None)
     table, index = found
@@ -106,7 +112,7 @@ def _place(catalog: Catalog, oid: int) -> _Place:
 
 def _upwards(catalog: Catalog, oid: int) -> list[int]:
     """Return a relation and its ancestors; nothing for one that is in no partition tree."""
-    found = [] if _place(catalog, oid) == (None, None) else [oid]
+    found = [] if _place(catalog, oid) == _Place(None, None) else [oid]
     while found and (parent := _place(catalog, found[-1]).parent):
         found.append(parent)
     return found
@@ -127,7 +133,7 @@ def _tree(context: ExecutionContext, oid: int) -> list[tuple[int, int | None, bo
     pending = [(oid, 0)] if _upwards(context.catalog, oid) else []
     rows = []
     for member, level in pending:
-        parent, children = _place(context.catalog, member)
+        parent, children, _ = _place(context.catalog, member)
         rows.append((member, parent, children is None, level))
         pending += [(child, level + 1) for child in children or ()]
     return rows
