@@ -199,16 +199,13 @@ async def reserve_ids(session: SessionContext, count: int) -> None:
         allocator.use_range(first, 2 * count)
 
 
-async def locked_table(session: SessionContext, table: Table) -> Table | None:
-    """Lock a table for ANALYZE to the end of the transaction; returns it as it is then, if it is.
-
-    Source: PostgreSQL docs, "Table-Level Locks" (SHARE UPDATE EXCLUSIVE).
-    """
+async def locked_table(session: SessionContext, table: Table, mode: str) -> Table | None:
+    """Lock a table to the end of the transaction; returns it as it is then, if it is."""
     session.block.ensure_transaction(session.query_start)
     environment = SessionDdlEnvironment(session, in_block=True)
     while True:
         try:
-            await environment.lock_table(table.id, "share update exclusive")
+            await environment.lock_table(table.id, mode)
             return environment.overlay.snapshot.table(table.id)
         except LookAgain:
             pass

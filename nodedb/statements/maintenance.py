@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 import msgspec
 
+from nodedb.catalog.claims import object_resource
 from nodedb.context.api import Result
 from nodedb.context.progress import in_progress
 from nodedb.context.roles import as_owner_of
 from nodedb.ddl.ddl import locked_table
 from nodedb.execution import admission
+from nodedb.kv.locks import ACCESS_EXCLUSIVE, ACCESS_SHARE, SHARE_UPDATE_EXCLUSIVE
 from nodedb.statements.upkeep import vacuum_everywhere
 from nodedb.txn.counts import ANALYSES, VACUUMS
+from nodedb.txn.table_locks import Taken
 from sql.ast import utility as u
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import StatisticsObject, Table, View
@@ -33,6 +36,7 @@ from sql.functions.reg import is_index_name
 from sql.planner.tables import statistics_makers
 
 if TYPE_CHECKING:
+    from nodedb.book.message import BookResource
     from nodedb.catalog.session_catalog import SessionCatalog
     from nodedb.context.context import SessionContext
     from sql.ast.indexes import StorageOption
@@ -62,6 +66,39 @@ _BOOLEANS: Final = {
     "0": False,
 }
 _WORKERS_MAX: Final = 1024
+
+
+class _Skipping(NamedTuple):
+    """How a statement passes over tables. It warns only of those that it names."""
+
+    verb: str
+    skips_locked: bool
+    is_named: bool
+
+    def locked(self, session: SessionContext, table: Table) -> None:
+        self._warn(session, table, "55P03", "lock not available")
+
+    def dropped(self, session: SessionContext, table: Table) -> None:
+        self._warn(session, table, "42P01", "relation no longer exists")
+
+    def _warn(self, session: SessionContext, table: Table, code: str, why: str) -> None:
+        if self.is_named:
+            session.notice("WARNING", code, f'skipping {self.verb} of "{table.name}" --- {why}')
+
+
+async def _is_free(
+    session: SessionContext, resource: BookResource, mode: int, *, keeps: bool
+) -> bool:
+    """Tell whether a lock can be had without waiting; with ``keeps`` it is held from now on."""
+    transaction = session.block.ensure_transaction(session.query_start)
+    manager = session.node.transactions
+    if manager.locks.holds(transaction, resource, mode):
+        return True
+    if await manager.table_locks.take(transaction, resource, mode, waits=False) is Taken.NOT:
+        return False
+    if not keeps:
+        manager.table_locks.release(transaction, resource, mode)
+    return True
 
 
 def _tables(session: SessionContext, statement: u.Analyze | u.Vacuum) -> list[Table]:
@@ -177,28 +214,45 @@ def _boolean(option: StorageOption) -> bool:
 
 async def analyze(session: SessionContext, statement: u.Analyze) -> Result:
     """Gather statistics and store them in the tables' descriptors."""
-    _check_options("ANALYZE", statement.options)
+    chosen = _check_options("ANALYZE", statement.options)
+    skipping = _Skipping("analyze", bool(chosen.get("skip_locked")), bool(statement.tables))
     for table in _tables(session, statement):
-        await _analyze_table(session, table)
+        await _analyze_table(session, table, skipping)
     return Result("ANALYZE")
 
 
 async def _analyze_table(
-    session: SessionContext, table: Table, pools: tuple[PooledSample, ...] = ()
+    session: SessionContext, table: Table, skipping: _Skipping, pools: tuple[PooledSample, ...] = ()
 ) -> None:
     """Gather one table's statistics and its partitions', unless it is dropped meanwhile.
 
-    ``pools`` are the samples of the partitioned tables above it.
+    ``pools`` are the samples of the partitioned tables above it. As in PostgreSQL, a partition
+    that is skipped for its lock is still read for those, which may have to wait.
     """
-    current = await locked_table(session, table)
+    is_skipped = skipping.skips_locked and not (
+        await _is_free(session, table.id, SHARE_UPDATE_EXCLUSIVE, keeps=True)
+        and await _is_free(session, object_resource(table.id), SHARE_UPDATE_EXCLUSIVE, keeps=True)
+    )
+    if is_skipped:
+        skipping.locked(session, table)
+        if not pools and not (
+            table.partitioning and await _is_free(session, table.id, ACCESS_SHARE, keeps=True)
+        ):
+            return
+    mode = "access share" if is_skipped else "share update exclusive"
+    current = await locked_table(session, table, mode)
     if current is None:
+        skipping.dropped(session, table)
         return
     pool = None if current.partitioning is None else PooledSample(current)
     if pool is not None:
+        silently, below = skipping._replace(is_named=False), pools if is_skipped else (*pools, pool)
         for partition_id in current.child_ids:
             partition = session.catalog().snapshot.table(partition_id)
             if partition is not None:
-                await _analyze_table(session, partition, (*pools, pool))
+                await _analyze_table(session, partition, silently, below)
+        if is_skipped:
+            return
     context = await admission.new_context(session, (), None)
     written = session.node.transactions.written
     before = written.total(table.id)
@@ -220,6 +274,8 @@ async def _analyze_table(
         else:
             statistics = await pool.statistics(context)
             await look_further(pool.rows, pool.count)
+    if is_skipped:
+        return
     statistics = msgspec.structs.replace(statistics, analyzed_at=session.now())
     overlay = session.block.ensure_overlay()
     overlay.put(
@@ -258,18 +314,34 @@ async def vacuum(
     relid = tables[0].id if len(tables) == 1 else 0
     with in_progress(session, "vacuum", relid=relid, phase="vacuuming heap"):
         await vacuum_everywhere(session.node, session.interrupts, is_full=bool(chosen.get("full")))
+    skipping = _Skipping("vacuum", bool(chosen.get("skip_locked")), bool(statement.tables))
+    mode = ACCESS_EXCLUSIVE if chosen.get("full") else SHARE_UPDATE_EXCLUSIVE
     for table in tables:
-        _note_vacuumed(session, table)
-    if chosen.get("analyze"):
-        for table in tables:
-            await _analyze_table(session, table)
+        is_done = await _note_vacuumed(session, table, skipping, mode)
+        if chosen.get("analyze") and (is_done or table.partitioning):
+            warning = skipping._replace(is_named=skipping.is_named and is_done)
+            await _analyze_table(session, table, warning)
     return Result("VACUUM")
 
 
-def _note_vacuumed(session: SessionContext, table: Table) -> None:
-    statistics, written = session.block.statistics, session.node.transactions.written
-    statistics.note(table.id, VACUUMS, session.now())
-    statistics.inserted_at_vacuum[table.id] = written.total(table.id).inserted
+async def _note_vacuumed(
+    session: SessionContext, table: Table, skipping: _Skipping, mode: int
+) -> bool:
+    """Count a VACUUM of a table and its partitions; False if the table is skipped.
+
+    Collecting garbage needs no lock. SKIP_LOCKED looks at the one that PostgreSQL would take.
+    """
+    if session.catalog().snapshot.table(table.id) is None:
+        skipping.dropped(session, table)
+        return False
+    is_free = not skipping.skips_locked or await _is_free(session, table.id, mode, keeps=False)
+    if is_free:
+        statistics, written = session.block.statistics, session.node.transactions.written
+        statistics.note(table.id, VACUUMS, session.now())
+        statistics.inserted_at_vacuum[table.id] = written.total(table.id).inserted
+    else:
+        skipping.locked(session, table)
     for partition_id in table.child_ids if table.partitioning is not None else ():
         if (partition := session.catalog().snapshot.table(partition_id)) is not None:
-            _note_vacuumed(session, partition)
+            await _note_vacuumed(session, partition, skipping._replace(is_named=False), mode)
+    return is_free

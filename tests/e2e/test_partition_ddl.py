@@ -178,3 +178,16 @@ def test_a_hierarchy_comes_back_from_a_dump_and_a_backup(tmp_path: Path) -> None
                 added = "INSERT INTO task VALUES (99, 'done') RETURNING tableoid::regclass::text"
                 assert connection.execute(added).fetchone() == ("task_rest",)
                 assert connection.execute("SELECT count(*) FROM task").fetchone() == (8,)
+
+
+def test_skip_locked_sees_the_lock_of_a_session_at_any_node(node: NodeProcess) -> None:
+    told: list[str | None] = []
+    with node.connect() as holder, node.connect() as admin:
+        admin.execute(TABLES)
+        admin.add_notice_handler(lambda notice: told.append(notice.sqlstate))
+        with holder.transaction():
+            holder.execute("LOCK spare, t1 IN SHARE MODE")
+            for command in ("ANALYZE (SKIP_LOCKED)", "VACUUM (SKIP_LOCKED, ANALYZE)"):
+                admin.execute(f"{command} spare, t")
+        admin.execute("VACUUM (SKIP_LOCKED, FULL) spare")
+    assert told == ["55P03"] * 2

@@ -7,7 +7,7 @@ OPTIONS: Final = """
 
 | options | why |
 | --- | --- |
-| `VACUUM (FREEZE, VERBOSE, SKIP_LOCKED, DISABLE_PAGE_SKIPPING, INDEX_CLEANUP, PROCESS_TOAST, TRUNCATE, PARALLEL)`, `ANALYZE (VERBOSE, SKIP_LOCKED)` | there are no pages to freeze or skip; a table that is locked is waited for |
+| `VACUUM (FREEZE, VERBOSE, DISABLE_PAGE_SKIPPING, INDEX_CLEANUP, PROCESS_TOAST, TRUNCATE, PARALLEL)`, `ANALYZE (VERBOSE)` | there are no pages to freeze or skip |
 | `ANALYZE t (a)` | statistics of all columns are gathered |
 | `REINDEX (VERBOSE, TABLESPACE)`, `CONCURRENTLY` | an index is never in the way of its own rebuild |
 | `CREATE DATABASE ... STRATEGY, OID` | there is one way to copy a template, and a new database gets the next OID |
