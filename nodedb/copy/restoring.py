@@ -46,7 +46,7 @@ from nodedb.kv.locks import ACCESS_EXCLUSIVE
 from nodedb.storage.long_values import LONG_LENGTH
 from nodedb.transaction_control import committing
 from nodedb.txn.loading import put_long, put_stored
-from sql.ast.query import NO_PINS, Pins
+from sql.ast.query import Pinned
 from sql.catalog.descriptor import Database, Sequence, Table, View
 from sql.catalog.routines import UserCast
 from sql.catalog.row_types import row_type
@@ -133,17 +133,21 @@ class _RequestIn(CopyIn):
 
 
 def _require_no_pins(session: SessionContext, saved: CatalogSnapshot) -> None:
-    """Refuse (55000) definitions that some node of a cluster being upgraded could not read."""
+    """Refuse (55000) definitions that some node of a cluster being upgraded could not read.
+
+    A statement's pins are in a field that such nodes pass over. This cluster stores them too.
+    """
+    what = "a backup with users' casts or operators"
 
     def refuse(node: Node) -> Node:
-        if isinstance(node, Pins):
-            require_version(session.node, PINS_VERSION, "a backup with users' casts or operators")
+        if isinstance(node, Pinned):
+            require_version(session.node, PINS_VERSION, what)
         return node
 
     for each in saved.everything():
         map_trees(each, refuse)
         if isinstance(each, UserCast) and each.needs_pin:
-            refuse(NO_PINS)
+            require_version(session.node, PINS_VERSION, what)
 
 
 def _try(session: SessionContext, request: TryRestore) -> None:

@@ -185,6 +185,22 @@ def test_a_database(site: Site, capsys: pytest.CaptureFixture[str], when: tuple[
             connection.execute("INSERT INTO u VALUES (3)")
 
 
+@pytest.mark.parametrize("what", ["DATABASE shop_database", "SCHEMA public"])
+def test_reindex_of_many_builds_what_is_mended(
+    site: Site, capsys: pytest.CaptureFixture[str], what: str
+) -> None:
+    name = f"shop_{what.split(maxsplit=1)[0].lower()}"
+    site.restore(capsys, 1, "--database", f"shop={name}")
+    with pytest.raises(psycopg.Error, match=r"helper|no more|could not create"):
+        site.sql(name, f"REINDEX {what}")
+    assert [row[0] for row in site.sql(name, INVALID)] == BROKEN
+    site.sql(name, MENDING)
+    site.sql(name, f"REINDEX {what}")
+    assert site.sql(name, INVALID) == []
+    with pytest.raises(psycopg.IntegrityError):
+        site.sql(name, "INSERT INTO u VALUES (3)")
+
+
 def test_the_next_restore_builds_what_is_mended(
     site: Site, capsys: pytest.CaptureFixture[str], tmp_path: Path
 ) -> None:
@@ -238,6 +254,38 @@ def test_an_index_that_is_too_large_for_the_last_transaction(
     site.sql("narrow", "CREATE TABLE alike (LIKE big INCLUDING ALL)")
     assert site.sql("narrow", INVALID) == [("large",)]
     assert site.sql("narrow", "SELECT count(*) FROM big") == [(5000,)]
+
+
+def test_tables_that_cannot_follow_new_oids_are_named(
+    site: Site, capsys: pytest.CaptureFixture[str], tmp_path: Path
+) -> None:
+    site.sql("nodedb", "CREATE DATABASE naming")
+    site.sql(
+        "naming",
+        """CREATE TABLE small AS SELECT 'pg_class'::regclass AS what;
+        UPDATE small SET what = 'small';
+        CREATE TABLE big AS SELECT what, repeat('x', 400) FROM small, generate_series(1, 5000);
+        CREATE TABLE parted (what regclass) PARTITION BY HASH (what);
+        CREATE TABLE part PARTITION OF parted FOR VALUES WITH (MODULUS 1, REMAINDER 0);
+        INSERT INTO parted TABLE small""",
+    )
+    [(old,)] = site.sql("naming", "SELECT what::oid FROM small")
+    own = Site(site.node, tmp_path / "naming")
+    assert main(["backup", "--url", site.url(), own.repository]) == 0
+    site.sql("nodedb", "ALTER DATABASE traps SET max_transaction_bytes = '1MB'")
+    try:
+        big, part = sorted(own.restore(capsys, 1, "--database", "naming=renamed"))
+    finally:
+        site.sql("nodedb", "ALTER DATABASE traps RESET max_transaction_bytes")
+    assert big.startswith("OLD OIDS: what of table renamed.public.big are as in the backup: ")
+    assert part == (
+        "OLD OIDS: what of table renamed.public.part are as in the backup:"
+        " the partition of a row depends on them"
+    )
+    assert site.sql("renamed", "SELECT what::text FROM small") == [("small",)]
+    for table, count in (("big", 5000), ("parted", 1)):
+        counted = f"SELECT what::oid, count(*) FROM {table} GROUP BY 1"
+        assert site.sql("renamed", counted) == [(old, count)]
 
 
 DUMP = f"""--
