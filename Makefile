@@ -65,10 +65,12 @@ $(VENV)/.runnable: pyproject.toml
 	$(call install,.)
 	@touch $@
 
-# DuckDB as a client is another release than the one in the virtual environment. Without it its tests are skipped.
+# DuckDB as a client is another release than the one in the virtual environment. Without it its tests are skipped,
+# unless DUCKDB_REQUIRED is set: then a failed installation is an error.
 $(VENV)/duckdb-client: tests/clients/duckdb-requirements.txt | $(VENV)/.installed
 	@rm -rf $@
-	-$(BIN)/python -m pip --disable-pip-version-check install --quiet --no-deps --only-binary :all: --target $@ -r $<
+	$(BIN)/python -m pip --disable-pip-version-check install --quiet --no-deps --only-binary :all: --target $@ -r $< \
+		|| { rm -rf $@; [ -z "$(DUCKDB_REQUIRED)" ]; }
 
 # pytest rewrites the asserts of a test file once, and caches the result. In a fresh clone every worker
 # would do that for all files, so two processes do half each beforehand. The real run reports errors.

@@ -20,7 +20,7 @@ FOLDER = Path(sys.prefix) / "duckdb-client"
 SESSION = Path(__file__).with_name("duckdb_session.py")
 Duck = Callable[[str], Any]
 
-pytestmark = pytest.mark.skipif(not FOLDER.exists(), reason=f"no {FOLDER.name}")
+pytestmark = pytest.mark.skipif(not (FOLDER / "duckdb").exists(), reason=f"no {FOLDER.name}")
 
 
 @pytest.fixture(scope="module")
