@@ -75,6 +75,7 @@ class SessionDdlEnvironment:
         self.pending_build: PendingBuild | None = None
         self.sequel: ObjectDdl | None = None
         self.dropped: list[DroppedObject] = []
+        self.dropped_large_objects: list[int] = []
         self.before_rewrite: Callable[[Table, Table, Collection[int]], None] | None = None
         """Told of a table as it was and will be, and of the positions that are converted."""
 
@@ -285,6 +286,7 @@ class SessionDdlEnvironment:
         self._seen = self._session.node.metadata.catalog
         self._claimed.clear()
         self.dropped.clear()
+        self.dropped_large_objects.clear()
 
     def release_unclaimed(self) -> None:
         """Let go of what only attempts in vain have locked: the name means something else now."""

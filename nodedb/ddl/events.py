@@ -61,7 +61,7 @@ class WatchedCommand:
             changed = [after for _, after in env.overlay.changed_since(mark) if after is not None]
             self._commands = tuple(command_rows(env, self._statement, before.snapshot, changed))
         if self._triggers("sql_drop"):
-            self._dropped = tuple(dropped_rows(before, env.dropped))
+            self._dropped = tuple(dropped_rows(before, env.dropped, env.dropped_large_objects))
         return tag
 
     def end(self) -> None:

@@ -133,6 +133,16 @@ class SessionLargeObjects:
                 aside.rollback()
         return tables
 
+    async def exists(self, context: ExecutionContext, oid: int) -> bool:
+        """Tell whether the statement sees an object."""
+        try:
+            with own_command(self._session):
+                rows, _ = await snapshot_rows(self._session, self._tables(oid), context.store)
+            await rows.find(oid)
+        except UndefinedObject:
+            return False
+        return True
+
     async def unlink(self, oid: int) -> None:
         """Remove an object, and close its descriptors. Raises 42704, 42501."""
         session = self._session

@@ -19,6 +19,7 @@ from sql.binder.candidates import Candidate
 from sql.binder.clause_nouns import ROW_NOUNS
 from sql.binder.coerce import coerce
 from sql.binder.dispatch import HANDLERS, bind
+from sql.binder.large_objects import identifying_large_objects
 from sql.binder.operators import polymorphic_signature
 from sql.binder.polymorphism import POLYMORPHIC
 from sql.binder.routines import (
@@ -39,6 +40,7 @@ from sql.binder.xml import bind_xml
 from sql.catalog.routines import Routine
 from sql.errors import DatatypeMismatch, FeatureNotSupported, WrongObjectType
 from sql.functions.json_records import RECORD_READERS, record_reader
+from sql.functions.object_identity import ANSWERS
 from sql.functions.registry import AggregateFunction, Function, WindowFunction
 from sql.functions.variadic import spread
 from sql.types.base import SqlType
@@ -180,6 +182,8 @@ def build_call(
         function = spread(function)
     if function.name in RECORD_READERS:
         return _record_call(state, function, bound, span)
+    if function.name in ANSWERS:
+        function = identifying_large_objects(state, function, bound[0])
     if any(t in POLYMORPHIC for _, t in function.columns):
         columns = tuple(
             (n, polymorphic_signature(state, candidate.types, args, t)[1])

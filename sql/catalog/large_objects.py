@@ -21,8 +21,8 @@ Limits and differences: Large objects
 * Chosen OIDs begin at 536,870,912.
 * A comment is kept in the catalog, so making or removing one costs as much as DDL. Objects without
   comments are only rows.
-* ``pg_shdepend``, ``pg_describe_object`` and the lists that event triggers get do not know large
-  objects. ``DROP ROLE`` finds them by reading the list of each database.
+* ``DROP ROLE`` reads the list of objects of each database. A query of ``pg_shdepend`` reads that of
+  its own, unless a condition on ``classid`` rules large objects out.
 * A cluster needs version 9.
 """
 

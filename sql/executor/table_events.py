@@ -13,8 +13,8 @@ Limits and differences: Triggers and rules
 * A statement computes defaults and takes row locks for up to 1,024 rows before their first BEFORE
   trigger fires. It draws from sequences row by row if a function names ``currval`` or
   ``lastval``.
-* Foreign keys are not triggers: ``pg_trigger`` has no ``RI_ConstraintTrigger`` rows to disable one
-  by one, and errors in a cascade have no context line for its internal statement.
+* Foreign keys are not triggers: their ``RI_ConstraintTrigger`` rows in ``pg_trigger`` cannot be
+  disabled one by one, and errors in a cascade have no context line for its internal statement.
 * A rule that keeps a referential action from changing a row makes the statement fail (23503).
   PostgreSQL fails with XX000, or leaves the row without its parent.
 * A role that has grants on single columns only also needs them for the columns of that relation

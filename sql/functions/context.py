@@ -54,6 +54,9 @@ class LargeObjects(Protocol):
     async def create(self, oid: int, data: bytes, command: str) -> int:
         """Make an object, with a new OID for 0; returns its OID."""
 
+    async def exists(self, context: ExecutionContext, oid: int) -> bool:
+        """Tell whether the statement sees an object; that takes no privilege."""
+
     async def unlink(self, oid: int) -> None:
         """Remove an object."""
 

@@ -14,7 +14,7 @@ from sql.catalog.access_methods import METHOD_OIDS
 from sql.catalog.base import FIRST_USER_ID
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.collation_names import collation_by_id, shown_collation
-from sql.catalog.descriptor import Sequence, Table, View, is_materialized
+from sql.catalog.descriptor import Role, Sequence, Table, View, is_materialized
 from sql.catalog.foreign import (
     SERVER_CATALOG_OID,
     USER_MAPPING_CATALOG_OID,
@@ -33,7 +33,7 @@ from sql.catalog.text_search_names import object_by_oid, shown_name
 from sql.catalog.user_types import Composite, Domain
 from sql.errors import InternalError
 from sql.functions.hash_classes import class_name
-from sql.functions.implementation import implements
+from sql.functions.implementation import register
 from sql.functions.listed import built_in_casts, cast_of, operator_by_oid, routine_by_oid
 from sql.functions.object_names import qualified, signature_text, type_place, type_text
 from sql.functions.reg import RegResolver
@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     from sql.catalog.catalog import Catalog
     from sql.catalog.routines import Routine, UserOperator
     from sql.functions.context import ExecutionContext
-    from sql.types.base import Row
+    from sql.types.base import Datum, Row
 
 
 class ObjectIdentity(NamedTuple):
@@ -70,6 +70,11 @@ def identify(catalog: Catalog, class_id: int, oid: int, column: int = 0) -> Obje
     if class_id == oids.PG_CLASS and column:
         return _column(catalog, oid, column)
     return _KINDS[class_id][1](catalog, oid) if class_id in _KINDS else None
+
+
+def large_object_identity(oid: int) -> ObjectIdentity:
+    """Return the names of a large object. Only its row, not the catalog, tells that it exists."""
+    return ObjectIdentity("large object", None, None, str(oid), f"large object {oid}", (str(oid),))
 
 
 def _relation(catalog: Catalog, oid: int) -> ObjectIdentity | None:
@@ -256,6 +261,33 @@ def _user_mapping(catalog: Catalog, oid: int) -> ObjectIdentity | None:
     return ObjectIdentity(found.NAMES, None, None, *texts, (name,), (server.name,))
 
 
+_DEFAULT_ACL_KINDS: Final = {
+    "r": ("relations", "tables"),
+    "S": ("sequences", "sequences"),
+    "f": ("functions", "functions"),
+    "T": ("types", "types"),
+    "n": ("schemas", "schemas"),
+}
+"""What default privileges are for, in a description and in an identity."""
+
+
+def _default_acl(catalog: Catalog, oid: int) -> ObjectIdentity | None:
+    for role in catalog.snapshot.all(Role):
+        for entry in role.default_acls:
+            if (entry.id, entry.database_id) != (oid, catalog.database_id):
+                continue
+            described, identified = _DEFAULT_ACL_KINDS[entry.kind]
+            description = f"default privileges on new {described} belonging to role {role.name}"
+            identity, names = f"for role {quote_identifier(role.name)}", [role.name]
+            if entry.schema_id:
+                names.append(schema := catalog.schema_name(entry.schema_id))
+                description += f" in schema {schema}"
+                identity += f" in schema {quote_identifier(schema)}"
+            texts = f"{identity} on {identified}", description
+            return ObjectIdentity("default acl", None, None, *texts, tuple(names), (entry.kind,))
+    return None
+
+
 def _unqualified(class_id: int, catalog: Catalog, oid: int) -> ObjectIdentity | None:
     found = catalog.snapshot.get(oid)
     name = _BUILT_IN_NAMES.get(class_id, {}).get(oid)
@@ -295,6 +327,8 @@ _KINDS: Final[dict[int, tuple[str, Callable[[Catalog, int], ObjectIdentity | Non
         "publication namespace",
         partial(_published, oids.PG_NAMESPACE),
     ),
+    oids.PG_DEFAULT_ACL: ("default acl", _default_acl),
+    oids.PG_LARGEOBJECT: ("large object", lambda _catalog, _oid: None),
     USER_MAPPING_CATALOG_OID: ("user mapping", _user_mapping),
     oids.PG_TRIGGER: ("trigger", _trigger),
     oids.PG_REWRITE: ("rule", _rule),
@@ -324,31 +358,37 @@ def _kind_of_missing(class_id: int) -> str | None:
     return _KINDS[class_id][0] if class_id in _KINDS else None
 
 
-def _asked_for(catalog: Catalog, class_id: int, oid: int, column: int) -> ObjectIdentity | None:
-    """Do as ``identify`` for a client, whose class may be no system catalog at all (XX000)."""
-    if class_id >= FIRST_USER_ID:
-        raise InternalError(f"unrecognized object class: {class_id}")
-    return identify(catalog, class_id, oid, column)
-
-
-@implements("pg_describe_object(oid,oid,int4)", context=True)
-def _describe(context: ExecutionContext, class_id: int, oid: int, column: int) -> str | None:
-    found = _asked_for(context.catalog, class_id, oid, column)
+def _description(_class_id: int, found: ObjectIdentity | None) -> str | None:
     return None if found is None else found.description
 
 
-@implements("pg_identify_object(oid,oid,int4)", context=True)
-def _identify(context: ExecutionContext, class_id: int, oid: int, column: int) -> Row:
-    found = _asked_for(context.catalog, class_id, oid, column)
+def _identification(class_id: int, found: ObjectIdentity | None) -> Row:
     if found is None:
         return _kind_of_missing(class_id), None, None, None
     schema, name = (each and quote_identifier(each) for each in (found.schema, found.name))
     return found.type, schema, name, found.identity
 
 
-@implements("pg_identify_object_as_address(oid,oid,int4)", context=True)
-def _address(context: ExecutionContext, class_id: int, oid: int, column: int) -> Row:
-    found = _asked_for(context.catalog, class_id, oid, column)
+def _address(class_id: int, found: ObjectIdentity | None) -> Row:
     if found is None:
         return _kind_of_missing(class_id), None, None
     return found.type, ArrayValue(found.names), ArrayValue(found.arguments)
+
+
+ANSWERS: Final[dict[str, Callable[[int, ObjectIdentity | None], Datum]]] = {
+    "pg_describe_object": _description,
+    "pg_identify_object": _identification,
+    "pg_identify_object_as_address": _address,
+}
+"""By SQL function: what it makes of a catalog's OID and of what was found there."""
+
+
+def _asked_for(name: str, context: ExecutionContext, class_id: int, oid: int, column: int) -> Datum:
+    """Answer a client, whose class may be no system catalog at all (XX000)."""
+    if class_id >= FIRST_USER_ID:
+        raise InternalError(f"unrecognized object class: {class_id}")
+    return ANSWERS[name](class_id, identify(context.catalog, class_id, oid, column))
+
+
+for _name in ANSWERS:
+    register(f"{_name}(oid,oid,int4)", partial(_asked_for, _name), context=True)

@@ -55,6 +55,8 @@ class DdlEnvironment(Protocol):
 
     dropped: list[DroppedObject]
     """What the statement has dropped so far, for event triggers."""
+    dropped_large_objects: list[int]
+    """The same of large objects, which have no descriptors."""
 
     @property
     def catalog(self) -> SessionCatalog:

@@ -24,7 +24,7 @@ from sql.catalog.listed_parts import listed_parts
 from sql.catalog.routines import EventTrigger
 from sql.catalog.row_types import attributes_in
 from sql.catalog.user_types import Composite
-from sql.functions.object_identity import ObjectIdentity, identify
+from sql.functions.object_identity import ObjectIdentity, identify, large_object_identity
 from sql.types.array import ArrayValue
 from sql.types.catalog import ROW_ARRAY_OFFSET
 
@@ -90,6 +90,9 @@ def command_rows(
         kind = statement.kind if isinstance(statement, ddl.Grant) else f"{statement.grant.kind}s"
         shown = "FOREIGN SERVER" if kind == "server" else kind.upper()
         yield None, None, None, tag, shown, None, None, False, None
+    elif isinstance(statement, ddl.AlterOwner | ddl.Comment) and statement.kind == "large object":
+        oid = int(statement.name.name)
+        yield oids.PG_LARGEOBJECT, oid, 0, tag, statement.kind, None, str(oid), False, None
     elif not tag.startswith("DROP"):
         for command, entry in _commands(env, statement, before, changed):
             if (found := _identity(env.catalog, entry)) is not None:
@@ -206,7 +209,9 @@ def _column_entry(owner: Descriptor, position: int) -> _Entry:
 # --- pg_event_trigger_dropped_objects ---
 
 
-def dropped_rows(before: Catalog, dropped: list[DroppedObject]) -> Iterator[Row]:
+def dropped_rows(
+    before: Catalog, dropped: list[DroppedObject], large_objects: list[int]
+) -> Iterator[Row]:
     """Yield a row for each object that is gone, with the names that it had."""
     gone = {each.address.id for each in dropped if each.address.kind == "object"}
     for address, is_original, is_cascaded in dropped:
@@ -221,18 +226,25 @@ def dropped_rows(before: Catalog, dropped: list[DroppedObject]) -> Iterator[Row]
             is_normal = (is_cascaded and place == 0) or (
                 not is_named and _needs_gone(owner, entry, gone)
             )
-            yield (
-                *entry,
-                is_named,
-                is_normal,
-                found.schema == "pg_temp",
-                found.type,
-                found.schema,
-                None if entry.column else found.name,
-                found.identity,
-                ArrayValue(found.names),
-                ArrayValue(found.arguments),
-            )
+            yield _dropped_row(entry, found, is_named=is_named, is_normal=is_normal)
+    for oid in large_objects:
+        entry = _Entry(oids.PG_LARGEOBJECT, oid)
+        yield _dropped_row(entry, large_object_identity(oid), is_named=True, is_normal=False)
+
+
+def _dropped_row(entry: _Entry, found: ObjectIdentity, *, is_named: bool, is_normal: bool) -> Row:
+    return (
+        *entry,
+        is_named,
+        is_normal,
+        found.schema == "pg_temp",
+        found.type,
+        found.schema,
+        None if entry.column else found.name,
+        found.identity,
+        ArrayValue(found.names),
+        ArrayValue(found.arguments),
+    )
 
 
 def _needs_gone(owner: Descriptor, entry: _Entry, gone: set[int]) -> bool:

@@ -174,6 +174,7 @@ async def drop_large_objects(env: DdlEnvironment, roles: set[int]) -> None:
         if found.owner in roles:
             await rows.remove(await rows.find(seen.oid, "update"))
             await drop_comment(env, found.oid)
+            env.dropped_large_objects.append(found.oid)
         elif found.acl is not None:
             kept = tuple(item for item in found.acl if not {item.grantee, item.grantor} & roles)
             await rows.change(found, found._replace(acl=kept))

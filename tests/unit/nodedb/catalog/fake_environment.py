@@ -29,6 +29,7 @@ class FakeEnvironment:
         if base is None:
             base = apply_change(CatalogSnapshot(), bootstrap_catalog(), 1)
         self.dropped: list[DroppedObject] = []
+        self.dropped_large_objects: list[int] = []
         self.overlay = CatalogOverlay(base)
         self.user_id = user_id
         self.session_user_id = user_id
