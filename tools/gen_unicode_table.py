@@ -2,10 +2,13 @@
 
     python3.11 tools/gen_unicode_table.py
 
-Python 3.11 has that version. Stored keys depend on the table, so it must never follow a later one.
+Python 3.11 and glibc 2.36 have that version. Stored keys depend on the table, so it must never follow a later one.
 """
 
+import ctypes
 import itertools
+import locale
+import platform
 import sys
 import textwrap
 import unicodedata
@@ -45,6 +48,14 @@ def kind(char: str) -> str:
     return case + "i" * is_ignored
 
 
+def other_letters() -> list[str]:
+    """Return the runs of marks and symbols that are Alphabetic, which Python does not tell."""
+    assert platform.libc_ver() == ("glibc", "2.36"), "this needs glibc 2.36"
+    locale.setlocale(locale.LC_CTYPE, "C.UTF-8")
+    is_letter = ctypes.CDLL(None).iswalpha
+    return runs(lambda c: int(unicodedata.category(c)[0] in "MS" and is_letter(ord(c)) != 0))
+
+
 def source() -> str:
     """Return the module's text."""
     assert unicodedata.unidata_version == "14.0.0", "this needs Python 3.11"
@@ -58,6 +69,7 @@ def source() -> str:
         "LOWER": (changes(str.lower), "Full mappings."),
         "UPPER": (changes(str.upper), "Full mappings."),
         "TITLE": (changes(str.title, str.upper), "Where it is not the upper case."),
+        "OTHER_LETTERS": (other_letters(), "Runs: 1 for marks and symbols that are Alphabetic."),
     }
     parts = [_HEAD]
     for name, (items, meaning) in tables.items():

@@ -18,19 +18,13 @@ from sql.types.io import binary_input
 from sql.types.methods import Order, TypeMethods, bytes_key
 from sql.types.unicode import lower, upper
 
-
-def _folded(value: str) -> str:
-    """Return the lower case; that of a dotted capital I has two characters in Python."""
-    return value.lower() if value.isascii() else lower(value.replace("İ", "i"))
-
-
 MODULE: Final = Module("citext")
 MODULE.types["citext"] = TypeMethods(
     read=str,
     write=str,
     receive=binary_input(TEXT),
     send=str.encode,
-    order=Order(_folded, lambda value: bytes_key(_folded(value).encode())),
+    order=Order(lower, lambda value: bytes_key(lower(value).encode())),
     category="S",
     is_text=True,
     prefix="citext",
@@ -113,17 +107,17 @@ def _as_pattern(text: str) -> str:
 
 @MODULE.function("citext_hash(citext) RETURNS integer")
 def _hash(value: str) -> Any:
-    return _builtin("hashtext(text)")(_folded(value))
+    return _builtin("hashtext(text)")(lower(value))
 
 
 @MODULE.function("citext_hash_extended(citext, bigint) RETURNS bigint")
 def _hash_extended(value: str, seed: int) -> Any:
-    return _builtin("hashtextextended(text,int8)")(_folded(value), seed)
+    return _builtin("hashtextextended(text,int8)")(lower(value), seed)
 
 
 @MODULE.function("strpos(citext, citext) RETURNS integer")
 def _position(value: str, part: str) -> int:
-    return _folded(value).find(_folded(part)) + 1
+    return lower(value).find(lower(part)) + 1
 
 
 @MODULE.function("replace(citext, citext, citext) RETURNS text")

@@ -11,9 +11,10 @@ from functools import lru_cache
 from typing import Any, Final
 
 from sql.errors import FeatureNotSupported
-from sql.functions.collated import under_c
+from sql.functions.collated import under_c, with_pattern_as
 from sql.functions.letter_case import case_functions
 from sql.functions.patterns import like_matcher
+from sql.functions.regex_translate import IcuPattern
 from sql.functions.registry import AggregateFunction, Function, Operator
 from sql.types.array import ArrayValue
 from sql.types.base import Datum, SqlType
@@ -140,6 +141,8 @@ def function_under(function: Function, locale: Locale) -> Function:
         return under_c(function)
     if implementation is None and locale.case != SIMPLE:
         implementation = _by_case(function, locale.case)
+    if implementation is None and not locale.case.startswith(SIMPLE):
+        implementation = with_pattern_as(function, IcuPattern)
     if implementation is None:
         return function
     return replace(function, implementation=implementation, inline="")

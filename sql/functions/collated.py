@@ -186,8 +186,8 @@ def _ascii_ilike(value: str, pattern: str) -> bool:
     return bool(like_matcher(_ascii_lower(pattern))(_ascii_lower(value)))
 
 
-_ASCII_FLAGS: Final = RegexFlags(ascii_only=True)
-_ASCII_ANY_CASE: Final = RegexFlags(ascii_only=True, ignore_case=True)
+_ASCII_FLAGS: Final = RegexFlags(classes="ascii")
+_ASCII_ANY_CASE: Final = RegexFlags(classes="ascii", ignore_case=True)
 
 
 def _ascii_regex(value: str, pattern: str) -> bool:
@@ -198,8 +198,12 @@ def _ascii_regex_any_case(value: str, pattern: str) -> bool:
     return compile_regex(pattern, _ASCII_ANY_CASE).search(value) is not None
 
 
-def _with_ascii_pattern(plain: Callable[..., Any]) -> Callable[..., Any]:
-    return lambda value, pattern, *rest: plain(value, AsciiPattern(pattern), *rest)
+def with_pattern_as(function: Function, kind: type[str]) -> Callable[..., Any] | None:
+    """Return code that marks a function's regular expression with a type; None if it takes none."""
+    if _needed_for(function) != REGEX:
+        return None
+    plain = function.implementation
+    return lambda value, pattern, *rest: plain(value, kind(pattern), *rest)
 
 
 def _negated(test: Callable[[Any, Any], bool]) -> Callable[[Any, Any], bool]:
@@ -224,9 +228,9 @@ for _prefix in ("text", "bpchar", "name"):
 @lru_cache(maxsize=128)
 def under_c(function: Function) -> Function:
     """Return the function as it is under a collation that knows ASCII only."""
-    implementation = _ASCII_IMPLEMENTATIONS.get(function.name)
-    if implementation is None and _needed_for(function) == REGEX:
-        implementation = _with_ascii_pattern(function.implementation)
+    implementation = _ASCII_IMPLEMENTATIONS.get(function.name) or with_pattern_as(
+        function, AsciiPattern
+    )
     if implementation is None or function.arg_types[0].category != "S":
         return function
     return replace(function, implementation=implementation, inline="")

@@ -21,7 +21,7 @@ _WORD: Final = (
     rf"(?:[^\W{_IDEOGRAPHS}]|[{_MARKS}]|(?<={_LETTER})[.'\u2019\xb7](?={_LETTER})"
     r"|(?<=\d)[.,;'](?=\d))+"
 )
-_SIMPLE_WORD: Final = pinned(r"[^\W_]+")
+_SIMPLE_WORD: Final = pinned(r"[^\W_]+", has_libc_words=True)
 _ACCENTED_GREEK: Final = re.compile(f"([\u0391-\u03a9])([{_MARKS}]+)")
 _DOTTED_BELOW_ACCENT: Final = re.compile("([IJ\u012e])(?=[\u0300-\u0314])")
 _LITHUANIAN: Final = str.maketrans(

@@ -10,42 +10,17 @@ Source: PostgreSQL docs, "POSIX Regular Expressions", "Regular Expression Metasy
 import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
-from functools import lru_cache
+from functools import lru_cache, partial
 from itertools import islice
 from typing import Final
 
 from sql.errors import FeatureNotSupported, InvalidParameterValue, InvalidRegularExpression
+from sql.functions.regex_classes import ESCAPES, Classes, class_members, escape_members
 from sql.functions.regex_guard import Regex, guarded
 from sql.functions.regex_tree import Branch, Piece, outline, render, variants, wants_longest
 from sql.functions.regex_unicode import pinned
-from sql.types import unicode
 
 REPETITIONS_MAX: Final = 255
-_CLASSES: Final = {
-    "alnum": r"^\W_",
-    "alpha": r"^\W\d_",
-    "blank": r" \t",
-    "cntrl": r"\x00-\x1f\x7f-\x9f",
-    "digit": r"\d",
-    "graph": r"^\s\x00-\x1f\x7f-\x9f",
-    "print": r"^\x00-\x1f\x7f-\x9f",
-    "punct": r"!-/:-@\[-`{-~¡-¿",
-    "space": r"\s",
-    "xdigit": "0-9a-fA-F",
-    "word": r"\w",
-}
-_CASES: Final = {"lower": "l", "upper": "ut"}
-_DIGRAPHS: Final = "\u01c5\u01c8\u01cb\u01f2"
-"""A capital and a small letter in one: they have both cases."""
-_ASCII_CLASSES: Final = {
-    **_CLASSES,
-    "cntrl": r"\x00-\x1f\x7f",
-    "graph": r"^\s\x00-\x1f\x7f-\U0010ffff",
-    "lower": "a-z",
-    "print": r"^\x00-\x1f\x7f-\U0010ffff",
-    "punct": r"!-/:-@\[-`{-~",
-    "upper": "A-Z",
-}
 _SIMPLE_ESCAPES: Final = {
     "a": "\a", "b": "\b", "B": "\\", "e": "\x1b", "f": "\f", "n": "\n", "r": "\r", "t": "\t", "v": "\v",  # noqa: E501
 }  # fmt: skip
@@ -53,7 +28,6 @@ _CONSTRAINTS: Final = {
     "A": r"\A", "Z": r"\Z", "m": r"\b(?=\w)", "M": r"\b(?<=\w)", "y": r"\b", "Y": r"(?!\b)",
 }  # fmt: skip
 _DIGITS: Final = frozenset("0123456789")
-_CLASS_ESCAPES: Final = frozenset("dswDSW")
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,15 +42,21 @@ class RegexFlags:
     dot_excludes_newline: bool = False
     anchors_at_lines: bool = False
     expanded: bool = False
-    ascii_only: bool = False
-    """Only ASCII letters are letters or have a case: the C collation."""
+    classes: Classes = "libc"
+    """Whose classes it has. With "ascii", only ASCII letters have a case."""
 
 
 DEFAULT_FLAGS: Final = RegexFlags()
 
 
 class AsciiPattern(str):
-    """A pattern under the C collation: it is read with ``ascii_only``, whatever its flags are."""
+    """A pattern under the C collation: it has the classes of ASCII, whatever its flags are."""
+
+    __slots__ = ()
+
+
+class IcuPattern(str):
+    """The like under a collation of ICU."""
 
     __slots__ = ()
 
@@ -203,7 +183,9 @@ def compile_matcher(pattern: str, flags: RegexFlags = DEFAULT_FLAGS) -> Matcher:
 def parse_regex(pattern: str, flags: RegexFlags) -> tuple[list[Branch], RegexFlags]:
     """Return the alternatives, and the flags with those that the pattern sets; 2201B."""
     if isinstance(pattern, AsciiPattern):
-        flags = replace(flags, ascii_only=True)
+        flags = replace(flags, classes="ascii")
+    elif isinstance(pattern, IcuPattern):
+        flags = replace(flags, classes="icu")
     if flags.kind != "q":
         pattern, flags = _read_prefix(pattern, flags)
     if flags.kind == "q":
@@ -214,12 +196,10 @@ def parse_regex(pattern: str, flags: RegexFlags) -> tuple[list[Branch], RegexFla
 def _compile(text: str, flags: RegexFlags, referring: str | None = None) -> Regex:
     try:
         options = re.IGNORECASE if flags.ignore_case else re.NOFLAG
-        options |= re.ASCII if flags.ascii_only else re.NOFLAG
+        options |= re.ASCII if flags.classes == "ascii" else re.NOFLAG
+        compiled = partial(pinned, flags=options, has_libc_words=flags.classes == "libc")
         before_last = f"(?:{referring})(?=(?s:.)\\Z)" if referring is not None else None
-        return guarded(
-            pinned(text, options),
-            None if before_last is None else pinned(before_last, options),
-        )
+        return guarded(compiled(text), None if before_last is None else compiled(before_last))
     except re.error as error:
         if "look-behind" in str(error):
             raise FeatureNotSupported(
@@ -424,9 +404,13 @@ class _Translator:
             self._at += 1
             self._emit(_CONSTRAINTS[char])
             return False
-        if char in _CLASS_ESCAPES:
+        if char in ESCAPES:
             self._at += 1
-            self._emit("\\" + char)
+            members = escape_members(char.lower(), self._flags.classes)
+            if members == "\\" + char.lower():
+                self._emit("\\" + char)
+            else:
+                self._emit(f"[{'^' * char.isupper()}{members}]")
             return True
         if char in "123456789":
             reference = re.compile("[0-9]+").match(self._pattern, self._at)
@@ -502,19 +486,16 @@ class _Translator:
 
     def _bracket_item(self, parts: list[str], complements: list[str]) -> None:
         if self._peek(2) == "[:":
-            name = self._delimited(":")
-            members = (_ASCII_CLASSES if self._flags.ascii_only else _CLASSES).get(name)
-            if members is None and name in _CASES:
-                members = unicode.members(unicode.of_case(_CASES[name])) + _DIGRAPHS
+            members = class_members(self._delimited(":"), self._flags.classes)
             if members is None:
                 raise regex_error("invalid character class")
             (complements if members.startswith("^") else parts).append(members)
             return
         if self._peek() == "\\" and self._flags.kind == "a":
             letter = self._peek(2)[1:]
-            if letter in ("d", "s", "w", "D", "S", "W"):
+            if letter in ESCAPES:
                 self._at += 2
-                parts.append("\\" + letter)
+                parts.append(escape_members(letter, self._flags.classes))
                 return
         low = self._bracket_character()
         if self._peek() != "-" or self._peek(2) in ("-]", "-"):

@@ -2,13 +2,13 @@ r"""Regular expressions whose classes and cases are Unicode 14's under every int
 
 ``re`` takes ``\w``, ``\d``, ``\b`` and the cases from the interpreter. Such a pattern has a twin in
 which all of these are spelled out as ranges. The twin is slow, so it only gets the texts that may
-have a character of a later version.
+have a character of a later version. It also serves patterns whose words are the C library's, for
+the texts with a character on which that and ``re`` disagree, such as a vowel sign.
 """
 
 from __future__ import annotations
 
 import re
-import sys
 import unicodedata
 from functools import cached_property
 from re import _compiler, _constants, _parser  # type: ignore[attr-defined]
@@ -19,9 +19,12 @@ from sql.types import unicode
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
+    _Words = Callable[[], unicode.Ranges]
+
 IS_NATIVE: bool = unicodedata.unidata_version == f"{unicode.VERSION}.0.0"
 """The interpreter has that version itself."""
 _CLASS: Final = re.compile(r"\\[wWdDbB]")
+_WORD_CLASS: Final = re.compile(r"\\[wWbB]")
 _NAMING: Final = _constants.LITERAL, _constants.NOT_LITERAL, _constants.RANGE
 _BASIC_MAX: Final = 0xFFFF
 _BOUNDARIES: Final = {
@@ -33,9 +36,12 @@ _BOUNDARIES: Final = {
 class PinnedRegex:
     """A pattern with its twin; the methods are those of ``re.Pattern``."""
 
-    def __init__(self, native: re.Pattern[str], *, is_trusted: bool) -> None:
+    def __init__(
+        self, native: re.Pattern[str], *, is_trusted: bool, has_libc_words: bool = False
+    ) -> None:
         """Unless it ``is_trusted``, the twin gets all texts."""
         self.pattern, self.flags = native.pattern, native.flags
+        self._has_libc_words = has_libc_words
         self._native = native if is_trusted else self.twin
 
     @cached_property
@@ -48,11 +54,14 @@ class PinnedRegex:
         """Return the twin's tree and flags."""
         parsed = _parser.parse(self.pattern, self.flags)
         parsed.state.flags &= ~re.IGNORECASE.value
-        _spell_out(parsed, any_case=bool(self.flags & re.IGNORECASE))
+        words = unicode.libc_word_characters if self._has_libc_words else unicode.word_characters
+        _spell_out(parsed, words, any_case=bool(self.flags & re.IGNORECASE))
         return parsed, parsed.state.flags
 
     def _for(self, text: str) -> re.Pattern[str]:
-        return self._native if text.isascii() or unicode.is_settled(text) else self.twin
+        if text.isascii() or unicode.is_settled(text, has_libc_words=self._has_libc_words):
+            return self._native
+        return self.twin
 
     def search(self, text: str, start: int = 0) -> re.Match[str] | None:
         """Return the first match at or after ``start``."""
@@ -75,12 +84,15 @@ class PinnedRegex:
         return self._for(text).sub(replace, text, count)
 
 
-def pinned(pattern: str, flags: int = 0) -> re.Pattern[str] | PinnedRegex:
+def pinned(
+    pattern: str, flags: int = 0, *, has_libc_words: bool = False
+) -> re.Pattern[str] | PinnedRegex:
     """Compile a pattern; it must not set flags for its case inside. Raises ``re.error``."""
     native = re.compile(pattern, flags)
     any_case = bool(flags & re.IGNORECASE)
     if flags & re.ASCII or not (any_case or _CLASS.search(pattern)):
         return native
+    has_libc_words = has_libc_words and _WORD_CLASS.search(pattern) is not None
     # A new character in the pattern may be the other case of an old one in a text. And ``re``
     # has not always found the cases of characters beyond the basic plane.
     if (
@@ -88,8 +100,10 @@ def pinned(pattern: str, flags: int = 0) -> re.Pattern[str] | PinnedRegex:
         and not (pattern.isascii() and "\\U" not in pattern)
         and _is_new(_parser.parse(pattern, flags))
     ):
-        return PinnedRegex(native, is_trusted=False)
-    return native if IS_NATIVE else PinnedRegex(native, is_trusted=True)
+        return PinnedRegex(native, is_trusted=False, has_libc_words=has_libc_words)
+    if IS_NATIVE and not has_libc_words:
+        return native
+    return PinnedRegex(native, is_trusted=True, has_libc_words=has_libc_words)
 
 
 def _is_new(tree: Any) -> bool:
@@ -104,31 +118,34 @@ def _is_new(tree: Any) -> bool:
     return any(map(_is_new, tree))
 
 
-def _spell_out(tree: Any, *, any_case: bool) -> None:
+def _spell_out(tree: Any, words: _Words, *, any_case: bool) -> None:
     """Change a tree of ``re``, or a part of one, in place."""
     if isinstance(tree, _parser.SubPattern):
-        tree.data = [_item(tree.state, *item, any_case=any_case) for item in tree.data]
+        tree.data = [_item(tree.state, item, words, any_case=any_case) for item in tree.data]
     elif isinstance(tree, tuple | list):
         for part in tree:
-            _spell_out(part, any_case=any_case)
+            _spell_out(part, words, any_case=any_case)
 
 
-def _item(state: Any, operation: Any, argument: Any, *, any_case: bool) -> tuple[Any, Any]:
+def _item(state: Any, item: tuple[Any, Any], words: _Words, *, any_case: bool) -> tuple[Any, Any]:
+    operation, argument = item
     if operation is _constants.IN:
-        return operation, _set(argument, any_case=any_case)
+        return operation, _set(argument, words, any_case=any_case)
     if any_case and operation in (_constants.LITERAL, _constants.NOT_LITERAL):
         negation = [(_constants.NEGATE, None)] * (operation is _constants.NOT_LITERAL)
-        return _constants.IN, _set([*negation, (_constants.LITERAL, argument)], any_case=True)
+        return _constants.IN, _set(
+            [*negation, (_constants.LITERAL, argument)], words, any_case=True
+        )
     if any_case and operation is _constants.GROUPREF:
         reference = _parser.SubPattern(state, [(operation, argument)])
         return _constants.SUBPATTERN, (None, re.IGNORECASE.value, 0, reference)
     if operation is _constants.AT and argument in _BOUNDARIES:
         operation, argument = _parser.parse(_BOUNDARIES[argument])[0]
-    _spell_out(argument, any_case=any_case)
+    _spell_out(argument, words, any_case=any_case)
     return operation, argument
 
 
-def _set(items: list[tuple[Any, Any]], *, any_case: bool) -> list[tuple[Any, Any]]:
+def _set(items: list[tuple[Any, Any]], words: _Words, *, any_case: bool) -> list[tuple[Any, Any]]:
     """Return the items of a bracket expression with ranges for its classes and cases."""
     kept: list[tuple[Any, Any]] = []
     classes: list[tuple[int, int]] = []
@@ -138,7 +155,7 @@ def _set(items: list[tuple[Any, Any]], *, any_case: bool) -> list[tuple[Any, Any
             ranges.append((argument, argument))
         elif operation is _constants.RANGE:
             ranges.append(argument)
-        elif operation is _constants.CATEGORY and (found := _class(argument)):
+        elif operation is _constants.CATEGORY and (found := _class(argument, words)):
             classes += found
         else:
             kept.append((operation, argument))
@@ -147,16 +164,14 @@ def _set(items: list[tuple[Any, Any]], *, any_case: bool) -> list[tuple[Any, Any
     return kept + [(_constants.RANGE, each) for each in unicode.joined(ranges + classes)]
 
 
-def _class(name: Any) -> unicode.Ranges:
+def _class(name: Any, words: _Words) -> unicode.Ranges:
     """Return the characters of a class; none for the spaces, which no version has changed."""
     if name in (_constants.CATEGORY_WORD, _constants.CATEGORY_NOT_WORD):
-        ranges = unicode.word_characters()
+        ranges = words()
     elif name in (_constants.CATEGORY_DIGIT, _constants.CATEGORY_NOT_DIGIT):
         ranges = unicode.of_category("Nd")
     else:
         return ()
     if name in (_constants.CATEGORY_WORD, _constants.CATEGORY_DIGIT):
         return ranges
-    firsts = [0, *(last + 1 for _, last in ranges)]
-    lasts = [*(first - 1 for first, _ in ranges), sys.maxunicode]
-    return tuple(zip(firsts, lasts, strict=True))
+    return unicode.complement(ranges)

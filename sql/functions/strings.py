@@ -37,7 +37,7 @@ from sql.types.unicode import lower, normalize, upper
 
 register("lower(text)", lower)
 register("upper(text)", upper)
-_WORD: Final = pinned(r"[^\W_]+")
+_WORD: Final = pinned(r"[^\W_]+", has_libc_words=True)
 
 
 @implements("initcap(text)")

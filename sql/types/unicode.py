@@ -28,6 +28,7 @@ Ranges = tuple[tuple[int, int], ...]
 NormalForm = Literal["NFC", "NFD", "NFKC", "NFKD"]
 _SIGMA: Final = re.compile("\u03a3")
 _BASIC_MAX: Final = 0xFFFF
+_GREEK_EXTENDED: Final = range(0x1F00, 0x2000)
 _PICTOGRAPHS: Final = 0x1F300, 0x1F64F
 """All are assigned, and none is a letter."""
 
@@ -58,6 +59,14 @@ def joined(ranges: Iterable[tuple[int, int]]) -> Ranges:
         else:
             found.append((first, last))
     return tuple(found)
+
+
+def complement(ranges: Iterable[tuple[int, int]]) -> Ranges:
+    """Return all other characters."""
+    ordered = joined(ranges)
+    firsts = [0, *(last + 1 for _, last in ordered)]
+    lasts = [*(first - 1 for first, _ in ordered), sys.maxunicode]
+    return tuple((first, last) for first, last in zip(firsts, lasts, strict=True) if first <= last)
 
 
 def members(ranges: Ranges) -> str:
@@ -97,21 +106,35 @@ def of_case(letters: str) -> Ranges:
 
 @cache
 def word_characters() -> Ranges:
-    r"""Return what ``\w`` matches."""
+    r"""Return what Python's ``\w`` matches."""
     return joined((*of_category("L"), *_ranges(table.NUMBERS, "1".__eq__), (ord("_"), ord("_"))))
 
 
 @cache
-def _unsettled() -> re.Pattern[str]:
-    basic = [each for each in of_category("Cn") if each[1] <= _BASIC_MAX]
+def libc_word_characters() -> Ranges:
+    """Return the C library's letters and digits, and the underscore."""
+    others = _ranges(table.OTHER_LETTERS, "1".__eq__)
+    numbers = (*of_category("Nd"), *of_category("Nl"))
+    return joined((*of_category("L"), *numbers, *others, (ord("_"), ord("_"))))
+
+
+@cache
+def _unsettled(*, has_libc_words: bool) -> re.Pattern[str]:
+    unsure = of_category("Cn")
+    if has_libc_words:
+        unsure += of_category("No") + _ranges(table.OTHER_LETTERS, "1".__eq__)
+    basic = [each for each in unsure if each[1] <= _BASIC_MAX]
     # A class with few ranges beyond the basic plane is tested in constant time.
     beyond = (_BASIC_MAX + 1, _PICTOGRAPHS[0] - 1), (_PICTOGRAPHS[1] + 1, sys.maxunicode)
     return re.compile(f"[{members((*basic, *beyond))}]")
 
 
-def is_settled(text: str) -> bool:
-    """Tell quickly that no later version has added any of a text's characters; False if unsure."""
-    return text.isascii() or _unsettled().search(text) is None
+def is_settled(text: str, *, has_libc_words: bool = False) -> bool:
+    """Tell quickly that no later version has added any of a text's characters; False if unsure.
+
+    With ``has_libc_words``, Python and the C library must also agree on which belong to words.
+    """
+    return text.isascii() or _unsettled(has_libc_words=has_libc_words).search(text) is None
 
 
 # Cases
@@ -129,7 +152,13 @@ def _mapping(*written: str) -> dict[int, str]:
 def _one_to_one(written: str) -> dict[int, str]:
     # ``translate`` is slow at what it does not find, so the usual alphabets are there whole.
     usual = {code: chr(code) for code in range(0x530)}
-    return usual | {code: to for code, to in _mapping(written).items() if len(to) == 1}
+    single = {code: to for code, to in _mapping(written).items() if len(to) == 1}
+    if written is table.LOWER:
+        return usual | single | {ord("\u0130"): "i"}
+    # The capital of a letter with an iota below is two letters, or the one of its title case.
+    titles = _mapping(table.TITLE).items()
+    iotas = {code: to for code, to in titles if code in _GREEK_EXTENDED and len(to) == 1}
+    return usual | single | iotas
 
 
 def lower(text: str) -> str:

@@ -29,12 +29,8 @@ Limits and differences: Collations
   key.
 * Refused: a key of a range type whose bounds are in a locale's order.
 * Refused: another collation for a nondeterministic column while a foreign key refers to it.
-* Letters, cases and normal forms are those of Unicode 14, under every version of Python. Under
-  ``C.UTF-8``, ``lower('İ')`` and ``upper('ᾳ')`` change nothing.
-* Regular expressions know Unicode's letters and cases under every collation but C, whatever the
-  language. Beyond ASCII their classes are not the C library's: the digits of all scripts are
-  digits, a no-break space is a space, vowel signs are no letters, and ``[[:punct:]]`` ends with
-  Latin-1.
+* Letters, cases and normal forms are those of Unicode 14, under every version of Python.
+* Under a collation of ICU, the words of regular expressions include numbers such as ``²``.
 * ``ON CONFLICT (x COLLATE c)`` takes each unique index on ``x`` whose collation holds the same
   texts equal as ``c`` does.
 * Hash partitions divide a nondeterministic key otherwise than PostgreSQL does.

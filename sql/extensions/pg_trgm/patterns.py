@@ -40,7 +40,8 @@ def like_query(pattern: str) -> TokenQuery:
 
 def regex_query(pattern: str, *, ignore_case: bool) -> TokenQuery:
     """Return what finds the texts that may match a regular expression; 2201B."""
-    branches, flags = parse_regex(pattern, RegexFlags(ignore_case=ignore_case))
+    # ICU's digits and spaces include those of every other collation.
+    branches, flags = parse_regex(pattern, RegexFlags(ignore_case=ignore_case, classes="icu"))
     return any_of(_of_branch(branch, flags, 0) for branch in branches)
 
 

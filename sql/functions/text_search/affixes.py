@@ -7,7 +7,7 @@ import re
 from typing import Final, NamedTuple
 
 from sql.errors import ConfigFileError, InvalidRegularExpression
-from sql.functions.text_search.dictionaries import lower
+from sql.types.unicode import lower
 
 BEGINS: Final = 1
 CONTINUES: Final = 2

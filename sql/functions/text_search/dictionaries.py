@@ -11,7 +11,7 @@ from sql.catalog.text_search import LANGUAGES
 from sql.errors import InvalidParameterValue, SqlSyntaxError, UndefinedObject
 from sql.functions.text_search.files import lines_of
 from sql.functions.text_search.stemmers import stemmer_of
-from sql.types import unicode
+from sql.types.unicode import lower
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -21,11 +21,6 @@ if TYPE_CHECKING:
 _STEMMED_BYTES_MAX: Final = 1000
 """What is longer is no word of a language, and stays as it is."""
 _TRUTHS: Final = {"true": True, "on": True, "false": False, "off": False}
-
-
-def lower(text: str) -> str:
-    """Return lower case as the C library has it, in which the Turkish dotted I becomes i."""
-    return text.lower() if text.isascii() else unicode.lower(text.replace("\u0130", "i"))
 
 
 class Lexeme(NamedTuple):

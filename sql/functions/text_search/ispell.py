@@ -23,9 +23,9 @@ from sql.functions.text_search.dictionaries import (
     DictionaryOptions,
     Lexeme,
     Lexemes,
-    lower,
 )
 from sql.functions.text_search.files import lines_of
+from sql.types.unicode import lower
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator

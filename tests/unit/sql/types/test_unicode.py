@@ -27,6 +27,7 @@ def test_the_table_never_changes() -> None:
     names = "CATEGORIES", "CASES", "NUMBERS", "LOWER", "UPPER", "TITLE"
     items = " ".join(getattr(unicode_table, name) for name in names).split()
     assert zlib.crc32(" ".join(items).encode()) == 327254302
+    assert zlib.crc32(" ".join(unicode_table.OTHER_LETTERS.split()).encode()) == 1122922630
 
 
 @pytest.mark.slow
