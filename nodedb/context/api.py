@@ -90,6 +90,8 @@ class Result:
     before CommandComplete is sent). ``suspended`` (portal row limit reached, known after the rows)
     asks for PortalSuspended instead of a tag. ``empty`` asks for EmptyQueryResponse. ``is_binary``
     has a simple query answered in binary, which is what FETCH from a BINARY cursor does.
+    Where rules add several SELECTs to a simple query, ``earlier_sets`` has the columns and the
+    number of rows of all but the last; their rows come first.
     """
 
     __slots__ = (
@@ -97,6 +99,7 @@ class Result:
         "columns",
         "copy_in",
         "copy_out",
+        "earlier_sets",
         "empty",
         "finish",
         "is_binary",
@@ -120,6 +123,7 @@ class Result:
         self.suspended = False
         self.empty = False
         self.is_binary = False
+        self.earlier_sets: Sequence[tuple[tuple[ResultColumn, ...], int]] = ()
         self.copy_in: CopyIn | None = None
         self.copy_out: CopyOut | None = None
 

@@ -315,6 +315,7 @@ class Portal:
         "is_of_program",
         "is_pinned",
         "is_scrollable",
+        "is_simple_query",
         "keeps_all",
         "kept_bytes",
         "name",
@@ -358,6 +359,7 @@ class Portal:
         """The row that it stands on, from 1; behind the last one once it is ``finished``."""
         self.finished = False
         """It has run as a whole, its rows handed out in one go."""
+        self.is_simple_query = False
         self.is_active = False
         """Its own utility statement runs, or its query computes rows."""
         self.is_cursor = False

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from nodedb.execution import admission, as_of, plan_log, point, preparing, restart, rows
 from sql.executor.explain import count_rows
+from sql.executor.instead import RuleNode
 from sql.functions.long_calls import TakesLong
 from sql.planner.codegen import value_function
 
@@ -15,6 +16,7 @@ if TYPE_CHECKING:
     from nodedb.context.prepared import ExplainedFilling, Portal, PreparedStatement
     from nodedb.gateway.plan_cache import PreparedPlan
     from sql.binder.bound import BoundExpr
+    from sql.functions.context import ExecutionContext
     from sql.types.base import Datum
 
 
@@ -33,7 +35,11 @@ async def run(session: SessionContext, portal: Portal) -> Result:
                 portal.position = len(result.rows) + 1
                 return result
             preparing.plan(session, prepared)
-        await open_portal(session, portal)
+        context = await open_portal(session, portal)
+        if portal.is_simple_query and prepared.plan is not None:
+            root = prepared.plan.plan.root
+            if isinstance(root, RuleNode) and root.selected:
+                return await rows.rows_of_rules(session, portal, root, context)
     return await rows.next_rows(session, portal)
 
 
@@ -56,7 +62,7 @@ async def open_portal(
     source: PreparedStatement | None = None,
     *,
     explained: ExplainedFilling | None = None,
-) -> None:
+) -> ExecutionContext:
     """Begin executing a portal's plan, or that of ``source``, a statement much the same.
 
     Or another one, if its tables changed while it waited for them.
@@ -87,6 +93,7 @@ async def open_portal(
         explained.opened = suited, context
     portal.execution = suited.open(context, portal.pace)
     portal.snapshot, portal.opened_at = context.store.timestamp, session.work_start
+    return context
 
 
 async def evaluate(session: SessionContext, bound: BoundExpr) -> Datum:

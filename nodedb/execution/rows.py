@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.context.api import Result
+from nodedb.context.api import Result, ResultColumn
 from nodedb.execution import constraints, point
 from sql.errors import ObjectNotInPrerequisiteState
 
@@ -17,6 +17,8 @@ if TYPE_CHECKING:
     from nodedb.context.context import SessionContext
     from nodedb.context.prepared import Portal
     from nodedb.gateway.plan_cache import PreparedPlan
+    from sql.executor.instead import RuleNode
+    from sql.functions.context import ExecutionContext
     from sql.types.base import Row
 
 BATCH_MAX: Final = 1024
@@ -58,6 +60,25 @@ async def next_rows(session: SessionContext, portal: Portal) -> Result:
 
     result.more = more
     result.finish = finish
+    return result
+
+
+async def rows_of_rules(
+    session: SessionContext, portal: Portal, root: RuleNode, context: ExecutionContext
+) -> Result:
+    """Return the same for a simple query that gets the rows of the SELECTs among its rules."""
+    counts = root.keep_selected(context)
+    result = await next_rows(session, portal)
+    sets = [
+        (
+            tuple(
+                ResultColumn(c.name, c.type, c.typmod, c.table_oid, c.column_number) for c in own
+            ),
+            counts[step],
+        )
+        for step, own in root.selected.items()
+    ]
+    result.earlier_sets, result.columns = sets[:-1], sets[-1][0]
     return result
 
 

@@ -70,11 +70,29 @@ class ResultWriter:
 
     def _answer_simple(self, session: FrontEndSession, result: Result) -> Awaitable[None]:
         """Write what a statement of a simple query answers."""
+        if result.earlier_sets:
+            return self._answer_in_sets(session, result)
         formats: tuple[int, ...] = ()
         if result.columns is not None:
             formats = (int(result.is_binary),) * len(result.columns)
             self.out += self._shapes.find(session.format, result.columns, formats).row_description
         return self._answer(session, result, formats)
+
+    async def _answer_in_sets(self, session: FrontEndSession, result: Result) -> None:
+        """Write each set of rows behind its own description, and one tag for all."""
+        sets, result.earlier_sets = result.earlier_sets, ()
+        for columns, count in sets:
+            shape = self._shapes.find(session.format, columns, (0,) * len(columns))
+            self.out += shape.row_description
+            left = count
+            while left:
+                if not result.rows:
+                    assert result.more is not None
+                    result.rows = await result.more()
+                rows, result.rows = result.rows[:left], result.rows[left:]
+                await self._write_rows(rows, shape.encode)
+                left -= len(rows)
+        await self._answer_simple(session, result)
 
     async def _answer(
         self, session: FrontEndSession, result: Result, formats: Sequence[int]

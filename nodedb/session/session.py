@@ -231,6 +231,7 @@ class Session:
                 self._simple.remember(prepared)
             if is_dml(statement.statement) and block.state != "failed":
                 preparing.plan_sent(session, prepared)
+        portal.is_simple_query = True
         if multiple or portal.prepared.plan is None:
             result = await running.run(session, portal, in_multi_statement=multiple)
         else:

@@ -919,6 +919,8 @@ class RulePlan:
     columns: tuple[OutputColumn, ...]
     obstacle: str = ""
     """The kind of rule that keeps the statement out of WITH and COPY."""
+    selected: tuple[int, ...] = ()
+    """The SELECTs among the steps, whose rows a simple query sends in the absence of RETURNING."""
 
 
 LogicalPlan = Union[

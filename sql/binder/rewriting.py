@@ -123,7 +123,8 @@ def bind_modification(state: BindState, node: DmlStatement, parent: Scope | None
     steps = tuple(command.whole for command in commands)
     if counted == 0 and not obstacle:
         return BoundQuery(steps[0], columns)
-    return BoundQuery(RulePlan(steps, counted, returned, columns, obstacle), columns)
+    selected = tuple(n for n, each in enumerate(commands) if each.verb == "select" and returned < 0)
+    return BoundQuery(RulePlan(steps, counted, returned, columns, obstacle, selected), columns)
 
 
 def _kind_of(rule: RewriteRule) -> str:

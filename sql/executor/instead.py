@@ -14,8 +14,9 @@ from sql.executor.spill import ReadPosition, SpooledRows
 from sql.executor.triggers import decide
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
+    from sql.binder.bound import OutputColumn
     from sql.executor.join import LoopCode
     from sql.executor.node import Batches
     from sql.executor.target import ChangeNotes
@@ -60,19 +61,33 @@ class InsteadNode(ModifyNode):
 class RuleNode(PlanNode):
     """Commands one after the other, each seeing what the last has written.
 
-    The statement's count is that of ``counted``, its rows are those of ``returned``.
+    The statement's count is that of ``counted``, its rows are those of ``returned``. The steps in
+    ``selected`` are SELECTs with their columns; their rows are dropped unless ``keep_selected`` is
+    called.
     """
 
     def __init__(
-        self, steps: Sequence[PlanNode], *, counted: PlanNode | None, returned: PlanNode | None
+        self,
+        steps: Sequence[PlanNode],
+        *,
+        counted: PlanNode | None,
+        returned: PlanNode | None,
+        selected: Mapping[PlanNode, tuple[OutputColumn, ...]],
     ) -> None:
         super().__init__(() if returned is None else returned.layout, steps)
         self.counted = counted
         self._returned = returned
+        self.selected = selected
+
+    def keep_selected(self, context: ExecutionContext) -> dict[PlanNode, int]:
+        """Have a run yield the rows of its SELECTs; returns how many each has, once they ran."""
+        counts = context.cache[RuleNode, self] = dict.fromkeys(self.selected, 0)
+        return counts
 
     async def run(self, context: ExecutionContext) -> Batches:
-        """Do everything, then yield RETURNING's rows."""
+        """Do everything, then yield the rows that go out."""
         kept = SpooledRows(context)
+        counts: dict[PlanNode, int] = context.cache.get((RuleNode, self), {})
         try:
             for number, step in enumerate(self.children):
                 if number:
@@ -81,7 +96,9 @@ class RuleNode(PlanNode):
                 operator = step.open(context)
                 try:
                     while rows := await operator.next_batch():
-                        if step is self._returned:
+                        if step in counts:
+                            counts[step] += len(rows)
+                        if step is self._returned or step in counts:
                             kept.append(rows)
                 finally:
                     operator.close()

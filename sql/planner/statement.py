@@ -77,7 +77,10 @@ def _plan_steps(
     steps = [plan_statement(replace(bound, plan=s), catalog, None, avoided) for s in rules.steps]
     roots = dict(enumerate(step.root for step in steps))
     root = RuleNode(
-        list(roots.values()), counted=roots.get(rules.counted), returned=roots.get(rules.returned)
+        list(roots.values()),
+        counted=roots.get(rules.counted),
+        returned=roots.get(rules.returned),
+        selected={roots[number]: rules.steps[number].columns for number in rules.selected},
     )
     names = {column: name for step in steps for column, name in step.names.items()}
     return PhysicalPlan(bound.kind, bound.columns, root, None, names)

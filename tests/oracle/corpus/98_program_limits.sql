@@ -26,7 +26,6 @@ create table ruled (a int[], b int);
 insert into ruled values ('{0}', 0);
 update ruled set (a[1], b) = (1, 2);
 create rule echo as on insert to ruled do also select new.b;
--- @differs: the rows of a SELECT among a rule's actions are dropped
 insert into ruled values ('{0}', 3);
 
 create sequence turns;

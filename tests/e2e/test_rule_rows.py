@@ -1,0 +1,27 @@
+"""The rows of several SELECTs among a statement's rules, which the corpus cannot tell apart."""
+
+from tests.lib.node_process import SqlServer
+
+RULES = """
+CREATE TABLE echoed (id int);
+CREATE RULE a AS ON INSERT TO echoed DO ALSO (SELECT new.id AS n; SELECT 1 AS none WHERE false);
+CREATE RULE b AS ON INSERT TO echoed DO ALSO SELECT 'x' AS word, -new.id AS negative
+"""
+
+
+def test_each_select_of_a_rule_has_its_own_rows(node: SqlServer) -> None:
+    with node.connect() as connection:
+        connection.execute(RULES)
+        for count in (2, 1500):
+            cursor = connection.execute(f"INSERT INTO echoed SELECT generate_series(1, {count})")
+            sets = []
+            for _ in cursor.results():
+                sets.append(([c.name for c in cursor.description or ()], sorted(cursor.fetchall())))
+            assert sets == [
+                (["n"], [(n,) for n in range(1, count + 1)]),
+                (["none"], []),
+                (["word", "negative"], [("x", n) for n in range(-count, 0)]),
+            ]
+            assert cursor.statusmessage == f"INSERT 0 {count}"
+        extended = connection.execute("INSERT INTO echoed VALUES (%s)", (1,))
+        assert (extended.description, extended.statusmessage) == (None, "INSERT 0 1")
