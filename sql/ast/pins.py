@@ -31,5 +31,18 @@ def with_pins(expression: Expression, pins: Pins | None) -> Expression:
 
 
 def as_stored(statement: StatementT) -> StatementT:
-    """Return a stored statement so that whoever binds it knows it for one."""
-    return replace(statement, pins=NO_PINS) if statement.pins is None else statement
+    """Return a routine's statement or a materialized view's query, for the binder.
+
+    Before cluster version 10 these took the operators that they imply from the search path. Unless
+    the tree says otherwise, it still sees the operators of that time (ADR 0103).
+    """
+    return replace(statement, pins=_with_older_operators(statement.pins or NO_PINS))
+
+
+def as_stored_expression(expression: Expression) -> Pinned:
+    """Return the like for a column's default, a domain's check or a trigger's condition."""
+    return Pinned(unpinned(expression), _with_older_operators(pins_of(expression)))
+
+
+def _with_older_operators(pins: Pins) -> Pins:
+    return replace(pins, sees_older_operators=pins.sees_older_operators is not False)

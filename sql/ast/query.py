@@ -460,6 +460,11 @@ class Pins(Node, frozen=True):
 
     casts: tuple[PinnedCast, ...] = ()
     operator_ids: tuple[int, ...] = ()
+    sees_older_operators: bool | None = None
+    """Whether it may imply operators from before cluster version 10 that are not listed.
+
+    A tree is stored with False if that matters, else with None; see ``sql.ast.pins.as_stored``.
+    """
 
 
 NO_PINS: Final = Pins()

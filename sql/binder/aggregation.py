@@ -25,6 +25,7 @@ from sql.binder.state import Tracker, note_bound, var_of
 from sql.binder.tree import expression_key, location
 from sql.binder.volatility import is_volatile
 from sql.binder.windows import bind_window_aggregate
+from sql.binder.xmin_order import refuse_as_sort_key, refuse_extreme
 from sql.errors import (
     FeatureNotSupported,
     GroupingError,
@@ -164,6 +165,10 @@ def _register(
         prepared = ()
     if state.recorder is not None and not any(node.arg_names):
         note_bound(state.recorder, node.args, prepared)
+    if state.recorder is None:
+        refuse_extreme(aggregate.name, prepared)
+        for item in order_by:
+            refuse_as_sort_key(item.expression)
     if aggregate.ordered_set:
         call = _ordered_set(node, aggregate, prepared, result, filter_)
     else:

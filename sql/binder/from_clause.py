@@ -370,6 +370,8 @@ def _bind_cte(state: BindState, node: TableRef, cte: CteEntry) -> tuple[LogicalP
         new = state.new_column(
             name, column.type, column.typmod, column.table_oid, column.column_number
         )
+        if column.id in state.ctid_columns:
+            state.ctid_columns.add(new.id)
         shape = state.record_shapes.get(column.id)
         if shape is not None:
             state.record_shapes[new.id] = shape

@@ -19,6 +19,7 @@ from sql.binder.bound import (
     ParameterRef,
     SubqueryExpr,
 )
+from sql.binder.page_bounds import note_ctid
 from sql.binder.state import var_of
 from sql.binder.tree import (
     EXPRESSION_CLASSES,
@@ -63,6 +64,7 @@ class Grouping:
         name = expression.name if isinstance(expression, ColumnVar) else "group"
         origin = self._state.origins.get(getattr(expression, "id", 0), (0, 0))
         column = self._state.new_column(name, expression.type, expression.typmod, *origin)
+        note_ctid(self._state, column, expression)
         if isinstance(expression, ColumnVar):
             shape = self._state.record_shapes.get(expression.id)
             if shape is not None:

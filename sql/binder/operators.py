@@ -17,6 +17,7 @@ from sql.binder.user_routines import (
     check_schema,
     comparison_of,
     function_for,
+    older_operators,
     on_path,
     own_operators,
     type_of,
@@ -43,6 +44,10 @@ if TYPE_CHECKING:
 
 EQUALS: Final = OperatorName("=")
 NOT_EQUALS: Final = OperatorName("<>")
+_IMPLIED: Final = frozenset(
+    ("=", "<>", "<", "<=", ">", ">=", "~~", "!~~", "~~*", "!~~*", "~", "!~")
+)
+"""What syntax may stand for. A stored tree spells some out, such as BETWEEN, and without an id."""
 _FOLDED_SIZE_MAX: Final = 1000
 
 
@@ -53,6 +58,8 @@ def find_operator(
     if name.schema and name.schema != "pg_catalog" and not name.operator_id:
         check_schema(state.catalog, name.schema, span)
     found = _choose(state, name, left, right)
+    if state.recorder is not None and _older_rivals(state, name):
+        state.recorder.has_older_rivals = True
     if isinstance(found, Operator):
         return found
     if isinstance(found, UserOperator) and found.function_id:
@@ -124,16 +131,25 @@ def _implied(
     """Return the users' operators that USING, NULLIF and their like may mean in a stored tree.
 
     One that is pinned has hidden any built-in one for its types. Those that come with the
-    operands' types need no pin: citext must not pass for text.
+    operands' types need no pin: citext must not pass for text. Nor do those that an older tree
+    could not pin.
     """
     catalog = state.catalog
+    older = _older_rivals(state, name) if pins.sees_older_operators else ()
     pinned = map(
         catalog.snapshot.operator, () if name.schema == "pg_catalog" else pins.operator_ids
     )
     return [
         *((-1, each) for each in pinned if each is not None and each.name == name.name),
         *((1, each) for each in own_operators(catalog, name.name, left, right)),
+        *(on_path(catalog, older, "") if older else ()),
     ]
+
+
+def _older_rivals(state: BindState, name: OperatorName) -> Sequence[UserOperator]:
+    """Return the operators from before cluster version 10 that an implied name may mean."""
+    is_open = name.name in _IMPLIED and not name.schema
+    return older_operators(state.catalog, name.name) if is_open else ()
 
 
 def _is_unrivalled(
@@ -210,7 +226,7 @@ def call_operator(
     call = CallExpr(function, args, result, operator, span=span)
     if state.recorder is not None:
         return call
-    return with_page_bound(call) if operator.right is TID else with_checked_bound(call)
+    return with_page_bound(state, call) if operator.right is TID else with_checked_bound(call)
 
 
 def polymorphic_signature(

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from sql.binder.bound import CallExpr
+from sql.binder.bound import CallExpr, ColumnVar
 from sql.functions import system_columns as calls
-from sql.types.catalog import BOOL
+from sql.types.catalog import BOOL, TID
 
 if TYPE_CHECKING:
-    from sql.binder.bound import BoundExpr
+    from sql.binder.bound import BoundExpr, OutputColumn
+    from sql.binder.state import BindState
 
 _FLIPPED: Final = {"<": ">", "<=": ">=", ">": "<", ">=": "<="}
 
@@ -20,13 +21,25 @@ def _is_any_ctid(expression: BoundExpr) -> bool:
     )
 
 
-def with_page_bound(call: CallExpr) -> CallExpr:
+def _is_passed_on(state: BindState, expression: BoundExpr) -> bool:
+    return type(expression) is ColumnVar and expression.id in state.ctid_columns
+
+
+def note_ctid(state: BindState, column: OutputColumn, source: BoundExpr) -> None:
+    """Note if a query's column passes a ``ctid`` on, so that it is compared as that would be."""
+    if column.type is TID and (_is_any_ctid(source) or _is_passed_on(state, source)):
+        state.ctid_columns.add(column.id)
+
+
+def with_page_bound(state: BindState, call: CallExpr) -> CallExpr:
     """Return an operator's call; ``ctid < bound`` and its kin as a call that knows of pages."""
     if call.operator is None or len(call.args) != 2:
         return call
     (left, right), comparison = call.args, call.operator.comparison
-    if comparison not in calls.BOUNDED or _is_any_ctid(left) == _is_any_ctid(right):
+    # Of a table's own ctid and one that was passed on, the latter is the bound: a key serves that.
+    first, second = ((_is_any_ctid(each), _is_passed_on(state, each)) for each in call.args)
+    if comparison not in calls.BOUNDED or first == second:
         return call
-    if _is_any_ctid(right):
+    if second > first:
         left, right, comparison = right, left, _FLIPPED[comparison]
     return CallExpr(calls.BOUNDED[comparison], (left, right), BOOL, span=call.span)

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 from msgspec.structs import replace
 
 from sql.ast.query import (
+    NO_PINS,
     Collate,
     ColumnRef,
     FieldSelect,
@@ -81,7 +82,8 @@ def recorded_pins(tree: Node, recorder: Recorder, catalog: Catalog) -> Pins | No
         for name, oid in recorder.operators
         if id(name) not in written or recorder.pins[id(name)][1] != oid
     }
-    return Pins(casts, tuple(sorted(implied))) if casts or implied else None
+    pins = Pins(casts, tuple(sorted(implied)), False if recorder.has_older_rivals else None)
+    return None if pins == NO_PINS else pins
 
 
 def pinned_cast(cast: UserCast) -> PinnedCast:

@@ -60,6 +60,7 @@ from sql.binder.from_clause import bind_from
 from sql.binder.grouping import Grouping
 from sql.binder.locking import STRENGTH_WORDS, bind_locks, check_locking
 from sql.binder.outputs import check_widths, output_expression, with_types
+from sql.binder.page_bounds import note_ctid
 from sql.binder.rewriting import bind_modification
 from sql.binder.row_shapes import has_rows, record_shape
 from sql.binder.scope import Scope, item_over
@@ -310,6 +311,7 @@ class _Projection:
             column = state.new_column(
                 entry.name, expression.type, expression.typmod, table_oid, number
             )
+            note_ctid(state, column, expression)
             if has_rows(expression.type):
                 shape = record_shape(state, expression)
                 if shape is not None:
@@ -635,6 +637,8 @@ def combine(
         common = common_type_of(state, sides, word)
         typmod = a.typmod if a.type is common and b.type is common and a.typmod == b.typmod else -1
         column = state.new_column(a.name, common, typmod)
+        if not state.ctid_columns.isdisjoint((a.id, b.id)):
+            state.ctid_columns.add(column.id)
         is_second = sides[0].type is not common and sides[1].type is common
         compared.append((common, location(sides[is_second])))
         shape = state.record_shapes.get(a.id)

@@ -93,6 +93,8 @@ class Recorder:
     """From which types to which the tree itself converts."""
     operators: list[tuple[OperatorName, int]] = field(default_factory=list)
     """Users' operators that the tree itself uses, also where its syntax only implies them."""
+    has_older_rivals: bool = False
+    """It may imply an operator with the name of one that was made before cluster version 10."""
     own_pins: Pins | None = None
     """Of a tree that is stored already; other pins are those of trees that it only brings in."""
     rewritten: list[object] = field(default_factory=list)
@@ -130,6 +132,7 @@ class BindState:
         "bind_query",
         "catalog",
         "collated",
+        "ctid_columns",
         "fixed_parameters",
         "forbidden_column",
         "forbidden_subquery",
@@ -186,6 +189,8 @@ class BindState:
         self.operators: dict[str, Sequence[UserOperator]] = {}
         """Users' operators by name, as far as the catalog was asked."""
         self.origins: dict[int, tuple[int, int]] = {}
+        self.ctid_columns: set[int] = set()
+        """The ids of the columns by which queries pass on a table's ``ctid``."""
         self.relations: dict[int, None] = {}
         self.privileges: dict[tuple[int, str], None] = {}
         self.view_privileges: dict[tuple[int, int, str], None] = {}

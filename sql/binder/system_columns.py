@@ -7,8 +7,8 @@ Source: PostgreSQL docs, "System Columns".
 Limits and differences: System columns
 
 * Compare ``xmin`` for equality only. It does not grow with time, so it cannot find "rows changed
-  since": to sort by it as a number or by ``age(xmin)``, or to compare either with a bound other
-  than 0, fails with 0A000. Their ``min`` and ``max`` mean nothing. Two versions have the same by a
+  since": to sort by it as a number or by ``age(xmin)``, to take the ``min`` or ``max`` of either,
+  or to compare either with a bound other than 0, fails with 0A000. Two versions have the same by a
   chance of less than one in a million.
 * ``xmin`` is the writer's number only if that transaction has read or returned the ``xmin`` of one
   of its own rows of the table.
@@ -23,7 +23,8 @@ Limits and differences: System columns
 * A ``ctid`` names no page, and ``ctid = '(0,1)'`` finds no row. Where ``<``, ``<=``, ``>``, ``>=``
   or BETWEEN compares the column itself with the address of a page, all rows count as being on page
   0. Ranges of pages therefore give each row once, all in the first range; the others read nothing.
-  A ``ctid`` that a view or a sub-query has passed on is compared as the value that it shows.
+  Through a view or a sub-query the rows are the same, but each range reads the table. A ``ctid``
+  that was stored, or that an expression or a function returns, is compared as a plain value.
 * A ``ctid`` has a binary form only if the key is one integer from -2^31 to 2^44 - 1 (else 22003):
   drivers that ask for that need ``ctid::text``. DuckDB updates and deletes only such rows.
 * ``ctid = value`` finds its row by the key. So do ``IN`` and ``= ANY`` if the key has one column,
@@ -276,8 +277,7 @@ def _equal(state: BindState, ctid: BoundExpr, value: BoundExpr) -> BoundExpr | N
 def _bounded(state: BindState, condition: CallExpr, comparison: str) -> BoundExpr | None:
     """Add what spares the scan: a test of the bound alone, and a range of an integer key."""
     ctid, value = condition.args
-    assert type(ctid) is CallExpr
-    if not _may_repeat(value):
+    if type(ctid) is not CallExpr or not _may_repeat(value):
         return None
     tests: list[BoundExpr] = [CallExpr(calls.LEAVES_ROWS[comparison], (value,), BOOL)]
     if _is_ctid(ctid) and (key_type := calls.integer_key(_table_of(state, ctid))) is not None:

@@ -9,7 +9,7 @@ from dataclasses import replace
 from functools import cache
 from typing import TYPE_CHECKING
 
-from sql.ast.pins import pins_of
+from sql.ast.pins import as_stored_expression, pins_of
 from sql.binder.bound import (
     BoundExpr,
     CallExpr,
@@ -150,7 +150,7 @@ def default_value(state: BindState, column: Column, span: Span = NO_SPAN) -> Bou
     """Bind a column's default: its expression, its sequence's next value, or NULL."""
     if column.default is not None:
         trackers, state.trackers = state.trackers, []
-        bound = _value(state, column, column.default, Scope())
+        bound = _value(state, column, as_stored_expression(column.default), Scope())
         state.trackers = trackers
         return bound
     if column.sequence_id and (column.identity or column.default is None):

@@ -106,6 +106,17 @@ def own_operators(catalog: Catalog, name: str, *types: SqlType | None) -> list[U
     return [each for each in catalog.operators_named(name) if each.id in members] if members else []
 
 
+def older_operators(catalog: Catalog, name: str) -> list[UserOperator]:
+    """Return the users' own operators of a name that were made before cluster version 10."""
+    return [
+        each
+        for each in catalog.operators_named(name)
+        if each.function_id
+        and not each.needs_pin
+        and not any(each.id in one.member_ids for one in catalog.snapshot.users(each.id, Extension))
+    ]
+
+
 def type_of(oid: int) -> SqlType:
     """Return a type that a descriptor names."""
     found = type_by_oid(oid)

@@ -20,6 +20,7 @@ from sql.binder.select_context import WindowSpec
 from sql.binder.sorting import is_orderable, require_equality, require_ordering, sort_item
 from sql.binder.state import var_of
 from sql.binder.tree import expression_key, location, walk
+from sql.binder.xmin_order import refuse_as_sort_key, refuse_extreme
 from sql.errors import (
     FeatureNotSupported,
     InvalidColumnReference,
@@ -150,6 +151,8 @@ def _bind_over(
     prepared, result = prepare_arguments(state, candidate, args, node.span)
     if node.star:
         prepared = ()
+    if state.recorder is None:
+        refuse_extreme(routine.name, prepared)
     spec = _window_of(node.over, scope)
     call = WindowCall(routine, prepared, result, filter_)
     if scope.clause != "select":
@@ -196,6 +199,8 @@ def _bind_definition(
         for key in definition.order_by:
             expression = resolve_unknown(state, bind(state, key.expression, scope))
             require_ordering(state, expression)
+            if state.recorder is None:
+                refuse_as_sort_key(expression)
             order_by.append(
                 sort_item(expression, descending=key.descending, nulls_first=key.nulls_first)
             )

@@ -17,6 +17,8 @@ from sql.functions.registry import Function
 from sql.types.catalog import ANY, INT4
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from sql.binder.bound import BoundExpr
     from sql.types.base import Datum
 
@@ -66,6 +68,12 @@ def refuse_as_sort_key(expression: BoundExpr) -> None:
     """Raise 0A000 for an ``xmin`` as a number, or its age."""
     if _is_number(expression) or _is_age(expression):
         raise _refusal().at(expression.span)
+
+
+def refuse_extreme(name: str, arguments: Sequence[BoundExpr]) -> None:
+    """Raise the same if an aggregate of this name takes their least or greatest."""
+    if name in ("min", "max") and arguments:
+        refuse_as_sort_key(arguments[0])
 
 
 def with_checked_bound(call: CallExpr) -> CallExpr:

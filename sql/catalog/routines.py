@@ -176,6 +176,8 @@ class UserOperator(SchemaObject, frozen=True, kw_only=True):
     join_id: int = 0
     hashes: bool = False
     merges: bool = False
+    needs_pin: bool = False
+    """It was made under cluster version 10 or later, so the trees that imply it have pinned it."""
 
     @property
     def signature(self) -> tuple[int, ...]:

@@ -145,7 +145,8 @@ def _nearest_key(context: ExecutionContext, table_id: int, tid: Tid) -> int:
 
 
 def _is_bounded(holds: Callable[[Any, Any], bool], ctid: Tid, bound: Tid) -> bool:
-    if addresses.is_page(bound):
+    # A UNION may have put plain values among the ctids.
+    if addresses.is_page(bound) and not addresses.is_page(ctid):
         return holds(addresses.side_of_rows(bound), 0)
     return holds(ctid, bound)
 

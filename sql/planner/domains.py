@@ -9,6 +9,7 @@ from collections.abc import Callable
 from operator import attrgetter
 from typing import TYPE_CHECKING
 
+from sql.ast.pins import as_stored_expression
 from sql.binder.bound import OutputColumn
 from sql.binder.statement import bind_expression
 from sql.catalog.standard_domains import domain_of
@@ -70,7 +71,8 @@ def compile_check(
 ) -> Callable[[Datum, ExecutionContext], bool | None]:
     """Compile one check of a domain to a function of the value."""
     value = OutputColumn(0, Domain.VALUE, known_type(domain.base_oid), domain.typmod)
-    bound = bind_expression(expression, (value,), catalog, purpose="check", is_stored=True)
+    stored = as_stored_expression(expression)
+    bound = bind_expression(stored, (value,), catalog, purpose="check", is_stored=True)
     compiled = row_function([bound], {value.id: "row"}, None, single=True)
     if compiled.is_async:
         raise FeatureNotSupported(

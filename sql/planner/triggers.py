@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from sql.ast.pins import pins_of
+from sql.ast.pins import as_stored_expression
 from sql.binder.statement import new_state
 from sql.binder.trigger_condition import bind_trigger_condition
 from sql.binder.user_routines import check_execute
@@ -77,8 +77,9 @@ def _condition(table: Table, trigger: Trigger, catalog: Catalog) -> tuple[LoopCo
     if trigger.condition is None:
         return None, True
     state = new_state(catalog, REGISTRY, ())
-    with state.stored(pins_of(trigger.condition)):
-        bound = bind_trigger_condition(state, table, trigger.condition)
+    stored = as_stored_expression(trigger.condition)
+    with state.stored(stored.pins):
+        bound = bind_trigger_condition(state, table, stored)
     columns = {
         **positions([c.id for c in bound.old], "row[0]"),
         **positions([c.id for c in bound.new], "row[1]"),

@@ -101,6 +101,23 @@ def test_what_depends_on_the_order_of_xmin_is_refused(node: NodeProcess) -> None
             for table in ("counter", "pg_class"):
                 with pytest.raises(psycopg.errors.FeatureNotSupported, match="xmin"):
                     connection.execute(f"SELECT 1 FROM {table} {tail}")
+        for value in (
+            "max(xmin::text::bigint)",
+            "min(age(xmin))",
+            "max(age(xmin)) OVER ()",
+            "rank() OVER (ORDER BY age(xmin))",
+            "array_agg(id ORDER BY xmin::text::bigint)",
+        ):
+            with pytest.raises(psycopg.errors.FeatureNotSupported, match="xmin"):
+                connection.execute(f"SELECT {value} FROM counter")
+        for monitoring in (
+            "max(age(datfrozenxid)) FROM pg_database",
+            "max(age(relfrozenxid)) FROM pg_class",
+            "coalesce(max(age(backend_xmin)), 0) FROM pg_stat_activity",
+            "coalesce(max(age(xmin)), 0) FROM pg_replication_slots",
+            "count(DISTINCT xmin::text::bigint) FROM counter",
+        ):
+            assert one(connection, f"SELECT {monitoring}")[0] >= 0
         connection.execute("INSERT INTO counter SELECT generate_series(2, 20)")
         connection.execute("BEGIN; UPDATE counter SET n = 1 WHERE id = 2")
         count = "SELECT count(*) FROM counter WHERE "
@@ -211,6 +228,26 @@ def test_ranges_between_ctids_give_each_row_once(node: NodeProcess, kind: str) -
         if kind not in ("inherited", "partitioned_without_key"):
             plan = query(node, f"EXPLAIN SELECT n FROM t WHERE ctid = '{ctid}'")
             assert "Index Cond" in str(plan)
+
+
+def test_ranges_of_pages_give_each_row_once_through_other_queries(node: NodeProcess) -> None:
+    with node.connect() as connection:
+        connection.execute("CREATE TABLE ranged AS SELECT generate_series(1, 9) n")
+        connection.execute("CREATE VIEW passing AS SELECT ctid AS c, n FROM ranged")
+        for source in (
+            "passing",
+            "(SELECT ctid AS c, n FROM ranged OFFSET 0) s",
+            "(SELECT ctid AS c, min(n) AS n FROM ranged GROUP BY ctid) s",
+            "(WITH w AS MATERIALIZED (TABLE passing) TABLE w) s",
+            "(TABLE passing UNION TABLE passing) s",
+        ):
+            read = f"SELECT n FROM {source} WHERE c >= %s::tid AND %s::tid > c ORDER BY n"
+            pages = [connection.execute(read, (f"({p},0)", f"({p + 1},0)")) for p in range(3)]
+            assert [row for page in pages for row in page] == [(n,) for n in range(1, 10)], source
+        mixed = "(TABLE passing UNION ALL SELECT '(2,1)', 0) s"
+        assert one(connection, f"SELECT array_agg(n) FROM {mixed} WHERE c > '(1,0)'") == ([0],)
+        later = "SELECT count(*) FROM ranged r, passing p WHERE p.c < r.ctid"
+        assert one(connection, later) == (36,)
 
 
 def test_a_table_with_uncommitted_rows_has_a_page(node: NodeProcess) -> None:

@@ -6,9 +6,11 @@ Limits and differences: Operators, casts and aggregates
 
 * An operator serves no index, hash join or ``ORDER BY USING`` unless it is inlined to a built-in
   comparison. It cannot return a set.
-* A definition made before cluster version 10 does not know a user's ``=`` that its ``CASE``,
-  ``NULLIF``, ``USING`` or ``IS DISTINCT FROM`` imply. It takes a built-in one that fits, else looks
-  along the search path. Make it again to bind it to that operator.
+* A definition made before cluster version 10 is not bound to a user's operator that its ``CASE``,
+  ``NULLIF``, ``IN``, ``USING`` or the like implies. A column default, domain check, trigger
+  condition, standard SQL body or materialized view chooses among the built-in operators and those
+  on the search path that are as old. Any other takes a built-in one that fits, else looks along the
+  search path. Make the definition again to bind it.
 * An aggregate with a state of type ``internal`` must be made of one built-in aggregate's functions.
   Combine functions are not used, and aggregates share no states.
 * There are no user-defined window functions.
@@ -21,6 +23,7 @@ from typing import TYPE_CHECKING, Final
 from msgspec.structs import replace
 
 from nodedb.catalog.ddl.definition_items import DefinitionItems
+from nodedb.catalog.ddl.newer import PINS_VERSION
 from nodedb.catalog.ddl.objects import creation_schema, require_changeable, require_owner
 from nodedb.catalog.ddl.routine_names import (
     find_function,
@@ -96,6 +99,7 @@ async def create_operator(env: DdlEnvironment, statement: CreateOperator) -> Non
         negator_id=0,
         hashes=items.flag("hashes"),
         merges=items.flag("merges") or any(key in items for key in _SORTING),
+        needs_pin=env.has_version(PINS_VERSION),
         **_estimators(env, items),
     )
     _check_abilities(made, items)

@@ -91,7 +91,9 @@ def repinned(
     """Return a stored expression that was bound anew with the further pins that it needs now."""
     old, new = pins_of(stored), _pinned(env, stored, bound, table)[1] or NO_PINS
     casts, operator_ids = (*old.casts, *new.casts), (*old.operator_ids, *new.operator_ids)
-    pins = Pins(tuple(dict.fromkeys(casts)), tuple(dict.fromkeys(operator_ids)))
+    pins = Pins(
+        tuple(dict.fromkeys(casts)), tuple(dict.fromkeys(operator_ids)), old.sees_older_operators
+    )
     return with_stored_pins(env, stored, pins)
 
 
