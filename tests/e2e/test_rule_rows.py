@@ -14,9 +14,10 @@ def test_each_select_of_a_rule_has_its_own_rows(node: SqlServer) -> None:
         connection.execute(RULES)
         for count in (2, 1500):
             cursor = connection.execute(f"INSERT INTO echoed SELECT generate_series(1, {count})")
-            sets = []
-            for _ in cursor.results():
-                sets.append(([c.name for c in cursor.description or ()], sorted(cursor.fetchall())))
+            sets = [
+                ([c.name for c in each.description or ()], sorted(each.fetchall()))
+                for each in cursor.results()
+            ]
             assert sets == [
                 (["n"], [(n,) for n in range(1, count + 1)]),
                 (["none"], []),
