@@ -44,7 +44,7 @@ def qualify_statement(
         assign_collations(state, bound.plan)
     stored = strip_spans(_DmlQualifier(recorder, state.catalog, analyze).node(node))
     stored = replace(stored, pins=recorded_pins(node, recorder, state.catalog))
-    needed = (*dependencies_of(bound, recorder), *_target_columns(bound, state))
+    needed = (*dependencies_of(bound, recorder, state.catalog), *_target_columns(bound, state))
     return stored, bound, tuple(dict.fromkeys(needed))
 
 

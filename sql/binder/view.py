@@ -30,14 +30,14 @@ from sql.ast.query import (
     Update,
     Values,
 )
-from sql.binder.bound import ColumnVar, HierarchyScan, OutputColumn, TableScan
+from sql.binder.bound import ColumnVar, Const, HierarchyScan, OutputColumn, ProjectPlan, TableScan
 from sql.binder.collation import assign_collations
 from sql.binder.derivation import of_type
 from sql.binder.naming import UNNAMED, output_name
 from sql.binder.pinning import pinned_node, recorded_pins
 from sql.binder.state import BoundQuery, Recorder
 from sql.binder.statement import new_state
-from sql.binder.tree import walk
+from sql.binder.tree import children
 from sql.catalog.descriptor import PRIMARY_KEY_PLACE, Table, View
 from sql.catalog.types import pinned_type, stored_type_name
 from sql.errors import FeatureNotSupported, InvalidObjectDefinition
@@ -83,7 +83,7 @@ def qualify_view_query(
         recorder.bound.clear()
     stored: Query = Qualifier(recorder, catalog, analyze).node(query)
     stored = msgspec.structs.replace(stored, pins=recorded_pins(query, recorder, catalog))
-    return stored, columns, dependencies_of(bound, recorder)
+    return stored, columns, dependencies_of(bound, recorder, catalog)
 
 
 def output_collations(
@@ -115,20 +115,28 @@ def _refuse(query: Query) -> None:
             raise FeatureNotSupported("views must not contain data-modifying statements in WITH")
 
 
-def dependencies_of(bound: BoundQuery, recorder: Recorder) -> Dependencies:
-    """Return the relations and columns that a stored statement uses."""
+def dependencies_of(bound: BoundQuery, recorder: Recorder, catalog: Catalog) -> Dependencies:
+    """Return the relations and columns that a stored statement uses, not those behind a view."""
     direct = set(recorder.relations.values())
     result: dict[tuple[int, int], None] = {
         (relation_id, -1): None for relation_id in sorted(direct)
     }
     places: dict[int, tuple[int, int]] = {}
     used: list[int] = []
-    for node in walk(bound.plan):
+    views = {oid for oid in direct if isinstance(catalog.relation_by_id(oid), View)}
+    stack: list[Any] = [bound.plan]
+    while stack:
+        node = stack.pop()
+        if isinstance(node, ProjectPlan) and _expands(node, views):
+            places.update((c.id, (c.table_oid, at)) for at, c in enumerate(node.columns))
+            continue
         if isinstance(node, TableScan | HierarchyScan) and node.table.id in direct:
             for position, column in enumerate(node.columns[: len(node.table.columns)]):
                 places[column.id] = (node.table.id, position)
         elif isinstance(node, ColumnVar):
             used.append(node.id)
+        if not isinstance(node, Const | ColumnVar):
+            stack += children(node)
     for column_id in sorted(used):
         if column_id in places:
             result[places[column_id]] = None
@@ -136,6 +144,13 @@ def dependencies_of(bound: BoundQuery, recorder: Recorder) -> Dependencies:
         result.update({(table_id, position): None for position in positions})
     result.update({(table_id, PRIMARY_KEY_PLACE): None for table_id in sorted(recorder.keys)})
     return tuple(result)
+
+
+def _expands(plan: ProjectPlan, views: set[int]) -> bool:
+    """Tell whether a projection stands for a view: it makes its query's columns the view's."""
+    if not plan.columns or (first := plan.columns[0]).table_oid not in views:
+        return False
+    return any(c.id == first.id and c.table_oid != first.table_oid for c in plan.input.columns)
 
 
 class Qualifier:

@@ -61,6 +61,12 @@ def find_trigger(snapshot: CatalogSnapshot, oid: int) -> tuple[Table | View, Tri
     return None
 
 
+def trigger_oids(key: ForeignKey) -> list[int]:
+    """Return the OIDs of a key's triggers, on both its tables."""
+    places = (*((0, 1) if key.acts else ()), *(() if key.only_acts else (2, 3)))
+    return [_trigger_oid(key.id, place) for place in places]
+
+
 def _trigger_oid(key_id: int, place: int) -> int:
     return KEY_TRIGGER_OID_MIN + key_id * len(_EVENTS) + place
 

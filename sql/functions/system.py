@@ -49,6 +49,7 @@ from sql.types.catalog import (
     REGROLE,
     REGTYPE,
 )
+from sql.types.encoding_numbers import ENCODINGS, encoding_number
 from sql.types.io import binary_output
 from sql.types.network import socket_inet
 from sql.types.numeric import numeric_out
@@ -56,7 +57,6 @@ from sql.types.timezone import find_zone, zone_names
 
 VERSION: Final = "PostgreSQL 15.0 (nodedb 0.1.0)"
 Types = tuple[SqlType, ...]
-_ENCODINGS: Final = {6: "UTF8", 0: "SQL_ASCII", 8: "LATIN1"}
 
 
 register("version()", lambda: VERSION)
@@ -193,14 +193,17 @@ def _type_is_visible(context: ExecutionContext, oid: int) -> bool | None:
     return RegResolver(context.catalog).is_type_visible(oid)
 
 
-register("pg_encoding_to_char(int4)", lambda code: _ENCODINGS.get(code, ""))
-register("pg_encoding_max_length(int4)", lambda code: 4 if code == 6 else 1)
+register("pg_char_to_encoding(name)", encoding_number)
 
 
-@implements("pg_char_to_encoding(name)")
-def _char_to_encoding(name: str) -> int:
-    wanted = re.sub(r"[^a-z0-9]", "", name.lower())
-    return {"utf8": 6, "unicode": 6, "sqlascii": 0, "latin1": 8, "iso88591": 8}.get(wanted, -1)
+@implements("pg_encoding_to_char(int4)")
+def _encoding_to_char(code: int) -> str:
+    return ENCODINGS[code].name if code in ENCODINGS else ""
+
+
+@implements("pg_encoding_max_length(int4)")
+def _encoding_max_length(code: int) -> int | None:
+    return ENCODINGS[code].bytes_max if code in ENCODINGS else None
 
 
 _SIZE_UNITS: Final = (

@@ -243,28 +243,34 @@ def _to_datetime(us: int) -> _datetime.datetime:
 
 UTC: Final = Zone("UTC", fixed=0, abbreviation="UTC")
 _UTC_NAMES: Final = frozenset(("utc", "etc/utc", "uct", "etc/uct", "zulu", "etc/zulu"))
+_POSIX_FOLDER: Final = "posix/"
+_LINKS: Final = {"posixrules": "America/New_York", "localtime": "UTC"}
+"""``localtime`` is not the host's zone, because all nodes must agree."""
 
 
 @lru_cache(maxsize=1)
 def _names() -> dict[str, str]:
-    listing = (resources.files("tzdata") / "zones").read_text(encoding="ascii")
-    return {name.lower(): name for name in listing.split()}
+    """Return the zones by their names in lower case, with the aliases of a Debian server."""
+    names = (resources.files("tzdata") / "zones").read_text(encoding="ascii").split()
+    names += [_POSIX_FOLDER + name for name in names]
+    return {name.lower(): name for name in (*names, *_LINKS)}
 
 
 def zone_names() -> tuple[str, ...]:
-    """Return every IANA name known, sorted."""
+    """Return every IANA name and alias known, sorted."""
     return tuple(sorted(_names().values()))
 
 
-@lru_cache(maxsize=1024)
+@lru_cache(maxsize=2048)
 def find_zone(name: str) -> Zone | None:
     """Return the zone of an IANA name (any case) or POSIX specification, or None."""
     lower = name.lower()
     canonical = _names().get(lower)
     if canonical is not None:
-        if lower in _UTC_NAMES:
+        file_name = _LINKS.get(canonical) or canonical.removeprefix(_POSIX_FOLDER)
+        if file_name.lower() in _UTC_NAMES:
             return Zone(canonical, fixed=0, abbreviation="UTC")
-        package, _, leaf = ("tzdata.zoneinfo/" + canonical).replace("/", ".").rpartition(".")
+        package, _, leaf = ("tzdata.zoneinfo/" + file_name).replace("/", ".").rpartition(".")
         with (resources.files(package) / leaf).open("rb") as file:
             return Zone(canonical, info=ZoneInfo.from_file(file, key=canonical))
     return _posix_zone(name)

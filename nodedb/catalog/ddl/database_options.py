@@ -14,50 +14,11 @@ from sql.errors import (
     SqlSyntaxError,
     UndefinedObject,
 )
+from sql.types.encoding_numbers import ENCODINGS, SERVER_ENCODINGS, encoding_number
 
 if TYPE_CHECKING:
     from sql.ast.indexes import StorageOption
 
-_ENCODINGS: Final = {
-    code: names.split()
-    for code, names in enumerate(
-        """SQL_ASCII
-EUC_JP
-EUC_CN
-EUC_KR
-EUC_TW
-EUC_JIS_2004
-UTF8 Unicode
-MULE_INTERNAL
-LATIN1 ISO88591
-LATIN2 ISO88592
-LATIN3 ISO88593
-LATIN4 ISO88594
-LATIN5 ISO88599
-LATIN6 ISO885910
-LATIN7 ISO885913
-LATIN8 ISO885914
-LATIN9 ISO885915
-LATIN10 ISO885916
-WIN1256
-WIN1258 ABC TCVN TCVN5712 VSCII
-WIN866 ALT
-WIN874
-KOI8R KOI8
-WIN1251 WIN
-WIN1252
-ISO_8859_5
-ISO_8859_6
-ISO_8859_7
-ISO_8859_8
-WIN1250
-WIN1253
-WIN1254
-WIN1255
-WIN1257
-KOI8U""".splitlines()
-    )
-}
 _UTF8: Final = 6
 _LISTED: Final = frozenset(
     (
@@ -147,7 +108,7 @@ class DatabaseOptions:
             )
         if encoding != _UTF8:
             raise InvalidParameterValue(
-                f'encoding "{_ENCODINGS[encoding][0]}" does not match locale "C.UTF-8"',
+                f'encoding "{ENCODINGS[encoding].name}" does not match locale "C.UTF-8"',
                 detail='The chosen LC_CTYPE setting requires encoding "UTF8".',
             )
 
@@ -162,19 +123,12 @@ class DatabaseOptions:
         if option is None or option.value is None:
             return _UTF8
         if type(option.value) is int:
-            if option.value not in _ENCODINGS:
+            if option.value not in SERVER_ENCODINGS:
                 raise UndefinedObject(
                     f"{option.value} is not a valid encoding code", span=option.span
                 )
             return option.value
         text = option_text(option.value)
-        wanted = _folded(text)
-        for code, names in _ENCODINGS.items():
-            if any(_folded(name) == wanted for name in names):
-                return code
-        raise UndefinedObject(f"{text} is not a valid encoding name", span=option.span)
-
-
-def _folded(name: str) -> str:
-    """Return what tells encodings apart: letters and digits alone."""
-    return "".join(char for char in name.lower() if char.isalnum())
+        if (code := encoding_number(text)) not in SERVER_ENCODINGS:
+            raise UndefinedObject(f"{text} is not a valid encoding name", span=option.span)
+        return code

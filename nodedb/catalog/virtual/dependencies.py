@@ -18,7 +18,7 @@ from nodedb.catalog.virtual.references import (
     users_objects,
 )
 from nodedb.catalog.virtual.registry import Record, system_table
-from nodedb.catalog.virtual.relations import attribute_numbers
+from nodedb.catalog.virtual.relations import attribute_numbers, key_collation_of
 from sql.ast.query import ColumnRef
 from sql.ast.walk import walk
 from sql.catalog.base import WHOLE, SchemaObject, TypeDescriptor
@@ -26,6 +26,7 @@ from sql.catalog.descriptor import Sequence, Table, View
 from sql.catalog.extensions import Extension
 from sql.catalog.foreign import SERVER_CATALOG_OID, ForeignDataWrapper, ForeignServer, UserMapping
 from sql.catalog.hash_classes import HashClass
+from sql.catalog.key_triggers import trigger_oids
 from sql.catalog.partitioned_indexes import all_indexes, find_index
 from sql.catalog.publications import PublicationMember
 from sql.catalog.routines import EventTrigger, Routine, UserCast, UserOperator
@@ -37,7 +38,9 @@ from sql.catalog.system_oids import (
     PG_AMPROC,
     PG_ATTRDEF,
     PG_CLASS,
+    PG_COLLATION,
     PG_CONSTRAINT,
+    PG_DEFAULT_ACL,
     PG_EXTENSION,
     PG_LANGUAGE,
     PG_NAMESPACE,
@@ -52,7 +55,7 @@ from sql.catalog.system_oids import (
     default_oid,
     rule_oid,
 )
-from sql.catalog.text_search import TextSearchObject
+from sql.catalog.text_search import TextSearchObject, built_in_objects
 from sql.catalog.user_types import Composite, Domain, Multirange, Range
 from sql.functions.listed import cast_of, routines_of
 from sql.types.catalog import ROW_ARRAY_OFFSET
@@ -78,15 +81,26 @@ _COLUMNS: Final = (
     "refobjsubid",
     "deptype",
 )
+_FIRST_UNPINNED_ID: Final = 12000
+"""PostgreSQL records what depends on the built-in objects from here on, such as its stemmers."""
 
 
 @system_table("pg_depend")
 def pg_depend(view: CatalogView) -> Iterator[Record]:
     """Dependencies between objects of the database."""
+    for dependent, kind, references in _all_edges(view):
+        for reference in distinct(references):
+            yield dict(zip(_COLUMNS, (*dependent, *reference, kind), strict=True))
+
+
+def _all_edges(view: CatalogView) -> Edges:
     for subject in view.subjects:
-        for dependent, kind, references in _edges(view.snapshot, subject):
-            for reference in distinct(references):
-                yield dict(zip(_COLUMNS, (*dependent, *reference, kind), strict=True))
+        yield from _edges(view.snapshot, subject)
+    for role in () if view.is_part else view.roles:
+        for entry in role.default_acls:
+            if entry.database_id == view.database_id and entry.schema_id:
+                schema = Reference(PG_NAMESPACE, entry.schema_id)
+                yield Reference(PG_DEFAULT_ACL, entry.id), "a", [schema]
 
 
 def _edges(snapshot: CatalogSnapshot, subject: Descriptor) -> Edges:
@@ -129,7 +143,10 @@ def _edges(snapshot: CatalogSnapshot, subject: Descriptor) -> Edges:
                 yield Reference(PG_AMPROC, row["oid"]), "i", [own]
                 yield Reference(PG_AMPROC, row["oid"]), "n", users_objects(PG_PROC, row["amproc"])
         case TextSearchObject() | ForeignDataWrapper() | ForeignServer() | UserMapping():
-            needed = filter(None, (snapshot.get(need.on) for need in subject.needed))
+            oids = [need.on for need in subject.needed]
+            if isinstance(subject, TextSearchObject):
+                oids += (need.on for need in subject.needs() if need.on >= _FIRST_UNPINNED_ID)
+            needed = filter(None, (snapshot.get(on) or built_in_objects().get(on) for on in oids))
             yield own, "n", [Reference(catalog_of(each), each.id) for each in needed]
         case Extension():
             for member in filter(None, map(snapshot.get, subject.member_ids)):
@@ -209,6 +226,7 @@ def _relation(snapshot: CatalogSnapshot, relation: Table | View) -> Edges:
     if stored := relation if isinstance(relation, View) else relation.stored_query:
         rule = Reference(PG_REWRITE, rule_oid(relation.id))
         yield rule, "i", [own]
+        yield rule, "n", [own]  # PostgreSQL 15 has both rows.
         yield rule, "n", column_references(snapshot, stored.depends_on)
         yield rule, "n", tree_references(snapshot, stored.query)
     for each in relation.rules:
@@ -302,6 +320,8 @@ def _table(snapshot: CatalogSnapshot, table: Table) -> Edges:
     for key in table.foreign_keys:
         yield Reference(PG_CONSTRAINT, key.id), "a", _columns(table, key.columns)
         yield Reference(PG_CONSTRAINT, key.id), "n", _referenced_by_key(snapshot, key)
+        for oid in trigger_oids(key):
+            yield Reference(PG_TRIGGER, oid), "i", [Reference(PG_CONSTRAINT, key.id)]
         origin = users_objects(PG_CONSTRAINT, key.parent_key_id)
         yield Reference(PG_CONSTRAINT, key.id), "i" if key.only_acts else "P", origin
         if not key.acts:
@@ -314,7 +334,8 @@ def _index(snapshot: CatalogSnapshot, table: Table, index: Index) -> Edges:
     columns += _columns(table, index.include)
     classes = filter(None, (extension_class_oid(key, index.method) for key in index.keys))
     yield own, "n", [Reference(PG_OPCLASS, oid) for oid in classes]
-    yield own, "n", users_collations(*(key.collation for key in index.keys))
+    collations = (key_collation_of(table, key) for key in index.keys)
+    yield own, "n", users_objects(PG_COLLATION, *collations)
     if (whole := find_index(snapshot, index.parent_oid)) is not None:
         parts = [(own, index.parent_oid)]
         if whole[1].constraint:

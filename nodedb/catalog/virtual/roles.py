@@ -11,7 +11,14 @@ from nodedb.catalog.acl import column_acls
 from nodedb.catalog.virtual.registry import Record, live_table, system_table
 from nodedb.catalog.virtual.relations import attribute_numbers
 from sql.catalog.descriptor import FIRST_USER_ID, PUBLIC_SCHEMA_ID, AclItem, Database, Role, Table
-from sql.catalog.system_oids import PG_AUTHID, PG_DATABASE, PG_DEFAULT_ACL, PG_POLICY, catalog_of
+from sql.catalog.system_oids import (
+    PG_AUTHID,
+    PG_DATABASE,
+    PG_DEFAULT_ACL,
+    PG_POLICY,
+    PG_STATISTIC_EXT,
+    catalog_of,
+)
 from sql.types.array import ArrayValue
 
 if TYPE_CHECKING:
@@ -191,6 +198,8 @@ def _mentioned_roles(view: CatalogView) -> Iterator[tuple[tuple[int, int, int], 
             yield (*own[:2], number), "a", listed(items, item.owner)
         for policy in item.policies if isinstance(item, Table) else ():
             yield (PG_POLICY, policy.id, 0), "r", set(policy.role_ids)
+        for statistics in item.statistics_objects if isinstance(item, Table) else ():
+            yield (PG_STATISTIC_EXT, statistics.id, 0), "o", {item.owner}
     for role in view.snapshot.all(Role):
         for entry in role.default_acls:
             if entry.database_id == view.database_id:
