@@ -21,14 +21,14 @@ from nodedb.catalog.virtual.registry import Record, system_table
 from nodedb.catalog.virtual.relations import attribute_numbers, key_collation_of
 from sql.ast.query import ColumnRef
 from sql.ast.walk import walk
-from sql.catalog.base import WHOLE, SchemaObject, TypeDescriptor
+from sql.catalog.base import SchemaObject, TypeDescriptor
 from sql.catalog.descriptor import Sequence, Table, View
 from sql.catalog.extensions import Extension
 from sql.catalog.foreign import SERVER_CATALOG_OID, ForeignDataWrapper, ForeignServer, UserMapping
 from sql.catalog.hash_classes import HashClass
 from sql.catalog.key_triggers import trigger_oids
 from sql.catalog.partitioned_indexes import all_indexes, find_index
-from sql.catalog.publications import PublicationMember
+from sql.catalog.publications import PublicationMember, PublishedTable
 from sql.catalog.routines import EventTrigger, Routine, UserCast, UserOperator
 from sql.catalog.row_types import attributes_in
 from sql.catalog.system_oids import (
@@ -132,9 +132,10 @@ def _edges(snapshot: CatalogSnapshot, subject: Descriptor) -> Edges:
         case PublicationMember():
             ends = filter(None, map(snapshot.get, subject.signature))
             yield own, "a", [Reference(catalog_of(each), each.id) for each in ends]
-            used = ((need.on, need.column) for need in subject.needed)
-            columns = [(on, at) for on, at in used if at is not None and at != WHOLE]
-            yield own, "n", column_references(snapshot, columns)
+            if isinstance(subject, PublishedTable):  # A column in both has two rows.
+                for places in (subject.columns, [at for _, at in subject.condition_columns]):
+                    columns = [(subject.member_id, at) for at in places]
+                    yield own, "n", column_references(snapshot, columns)
         case HashClass():
             yield own, "n", users_objects(PG_TYPE, subject.type_oid)
             if subject.operator_id:

@@ -39,6 +39,11 @@ create index by_lower on owner (lower(name));
 create index by_other on owner (name collate "C");
 alter table owner add constraint one_name unique (name);
 select dependent, deptype from edges where needed = 'collation bytewise' and dependent ~ '^index' order by 1;
+-- A published table depends on a column once for its list and once for its filter.
+set client_min_messages = error;
+create publication listed for table owner (id, name) where (id > 0 and born is null);
+select needed, deptype from edges where catalog = 'pg_publication_rel' order by 1, 2;
+drop publication listed;
 -- Text search objects depend on the stemmers.
 create text search configuration mine (copy = english);
 create text search dictionary stems (template = snowball, language = german);
