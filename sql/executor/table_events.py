@@ -19,8 +19,6 @@ Limits and differences: Triggers and rules
   PostgreSQL fails with XX000, or leaves the row without its parent.
 * A role that has grants on single columns only also needs them for the columns of that relation
   which its rules read or write.
-* A SELECT among a rule's actions runs, and its rows are dropped. PostgreSQL sends them in the
-  simple query protocol; use RETURNING.
 * ``EXPLAIN`` in JSON, XML and YAML shows the commands of a rewritten statement below one ``Result``
   node.
 * ``CREATE RULE "_RETURN"`` does not convert a table with serial or identity columns to a view.
