@@ -111,7 +111,7 @@ async def execute_utility(  # one case per statement
         case u.PrepareStatement():
             return await _prepare(session, statement)
         case u.ExecutePrepared():
-            return await _execute_prepared(session, statement, run)
+            return await _execute_prepared(session, statement, portal, run)
         case u.CreateFromPrepared():
             query = await filled_in(session, statement.execute)
             table = msgspec.structs.replace(statement.table, query=query)
@@ -313,13 +313,15 @@ async def _prepare(session: SessionContext, statement: u.PrepareStatement) -> Re
 
 
 async def _execute_prepared(
-    session: SessionContext, statement: u.ExecutePrepared, run: RunPortal
+    session: SessionContext, statement: u.ExecutePrepared, outer: Portal, run: RunPortal
 ) -> Result:
     prepared = preparing.find(session, statement.name)
     parameters = await evaluate_arguments(session, prepared, statement)
     preparing.plan_by_itself(session, prepared)
     counted = session.row_count
-    result = await run(session, Portal("", prepared, parameters, ()))
+    portal = Portal("", prepared, parameters, ())
+    portal.is_simple_query = outer.is_simple_query
+    result = await run(session, portal)
     if result.more is None:
         session.row_count = counted  # They count as the rows of EXECUTE.
     return result

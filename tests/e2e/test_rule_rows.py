@@ -26,3 +26,13 @@ def test_each_select_of_a_rule_has_its_own_rows(node: SqlServer) -> None:
             assert cursor.statusmessage == f"INSERT 0 {count}"
         extended = connection.execute("INSERT INTO echoed VALUES (%s)", (1,))
         assert (extended.description, extended.statusmessage) == (None, "INSERT 0 1")
+
+
+def test_execute_sends_them_too(node: SqlServer) -> None:
+    with node.connect() as connection:
+        connection.execute("CREATE TABLE executed (id int)")
+        connection.execute("CREATE RULE a AS ON INSERT TO executed DO ALSO SELECT new.id")
+        connection.execute("PREPARE p AS INSERT INTO executed VALUES ($1)")
+        for number in (3, 4):
+            cursor = connection.execute(f"EXECUTE p({number})")
+            assert (cursor.fetchall(), cursor.statusmessage) == ([(number,)], "INSERT 0 1")
