@@ -39,11 +39,13 @@ def block(connection: psycopg.Connection) -> Iterator[psycopg.Connection]:
 
 def test_what_depends_on_a_role(block: psycopg.Connection) -> None:
     block.execute("""CREATE TABLE t (); ALTER TABLE t OWNER TO keeper;
+        GRANT CONNECT ON DATABASE nodedb TO guest;
         ALTER DEFAULT PRIVILEGES FOR ROLE keeper IN SCHEMA public GRANT SELECT ON TABLES TO PUBLIC""")
     listing = """SELECT pg_describe_object(classid, objid, objsubid), refobjid::regrole::text,
         deptype, dbid = 0 FROM pg_shdepend WHERE refobjid IN ('keeper'::regrole, 'guest'::regrole)"""
     defaults = "default privileges on new relations belonging to role keeper in schema public"
     assert sorted(block.execute(listing)) == [
+        ("database nodedb", "guest", "a", True),
         (defaults, "keeper", "o", False),
         ("large object 7", "guest", "a", False),
         ("large object 7", "keeper", "o", False),

@@ -19,6 +19,8 @@ Limits and differences: Programs in the catalogs
 * Multiranges: Their constructors are in the multirange's schema, not in the range's.
 * Built-in objects: Functions show no defaults; functions, operators and types have no comments;
   system views have no definitions or rules.
+* ``pg_shdepend``: It has the rows of databases and of the session's database's objects, not those
+  of objects in other databases. The error of ``DROP ROLE`` names these databases.
 * ``pg_get_object_address``: It is missing; ``pg_describe_object``, ``pg_identify_object`` and
   ``pg_identify_object_as_address`` are there.
 """

@@ -168,11 +168,11 @@ def _comment(oid: int, class_id: int, text: str) -> Record:
 
 @system_table("pg_shdepend")
 def pg_shdepend(view: CatalogView) -> Iterator[Record]:
-    """List the roles that objects of this database mention."""
+    """List the roles that databases, and the objects of this one, mention."""
     for (class_id, oid, number), kind, role_ids in _mentioned_roles(view):
         for role_id in sorted(each for each in role_ids if each >= FIRST_USER_ID):
             yield {
-                "dbid": view.database_id,
+                "dbid": 0 if class_id == PG_DATABASE else view.database_id,
                 "classid": class_id,
                 "objid": oid,
                 "objsubid": number,
@@ -188,6 +188,9 @@ def _mentioned_roles(view: CatalogView) -> Iterator[tuple[tuple[int, int, int], 
     def listed(items: Iterable[AclItem], owner: int) -> set[int]:
         return {role_id for each in items for role_id in (each.grantee, each.grantor)} - {owner}
 
+    for database in view.snapshot.all(Database):
+        yield (PG_DATABASE, database.id, 0), "o", {database.owner}
+        yield (PG_DATABASE, database.id, 0), "a", listed(database.acl or (), database.owner)
     for item in (*view.subjects, *view.schemas):
         own = catalog_of(item), item.id, 0
         if item.id != PUBLIC_SCHEMA_ID:
