@@ -3,7 +3,8 @@ r"""System tables and views computed from a catalog snapshot.
 Limits and differences: Programs in the catalogs
 
 * OIDs: A row type has the OID of its relation, its array type 2^30 more. Arrays of system tables'
-  rows are not in ``pg_type``.
+  rows are not in ``pg_type``. A query of ``pg_depend`` that does not test ``classid`` or
+  ``refclassid``, as in pgAdmin's lists of dependents, finds the rows of both relation and type.
 * Array types: The name is always ``_name``, also where another type has that name.
 * ``pg_node_tree`` columns: They hold SQL text with OIDs for names. Use ``pg_get_expr`` and the
   ``pg_get_*def`` functions. The ``ev_action`` of a view has PostgreSQL's form, with the relations
