@@ -19,7 +19,7 @@ from nodedb.backup.progress import SILENT
 from nodedb.backup.repository import Repository
 from nodedb.backup.taking import cluster_of, take_backup
 from nodedb.backup.verifying import verify_backups
-from nodedb.cli.backup import connect
+from nodedb.cli.backup.command import connect
 
 LOAD_ROWS = 50_000
 ROW = "g, g % 1000, md5(g::text), 'ordered by customer ' || g % 5000 || ' and sent by post', now()"

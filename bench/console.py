@@ -24,11 +24,11 @@ from statistics import median
 from typing import Final
 
 from bench.servers import cpu_seconds
-from nodedb.console.files import PAGES
-from nodedb.console.sections import SECTIONS
-from nodedb.health.history import HISTORY_SECONDS, SAMPLE_SECONDS, History, HistorySample
-from nodedb.latency import BUCKET_COUNT
-from nodedb.monitoring.ring_file import RingFile
+from nodedb.runtime.health.history import HISTORY_SECONDS, SAMPLE_SECONDS, History, HistorySample
+from nodedb.runtime.latency import BUCKET_COUNT
+from nodedb.server.console.files import PAGES
+from nodedb.server.console.sections import SECTIONS
+from nodedb.server.monitoring.ring_file import RingFile
 from tests.browser.chromium import CHROMIUM, Page, chromium
 from tests.lib.cluster_process import query, running_cluster, wait_for
 from tests.lib.node_process import NodeProcess, running

@@ -27,10 +27,10 @@ from typing import Final
 import uvloop
 
 from bench.servers import find_program
-from nodedb.config import NodeConfig
-from nodedb.config.node_config import Address
-from nodedb.node import NodeServer
-from nodedb.supervisor import LoopSchedule
+from nodedb.runtime.config import NodeConfig
+from nodedb.runtime.config.node_config import Address
+from nodedb.runtime.tasks import LoopSchedule
+from nodedb.server.node.node import NodeServer
 
 SAMPLE_SECONDS: Final = 0.001
 SCALE: Final = 1
@@ -47,29 +47,33 @@ _PROCESSED: Final = re.compile(r"actually processed: (\d+)")
 # fit none count for the one that called them.
 STAGES: Final = [
     ("send", r"nodedb/pgwire/outbox\.py:.*"),
-    ("decode", r"nodedb/pgwire/(templates|codec|parameters)\.py|nodedb/context/prepared\.py"),
+    (
+        "decode",
+        r"nodedb/pgwire/(templates|codec|parameters)\.py|nodedb/session/context/prepared\.py",
+    ),
     ("encode", r"nodedb/pgwire/(rows|backend|shapes)\.py|.*:Connection\.(_send_answer|flush)"),
     ("encode", r"<string>:make\.<locals>\.encode"),
     ("key", r"<string>:|nodedb/storage/key_codec\.py|nodedb/kv/keys\.py"),
     ("row codec", r"nodedb/(storage/row_codec|txn/table_codec)\.py"),
-    ("statistics, clock", r"nodedb/(latency|clock|context/statement_statistics)\.py"),
+    (
+        "statistics, clock",
+        r"nodedb/(runtime/(latency|clock)|session/context/statement_statistics)\.py",
+    ),
     ("statistics, clock", r".*:FastStatement\._(note|begin)"),
     ("engine: commit, log recycling", r".*:Applier\.(commit|_on_commit_timer)"),
     ("flush", r"nodedb/storage/(wal.*|log_file)\.py"),
     ("apply", r"nodedb/kv/group\.py:DataGroup\.(apply|_apply.*)|.*:Applier\._?apply"),
     ("engine: get, put", r"nodedb/(storage/lmdb_engine|kv/group)\.py"),
-    ("locks", r"nodedb/kv/(locks|lock_queue)\.py"),
-    ("commit", r"nodedb/kv/(applier|effects|replicator)\.py"),
-    ("commit", r"cluster/metadata/.*|nodedb/context/block\.py"),
+    ("locks", r"nodedb/kv/locks/(table|queue)\.py"),
+    ("commit", r"nodedb/kv/(log_commands|replication/(applier|replicator))\.py"),
+    ("commit", r"cluster/metadata/.*|nodedb/session/context/block\.py"),
     (
         "commit",
         r"nodedb/txn/manager\.py|.*:FastStatement\.(_commit|finish)|.*:Connection\._committed",
     ),
     ("write buffer", r"nodedb/txn/.*"),
-    ("plan lookup, execution", r"nodedb/(session|statements|copy|views|transaction_control)/.*"),
-    ("plan lookup, execution", r"nodedb/(admin|ddl|execution|context|variables)/.*"),
-    ("plan lookup, execution", r"nodedb/sql/.*|nodedb/gateway/.*"),
-    ("protocol", r"nodedb/pgwire/.*|nodedb/waiter\.py"),
+    ("plan lookup, execution", r"nodedb/session/.*|sql/.*"),
+    ("protocol", r"nodedb/pgwire/.*|nodedb/runtime/waiter\.py"),
 ]
 _PATTERNS: Final = [(name, re.compile(pattern)) for name, pattern in STAGES]
 

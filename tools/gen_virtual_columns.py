@@ -1,4 +1,4 @@
-"""Write nodedb/catalog/virtual/columns_table.py and static_table.py from a PostgreSQL 15 server.
+"""Write sql/system_catalogs/columns_table.py and static_table.py from a PostgreSQL 15 server.
 
 Usage: gen_virtual_columns.py "<psql arguments>". Columns: every table and view of pg_catalog and
 information_schema with its OID, column names and types (domains as their base types with the
@@ -14,7 +14,7 @@ from pathlib import Path
 
 from sql.types.catalog import all_types, type_by_name
 
-OUTPUT = Path(__file__).parent.parent / "nodedb/catalog/virtual"
+OUTPUT = Path(__file__).parent.parent / "sql/system_catalogs"
 RELATIONS = """
 select c.oid, n.nspname, c.relname, c.relkind,
   string_agg(a.attname || ':' || case when t.typtype = 'd' then b.typname else t.typname end

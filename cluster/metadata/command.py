@@ -41,7 +41,7 @@ class TimestampWindow(_Strict, frozen=True, tag=1):
 
 
 class CatalogCommand(_Strict, frozen=True, tag=2):
-    """A change of descriptors; only ``nodedb.catalog`` reads the payload.
+    """A change of descriptors; only ``sql.access`` reads the payload.
 
     ``fence`` is the life, or term of data group 1, in which it was made (0: not checked). A
     ``transaction_id`` other than 0 leaves a decision record: the transaction has committed, and the

@@ -34,7 +34,7 @@ _WORDS: Final = {
     "0": "off",
 }
 YIELDS_BECAUSE: Final = "yields_because"
-"""Why a node would rather have others lead (``nodedb.member.yielding``)."""
+"""Why a node would rather have others lead (``nodedb.server.member.leadership_transfer``)."""
 TIMESTAMPS_AHEAD: Final = "timestamps_ahead"
 """How timestamps went on after a clock was ahead (``cluster.metadata.time_line``)."""
 ORACLE_STARTS: Final = "oracle_starts"
@@ -42,14 +42,14 @@ ORACLE_STARTS: Final = "oracle_starts"
 TIMESTAMP_GAPS: Final = "timestamp_gaps"
 """When timestamps stood still beside a long commit (``nodedb.txn.timestamp_gaps``)."""
 ROWS_APPEARED: Final = "rows_appeared"
-"""The last transaction whose rows have followed its definitions (``nodedb.catalog.changed``)."""
+"""The last transaction whose rows have followed its definitions (``kv.metadata.changed``)."""
 LACKS_PROCESSOR: Final = "lacks_processor"
-"""What a node says of itself that gets too little time (``nodedb.member.processor``)."""
+"""What a node says of itself that gets too little time (``nodedb.server.member.processor``)."""
 PROMISES_VERSION: Final = 5
 """The cluster version from which on ``election_timeout_min`` may change: leases are then as long
 as the voters say, not as all are supposed to have it."""
 BACKUP_SLOT: Final = "backup_slot"
-"""The replication slot of the cluster's own archiver (``nodedb.cron.backups``)."""
+"""The replication slot of the cluster's own archiver (``nodedb.server.cron.backups``)."""
 WRITTEN_BY_NODES: Final = (
     YIELDS_BECAUSE,
     TIMESTAMPS_AHEAD,

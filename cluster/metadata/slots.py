@@ -1,6 +1,6 @@
 """Replication slots: each is replaced as a whole, if it still is what the proposer saw.
 
-What a change means is decided by ``nodedb.feed.slots``.
+What a change means is decided by ``nodedb.derived.feed.slots``.
 """
 
 from __future__ import annotations

@@ -13,7 +13,7 @@ group that was split because it is hot stays so. What is left without vshards th
 is kept for a split.
 
 Before all that, a store that is much fuller than others gives rows away, and none is made so
-(``cluster.rebalance.room``).
+(``cluster.rebalance.free_space``).
 
 Nothing moves while it would hurt: while a group has no leader, or vshards are still on their way;
 and only for room while a node is short of processor time. Every decision is a sentence too, those
@@ -24,7 +24,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from cluster.rebalance.room import Fullness, Stores
+from cluster.rebalance.free_space import Fullness, Stores
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

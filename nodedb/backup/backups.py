@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 import msgspec
 
+from nodedb.backup.chunks import PIECES, StoredPiece, read_piece
 from nodedb.backup.errors import BackupFailed, ObjectDamaged, ObjectMissing
 from nodedb.backup.manifest import BackupManifest, TableEntry, moment_of
 from nodedb.backup.parallel import map_ahead
-from nodedb.backup.pieces import PIECES, StoredPiece, read_piece
-from nodedb.copy.backup_message import FORMAT_VERSION
+from nodedb.backup.stream import FORMAT_VERSION
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator

@@ -27,7 +27,7 @@ from nodedb.backup.backups import backup_ids
 from nodedb.backup.errors import BackupFailed, ObjectDamaged, ObjectMissing, StoreFailed, StoreFull
 from nodedb.backup.parallel import in_background
 from nodedb.backup.progress import SILENT, BackupProgress
-from nodedb.clock import boot_seconds
+from nodedb.runtime.clock import boot_seconds
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

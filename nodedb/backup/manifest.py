@@ -78,7 +78,7 @@ class BackupSource(Protocol):
         """Return a sentence for each fault that can be found before a restore begins."""
 
     def catalog(self) -> bytes:
-        """Return the catalog (``nodedb.catalog.saved``)."""
+        """Return the catalog (``nodedb.backup.catalog.saved``)."""
 
     def pieces(self, table_id: int) -> Iterator[bytes]:
         """Yield the rows of a table that has some, in order, a few megabytes at a time."""

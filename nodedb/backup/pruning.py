@@ -22,12 +22,12 @@ from nodedb.backup.backups import (
     id_start,
     list_backups,
 )
+from nodedb.backup.chunks import PIECES
 from nodedb.backup.errors import BackupFailed, ObjectDamaged, ObjectMissing
 from nodedb.backup.lease import EXPIRY_SECONDS, PRUNE, TRIAL, RepositoryLease, RepositoryUse
+from nodedb.backup.log.maintenance import needless_log, needs_earlier
 from nodedb.backup.log.segments import PARTS
-from nodedb.backup.log.upkeep import needless_log, needs_earlier
 from nodedb.backup.parallel import map_ahead
-from nodedb.backup.pieces import PIECES
 from nodedb.backup.progress import SILENT, BackupProgress
 
 if TYPE_CHECKING:

@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from nodedb.backup.errors import BackupFailed
 from nodedb.backup.manifest import BackupManifest, FileEntry, TableEntry, moment_of
-from nodedb.copy.backup_message import FORMAT_VERSION, End, Header, TableEnd, TableRows
+from nodedb.backup.stream import FORMAT_VERSION, End, Header, TableEnd, TableRows
 
 if TYPE_CHECKING:
     from nodedb.backup.progress import BackupProgress
-    from nodedb.copy.backup_message import BackupMessage, TableName
+    from nodedb.backup.stream import BackupMessage, TableName
 
 BACKUP_STATEMENT: Final = "COPY nodedb_internal.backup TO STDOUT"
 _OUT_OF_ORDER: Final = "the server sent something that does not belong into a backup there"

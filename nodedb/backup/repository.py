@@ -5,7 +5,7 @@
   ``repository.copy.json`` is a spare.
 * ``backups/ID``: a ``BackupSummary``. Written last and removed first: a backup exists when it does.
 * ``manifests/ID``: its ``RepositoryManifest``, which names all its pieces.
-* ``pieces/SERIES/HASH``: rows and catalogs (``nodedb.backup.pieces``).
+* ``pieces/SERIES/HASH``: rows and catalogs (``nodedb.backup.chunks``).
 * ``leases/ID``: who is at work (``nodedb.backup.lease``).
 * ``log/``: the archived log.
 """
@@ -25,7 +25,7 @@ from nodedb.backup.folder_store import FolderStore
 from nodedb.backup.keys import KEY_BYTES, SCRYPT_COST, SCRYPT_COST_MAX
 from nodedb.backup.location import parse_location
 from nodedb.backup.sealing import ObjectSealer, compress, decompress
-from nodedb.version import release_number
+from nodedb.runtime.version import release_number
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -44,9 +44,9 @@ from nodedb.backup.errors import ObjectDamaged, ObjectMissing
 from nodedb.backup.lease import RepositoryLease, RepositoryUse
 from nodedb.backup.progress import SILENT, BackupProgress
 from nodedb.backup.receiving import BACKUP_STATEMENT, BackupReceiver
+from nodedb.backup.stream import decode_backup
 from nodedb.backup.uploading import PieceUploader
-from nodedb.clock import boot_seconds
-from nodedb.copy.backup_message import decode_backup
+from nodedb.runtime.clock import boot_seconds
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -55,7 +55,7 @@ if TYPE_CHECKING:
 
 
 class BackupConnection(Protocol):
-    """A superuser's connection without timeouts, as ``nodedb.cli.backup.connect`` makes it."""
+    """A superuser's connection without timeouts, as ``cli.backup.command.connect`` makes it."""
 
     def run(self, statement: str) -> Any:
         """Run a statement; the result has ``rows`` of texts."""

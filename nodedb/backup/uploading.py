@@ -11,9 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from nodedb.backup.backups import RepositoryManifest
-from nodedb.backup.errors import ObjectDamaged, ObjectMissing
-from nodedb.backup.parallel import TRANSFERS_MAX, in_background
-from nodedb.backup.pieces import (
+from nodedb.backup.chunks import (
     PIECE_BYTES_MAX,
     PIECES,
     CutRows,
@@ -22,6 +20,8 @@ from nodedb.backup.pieces import (
     digest_of,
     read_piece,
 )
+from nodedb.backup.errors import ObjectDamaged, ObjectMissing
+from nodedb.backup.parallel import TRANSFERS_MAX, in_background
 from nodedb.backup.sealing import compress
 
 if TYPE_CHECKING:

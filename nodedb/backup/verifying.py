@@ -11,10 +11,10 @@ import hashlib
 from typing import TYPE_CHECKING, NamedTuple
 
 from nodedb.backup.backups import BACKUPS, BackupSummary, StoredBackup, table_in_words
+from nodedb.backup.chunks import StoredPiece, read_piece
 from nodedb.backup.errors import ObjectDamaged, ObjectMissing
 from nodedb.backup.parallel import map_ahead
-from nodedb.backup.pieces import StoredPiece, read_piece
-from nodedb.copy.backup_message import row_ends
+from nodedb.backup.stream import row_ends
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

@@ -12,7 +12,7 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from nodedb.certificates import (
+from nodedb.runtime.certificates import (
     CA_DAYS,
     LEAF_DAYS,
     CertificateError,
@@ -23,9 +23,9 @@ from nodedb.certificates import (
     create_secret,
     list_certificates,
 )
-from nodedb.certificates.files import renew_node
-from nodedb.certificates.rotation import authority_name, find_rotation, take_step
-from nodedb.clock import SystemClock
+from nodedb.runtime.certificates.files import renew_node
+from nodedb.runtime.certificates.rotation import authority_name, find_rotation, take_step
+from nodedb.runtime.clock import SystemClock
 
 if TYPE_CHECKING:
     import argparse

@@ -86,8 +86,8 @@ def run(arguments: argparse.Namespace) -> int:
 def _show(arguments: argparse.Namespace) -> int:
     """Print the report. Raises CommandFailed."""
     from cluster.metadata.data import DamagedState  # noqa: PLC0415  not paid for by ``start``
-    from nodedb.errors import StorageError  # noqa: PLC0415
-    from nodedb.machine.layout import store_of  # noqa: PLC0415
+    from nodedb.runtime.errors import StorageError  # noqa: PLC0415
+    from nodedb.server.multiprocess.layout import store_of  # noqa: PLC0415
     from nodedb.storage.stopped_store import StoppedStore  # noqa: PLC0415
 
     if getattr(arguments, "limit", 1) < 1:
@@ -160,7 +160,7 @@ def _group_log(wal: Wal, group_id: int, arguments: argparse.Namespace) -> Report
 def describe_entry(group_id: int, payload: bytes) -> tuple[str, str]:
     """Return an entry's kind, and in short what it says; for a human, never for a program."""
     from cluster.metadata.command import UnknownCommand  # noqa: PLC0415
-    from nodedb.kv.effects import UnknownEffects  # noqa: PLC0415
+    from nodedb.kv.log_commands import UnknownEffects  # noqa: PLC0415
 
     if not payload:
         return "empty", ""
@@ -198,7 +198,7 @@ def _command(payload: bytes) -> str:
         decode_command,
         flatten,
     )
-    from nodedb.catalog.changes import decode_change  # noqa: PLC0415
+    from sql.catalog.changes import decode_change  # noqa: PLC0415
 
     command = decode_command(payload)
     members = list(flatten(command)) if isinstance(command, Batch) else [command]
@@ -218,7 +218,7 @@ def _command(payload: bytes) -> str:
 
 
 def _effects(payload: bytes) -> str:
-    from nodedb.kv.effects import RowWrites, decode_effects  # noqa: PLC0415
+    from nodedb.kv.log_commands import RowWrites, decode_effects  # noqa: PLC0415
 
     effects = decode_effects(payload)
     if isinstance(effects, RowWrites):
@@ -286,7 +286,7 @@ def _range_text(group: Report) -> str:
 
 def metadata_report(store: StoppedStore, arguments: argparse.Namespace) -> Report:
     """Return the metadata group's state as of the engine's last commit."""
-    from nodedb.catalog.metadata import MetadataState  # noqa: PLC0415
+    from nodedb.kv.metadata.state import MetadataState  # noqa: PLC0415
     from sql.catalog.descriptor import AnyDescriptor  # noqa: PLC0415
 
     del arguments
@@ -392,7 +392,7 @@ def _metadata_lines(report: Report) -> Iterable[str]:
 
 def raft_report(store: StoppedStore, arguments: argparse.Namespace) -> Report:
     """Return of each group what Raft keeps: hard state, log, applied entry, configuration."""
-    from nodedb.kv.replica import stored_configuration  # noqa: PLC0415
+    from nodedb.kv.replication.replica import stored_configuration  # noqa: PLC0415
 
     del arguments
     wal, engine = store.wal, store.engine

@@ -2,7 +2,7 @@
 
 No secret is ever sent to whoever answers there. A node that wants to know who asks says so, and how
 that can be shown: by its admin socket, which the file system guards, or by a proof that one knows
-the admin token or a superuser's password (``nodedb.http.proofs``).
+the admin token or a superuser's password (``nodedb.server.http.proofs``).
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from nodedb.cli.failure import CommandFailed
-from nodedb.http import admin_socket, proofs
+from nodedb.server.http import admin_socket, proofs
 
 if TYPE_CHECKING:
     import socket

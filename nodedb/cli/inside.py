@@ -43,7 +43,7 @@ def _watch(parent: int, temporary: str) -> None:
 
 
 def _end(status: int, temporary: str) -> NoReturn:
-    """Leave at once; the node's workers end with it (``nodedb.child_life``)."""
+    """Leave at once; the node's workers end with it (``nodedb.runtime.workers.child``)."""
     if temporary:
         # Under another name the node, which may be at work, makes no more files in it.
         gone = f"{temporary}.gone"

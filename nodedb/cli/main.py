@@ -19,36 +19,36 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 
-from nodedb import log, stack
 from nodedb.cli.address import BadUrl
 from nodedb.cli.failure import CommandFailed
 from nodedb.cli.start_flags import add_start_flags, check_variables, start_flags_of
-from nodedb.config import ConfigFaults, NodeConfig, load_config
-from nodedb.config.cluster_checks import idle_flags
-from nodedb.config.node_facts import idle_variables
-from nodedb.errors import StorageError
-from nodedb.machine import layout
-from nodedb.machine.seat import Seat, take_seat
-from nodedb.member.processor import usable_cores
-from nodedb.memory import process_limits
-from nodedb.service_manager import ServiceManager
-from nodedb.version import describe_build, release_number
+from nodedb.runtime import log, stack
+from nodedb.runtime.config import ConfigFaults, NodeConfig, load_config
+from nodedb.runtime.config.cluster_checks import idle_flags
+from nodedb.runtime.config.node_facts import idle_variables
+from nodedb.runtime.errors import StorageError
+from nodedb.runtime.memory import process_limits
+from nodedb.runtime.version import describe_build, release_number
+from nodedb.server.member.processor import usable_cores
+from nodedb.server.multiprocess import layout
+from nodedb.server.multiprocess.process_slot import Seat, take_seat
+from nodedb.server.node.service_manager import ServiceManager
 
-_MODULES: Final = (
-    "node",
-    "token",
-    "sql",
-    "demo",
-    "cert",
-    "backup",
-    "restore",
-    "import",
-    "doctor",
-    "debug",
-    "workload",
-    "reset-password",
-)
-"""Each has ``add_parser(commands)`` and ``run(arguments)``, which returns the exit status."""
+_MODULES: Final = {
+    "node": "node",
+    "token": "token",
+    "sql": "sql",
+    "demo": "demo",
+    "cert": "cert",
+    "backup": "backup.command",
+    "restore": "backup.restore",
+    "import": "importer.command",
+    "doctor": "doctor.command",
+    "debug": "debug",
+    "workload": "workload.command",
+    "reset-password": "reset_password",
+}
+"""Each command's module, with ``add_parser(commands)`` and ``run(arguments)``, the exit status."""
 # Young objects of a statement die by reference count; collecting often only costs latency.
 GC_THRESHOLDS: Final = (50_000, 25, 100)
 SWITCH_INTERVAL_SECONDS: Final = 0.0005
@@ -62,8 +62,7 @@ def _parser(only: str = "") -> argparse.ArgumentParser:
         _add_start(commands)
     for name in (only,) if only else _MODULES:
         if name in _MODULES:
-            file = "import_command" if name == "import" else name.replace("-", "_")
-            module = importlib.import_module(f"nodedb.cli.{file}")
+            module = importlib.import_module(f"nodedb.cli.{_MODULES[name]}")
             module.add_parser(commands)
             commands.choices[name].set_defaults(run_command=module.run)
     if only in {"", "version"}:
@@ -145,7 +144,7 @@ def _start(arguments: argparse.Namespace, given: Sequence[str], *, has_http: boo
 
 
 def _run_supervisor(config: NodeConfig, count: int, given: Sequence[str]) -> int:
-    from nodedb.machine.driver import MachineSupervisor  # noqa: PLC0415  one process needs none
+    from nodedb.server.multiprocess.driver import MachineSupervisor  # noqa: PLC0415  one process needs none
 
     async def serve() -> int:
         return await MachineSupervisor(config, count, given, _announcer()).run()
@@ -161,9 +160,9 @@ def _run_process(
     # What the modules define lives as long as the process: looking for garbage among it, while they
     # are imported or afterwards, takes a fifth of the start and finds next to nothing.
     gc.disable()
-    stack.import_in_one_block("nodedb.node")
-    from nodedb.node import START_FAILURES, NodeServer  # noqa: PLC0415
-    from nodedb.reload import ReloadFailed  # noqa: PLC0415
+    stack.import_in_one_block("nodedb.server.node.node")
+    from nodedb.server.node.node import START_FAILURES, NodeServer  # noqa: PLC0415
+    from nodedb.server.reload import ReloadFailed  # noqa: PLC0415
 
     sys.setswitchinterval(SWITCH_INTERVAL_SECONDS)
     gc.freeze()
@@ -181,7 +180,7 @@ def _run_process(
         # each statement, and closed by who opens them (``sql.executor.node``).
         sys.set_asyncgen_hooks(firstiter=None, finalizer=None)
         if seat is not None:
-            from nodedb.machine.process import MachineProcess  # noqa: PLC0415
+            from nodedb.server.multiprocess.process import MachineProcess  # noqa: PLC0415
 
             return await MachineProcess(seat, config, read_config_again).serve()
         # Inside a program the service is that program, and readiness is for it to tell.

@@ -3,8 +3,8 @@
 import argparse
 from typing import Any, Final
 
-from nodedb.config import ConfigFaults, NodeConfig
-from nodedb.config.node_config import described_settings, field_names
+from nodedb.runtime.config import ConfigFaults, NodeConfig
+from nodedb.runtime.config.node_config import described_settings, field_names
 
 _REPEATED: Final = ("set", "locality", "join", "insecure_network", "hba")
 
@@ -34,7 +34,7 @@ def start_flags_of(arguments: argparse.Namespace) -> dict[str, Any]:
 
 def check_variables(config: NodeConfig) -> None:
     """Raise ConfigFaults for ``--set`` of what is no session variable or not one of its values."""
-    from nodedb.variables.settings import Settings  # noqa: PLC0415  not needed to print a usage message
+    from nodedb.session.variables.settings import Settings  # noqa: PLC0415  not needed to print a usage message
     from sql.errors import SqlError  # noqa: PLC0415
 
     settings = Settings({}, is_superuser=lambda: True)

@@ -13,7 +13,7 @@ from nodedb.kv.keys import PREFIX
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from nodedb.kv.effects import Write
+    from nodedb.kv.log_commands import Write
 
 ENTRIES_MAX: Final = 200_000
 """Of all logs of a group: some 25 MB."""

@@ -1,4 +1,4 @@
-"""What a data group reads for whoever keeps a copy of a table (``nodedb.columns.copies``).
+"""What a data group reads for whoever keeps a copy of a table (``nodedb.derived.columns.copies``).
 
 All that commits up to a request's timestamp has to be applied before.
 """

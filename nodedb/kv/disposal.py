@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from nodedb.schedule import Schedule
+    from nodedb.runtime.schedule import Schedule
 
 FREED_AT_ONCE: Final = 8192
 """Elements of a list or a dictionary: a millisecond or two."""

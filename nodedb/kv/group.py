@@ -11,7 +11,7 @@ meets every key that any readable timestamp can see; it passes over runs of tomb
 Guarantees: applying is deterministic and never fails for a reason that lies in the entry; commit
 timestamps grow from entry to entry; a read at ``timestamp`` sees exactly the entries whose commit
 timestamp is at or below it. Left to others: locks, validation, routing, durability
-(``nodedb.kv.replicator``).
+(``nodedb.kv.replication.replicator``).
 
 A node by itself also puts versions in place ahead of their entry (``nodedb.kv.staged_rows``).
 
@@ -33,7 +33,15 @@ from cluster.ids import VSHARD_COUNT
 from nodedb.kv.change_log import ChangeLogs
 from nodedb.kv.completions import CompletionRecord, CompletionTable
 from nodedb.kv.dead_ranges import TOMBSTONES_MIN, DeadRanges
-from nodedb.kv.effects import (
+from nodedb.kv.group_reads import APPLY_SLICE_BYTES, GroupReads
+from nodedb.kv.journal import Journal
+from nodedb.kv.keys import (
+    HEADER,
+    HEADER_BYTES,
+    PREFIX,
+    prefix_range,
+)
+from nodedb.kv.log_commands import (
     ClearStorage,
     CollectGarbage,
     CommitSteps,
@@ -59,21 +67,13 @@ from nodedb.kv.effects import (
     decode_effects,
     encode_effects,
 )
-from nodedb.kv.group_reads import APPLY_SLICE_BYTES, GroupReads
-from nodedb.kv.journal import Journal
-from nodedb.kv.kept_rows import KeptRows
-from nodedb.kv.keys import (
-    HEADER,
-    HEADER_BYTES,
-    PREFIX,
-    prefix_range,
-)
 from nodedb.kv.new_versions import RUN_ROWS_MAX, VersionSpaces, by_index, put_each, put_run
 from nodedb.kv.old_versions import clear_some, collect_replaced, take_back
 from nodedb.kv.outcomes import TransactionRecords
-from nodedb.kv.pieces import RowPieces
+from nodedb.kv.row_cache import KeptRows
 from nodedb.kv.saved_group import SavedGroup
 from nodedb.kv.staged_rows import StagedRows
+from nodedb.kv.transaction_chunks import RowPieces
 from nodedb.storage.engine import Engine, Space
 
 if TYPE_CHECKING:
@@ -362,7 +362,7 @@ class DataGroup(GroupReads):
         """Apply the writes of a transaction that may concern several groups.
 
         Its timestamp may be below that of another one applied before, which has other keys; whoever
-        reads waits for it (``nodedb.kv.pending``), so its slices hide behind nothing.
+        reads waits for it (``nodedb.kv.leader.pending``), so its slices hide behind nothing.
         """
         if len(writes) > self.slice_rows:
             return self._apply_parts(timestamp, writes)

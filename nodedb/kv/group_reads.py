@@ -20,8 +20,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
     from nodedb.kv.dead_ranges import DeadRanges
-    from nodedb.kv.effects import Write
     from nodedb.kv.hidden_vshards import HiddenVshards
+    from nodedb.kv.log_commands import Write
     from nodedb.kv.staged_rows import StagedRows
     from nodedb.storage.engine import Space
 

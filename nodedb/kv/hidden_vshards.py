@@ -20,7 +20,7 @@ import msgspec
 if TYPE_CHECKING:
     from collections.abc import Collection
 
-    from nodedb.kv.effects import CopiedRows, CopyBegun, SweptRows, Write
+    from nodedb.kv.log_commands import CopiedRows, CopyBegun, SweptRows, Write
     from nodedb.storage.engine import Space
 
 _KEY: Final = b"hidden-vshards"

@@ -7,7 +7,7 @@ beside the group's small state, so every replica has it and a snapshot carries i
     journal/c | a chunk's key                                   ->  the chunk, after its deletion
 
 A transaction that gives a table another storage says so by writes under three index ids of the old
-one, which go with it (``nodedb.feed.replaced``).
+one, which go with it (``nodedb.derived.feed.replaced``).
 
 For the archived log (ADR 0086) it also has the values of sequences, as rows of their storage, and
 when prepared rows have appeared: ``timestamp | FINISHED | 0:4 | transaction id:8``.
@@ -36,8 +36,8 @@ from sql.catalog.descriptor import PRIMARY_INDEX_ID
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from nodedb.kv.effects import KeepChanges, Write
     from nodedb.kv.journal_requests import ReadJournal
+    from nodedb.kv.log_commands import KeepChanges, Write
     from nodedb.storage.engine import KeyValue, Space
 
 REPLACED, DELETED, UPDATED, INSERTED, AFTER_REWRITE, _BURIED, FINISHED = (

@@ -33,10 +33,10 @@ Index 1, keyed by the sequence's own storage id.
 """
 
 SCHEMA_CHANGE_STORAGE_ID: Final = 2
-"""What schema changes under way must not forget (``nodedb.schema_change.records``)."""
+"""What schema changes under way must not forget (``nodedb.derived.index_build.records``)."""
 
 REQUEST_STORAGE_ID: Final = 3
-"""Answers to clients' requests, where rows are in several groups (``nodedb.txn.requests``)."""
+"""Answers to clients' requests, where rows are in several groups (``txn.before_v9.requests``)."""
 
 FIRST_TABLE_STORAGE_ID: Final = (4).to_bytes(4, "big")
 """Keys below it are the system's own; they are all in the first data group."""

@@ -10,7 +10,7 @@ from typing import Union
 
 import msgspec
 
-from nodedb.kv.effects import Write
+from nodedb.kv.log_commands import Write
 
 
 class BeginCopy(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=70):

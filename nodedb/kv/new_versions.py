@@ -19,7 +19,7 @@ from nodedb.storage.key_parts import INVERTED
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from nodedb.kv.effects import Write
+    from nodedb.kv.log_commands import Write
 
 RUN_ROWS_MIN: Final = 32
 """Fewer writes are as quick one by one."""

@@ -5,8 +5,8 @@ from collections.abc import Callable, Iterable
 from itertools import compress, islice
 from typing import Final
 
-from nodedb.kv.effects import Write
 from nodedb.kv.keys import HEADER, HEADER_BYTES, history_key, history_timestamp
+from nodedb.kv.log_commands import Write
 from nodedb.kv.new_versions import VersionSpaces
 from nodedb.storage.engine import KeyValue, Space
 

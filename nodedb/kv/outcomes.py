@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import msgspec
 
-from nodedb.kv.effects import (
+from nodedb.kv.log_commands import (
     CommitSteps,
     DecidingCommit,
     Fenced,
@@ -39,8 +39,8 @@ from nodedb.kv.vshard_fences import VshardFences
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
 
-    from nodedb.kv.effects import CommitStep, TransactionEffects, Write
-    from nodedb.kv.pieces import RowPieces
+    from nodedb.kv.log_commands import CommitStep, TransactionEffects, Write
+    from nodedb.kv.transaction_chunks import RowPieces
     from nodedb.storage.engine import Space
 
 _INTENT: Final = b"intent/"

@@ -9,15 +9,21 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from nodedb.kv.effects import Completed, FinishPrepared, PreparedRows, RowWrites, decode_effects
 from nodedb.kv.keys import TIMESTAMP_MAX
-from nodedb.kv.replica import CONF_CHANGE
+from nodedb.kv.log_commands import (
+    Completed,
+    FinishPrepared,
+    PreparedRows,
+    RowWrites,
+    decode_effects,
+)
+from nodedb.kv.replication.replica import CONF_CHANGE
 
 if TYPE_CHECKING:
     from nodedb.kv.completions import CompletionRecord
-    from nodedb.kv.effects import Effects
     from nodedb.kv.group import DataGroup
-    from nodedb.kv.replica import ReplicaLog
+    from nodedb.kv.log_commands import Effects
+    from nodedb.kv.replication.replica import ReplicaLog
 
 CHUNK_ENTRIES: Final = 500
 CHUNK_BYTES: Final = 4 << 20

@@ -18,8 +18,8 @@ from typing import Any, Final, Union
 import msgspec
 
 from cluster.metadata.oracle import pack_timestamp
-from nodedb.kv.effects import Write
 from nodedb.kv.journal_requests import JournalPage, JournalRequest
+from nodedb.kv.log_commands import Write
 from nodedb.kv.move_requests import MoveAnswer, MoveRequest
 from nodedb.kv.recent_writes import Range
 from nodedb.kv.request_locks import Lock as Lock  # noqa: PLC0414
@@ -63,9 +63,9 @@ class Look(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=15):
 class Scan(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=2):
     """Up to ``limit`` rows of [start, end) as of a timestamp; the answer is ``Items``.
 
-    Rows that a pushdown drops (``nodedb.kv.pushdown``) may be left out. Then fewer may come, or
-    none, before the range is at its end. With ``first`` only so many are wanted, in the pushdown's
-    order.
+    Rows that a pushdown drops (``nodedb.kv.leader.pushdown``) may be left out. Then fewer may come,
+    or none, before the range is at its end. With ``first`` only so many are wanted, in the
+    pushdown's order.
     """
 
     start: bytes
@@ -151,7 +151,7 @@ class Commit(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=6):
     """It has no locks, and waits for nobody: ``CONFLICT`` unless these keys hold these payloads,
     and nobody has locked what it writes."""
     edits: Edits = ()
-    """Its one row is made by the leader (``nodedb.kv.row_edits``)."""
+    """Its one row is made by the leader (``nodedb.kv.leader.read_modify_write``)."""
 
     @property
     def open_until(self) -> int:

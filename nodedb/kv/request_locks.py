@@ -9,7 +9,7 @@ import msgspec
 
 
 class Lock(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=3):
-    """Lock keys, in order, each in a mode of ``nodedb.kv.locks``; the answer is ``Locked``.
+    """Lock keys, in order, each in a mode of ``nodedb.kv.locks.table``; the answer is ``Locked``.
 
     Waits up to ``wait_ms`` for all of them. What was taken before one that is not to be had stays.
     """
@@ -19,7 +19,7 @@ class Lock(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=3):
     keys: tuple[tuple[bytes, int], ...]
     wait_ms: int
     is_gateway: bool = False
-    """The coordinator does not run the transaction (``nodedb.txn.gateway_transactions``)."""
+    """The coordinator does not run the transaction (``txn.before_v9.gateway_transactions``)."""
     number: int = 0
     """Counts the transaction's requests for locks (rule 75)."""
 

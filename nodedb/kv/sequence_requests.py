@@ -1,4 +1,4 @@
-"""``nextval`` among the requests of a turn's frame (``nodedb.member.sequence_calls``)."""
+"""``nextval`` among the requests of a turn's frame (``nodedb.server.member.sequence_calls``)."""
 
 import msgspec
 

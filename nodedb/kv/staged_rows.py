@@ -16,8 +16,8 @@ import msgspec
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from nodedb.kv.effects import Write
-    from nodedb.kv.pieces import RowPieces
+    from nodedb.kv.log_commands import Write
+    from nodedb.kv.transaction_chunks import RowPieces
     from nodedb.storage.engine import Space
 
 _KEY: Final = b"staged"

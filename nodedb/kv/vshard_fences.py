@@ -14,14 +14,14 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from nodedb.kv.effects import CutFence, VshardFence
 from nodedb.kv.hidden_vshards import HiddenVshards
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID
+from nodedb.kv.log_commands import CutFence, VshardFence
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from nodedb.kv.effects import Write
+    from nodedb.kv.log_commands import Write
     from nodedb.storage.engine import Space
 
 TABLE_KEYS: Final = FIRST_TABLE_STORAGE_ID, b"\xff" * 8

@@ -11,7 +11,7 @@ import struct
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final
 
-from nodedb.context.api import ResultColumn
+from nodedb.session.context.api import ResultColumn
 from sql.types.base import SqlType
 from sql.types.domains import base_typmod
 from sql.types.encoding import Encoding

@@ -2,8 +2,8 @@
 
 import dataclasses
 
-from nodedb.config.hba import DEFAULT_RULES, HbaRule
 from nodedb.pgwire.buffers import ClientBuffers
+from nodedb.runtime.config.hba import DEFAULT_RULES, HbaRule
 
 
 @dataclasses.dataclass(frozen=True, slots=True, kw_only=True)

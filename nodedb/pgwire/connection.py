@@ -27,11 +27,7 @@ import logging
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Final, NoReturn, cast
 
-from nodedb.context.api import (
-    FrontEndSession,
-    Result,
-)
-from nodedb.pgwire import asides, backend
+from nodedb.pgwire import asynchronous_messages, backend
 from nodedb.pgwire import message as m
 from nodedb.pgwire.buffers import Share
 from nodedb.pgwire.codec import FrontendDecoder
@@ -46,7 +42,7 @@ from nodedb.pgwire.errors import (
     last_words,
     log_unless_expected,
 )
-from nodedb.pgwire.forwarding import Forwarder
+from nodedb.pgwire.forwarding.forwarder import Forwarder
 from nodedb.pgwire.function_calls import answer_call
 from nodedb.pgwire.gate import Gate
 from nodedb.pgwire.io import ConnectionIo
@@ -60,8 +56,12 @@ from nodedb.pgwire.startup import StartupDecoder
 from nodedb.pgwire.templates import (
     SYNC,
 )
-from nodedb.variables.encoding import converted_encoding
-from nodedb.waiter import Waiter
+from nodedb.runtime.waiter import Waiter
+from nodedb.session.context.api import (
+    FrontEndSession,
+    Result,
+)
+from nodedb.session.variables.encoding import converted_encoding
 from sql.errors import (
     SqlError,
 )
@@ -451,7 +451,7 @@ class Connection(DirectAnswers):
         except Exception as error:  # noqa: BLE001  the last resort: one connection ends, not the node
             if (ending := ending_of(error)) in ("fatal", "killed"):
                 log_unless_expected(error)
-                asides.append_error(self.out, last_words(error), self.encoding)
+                asynchronous_messages.append_error(self.out, last_words(error), self.encoding)
         if self._gate is not None:
             self._gate.let_go()
         if self.session is not None:
@@ -557,7 +557,7 @@ class Connection(DirectAnswers):
             assert isinstance(error, SqlError)
             raise FatalError(error)
         await session.on_error(error)
-        asides.append_error(self.out, error_fields(error), self.encoding)
+        asynchronous_messages.append_error(self.out, error_fields(error), self.encoding)
         if phase.skips_to_sync:
             await self._skip_to_sync()
         # If it was the Sync itself that failed, its work is done by on_error.
@@ -584,15 +584,15 @@ class Connection(DirectAnswers):
         self._is_flush_wanted = True
 
     def _append_notices(self, session: FrontEndSession) -> None:
-        asides.append_notices(self.out, session, self.encoding)
+        asynchronous_messages.append_notices(self.out, session, self.encoding)
 
     def _append_asynchronous(self, session: FrontEndSession) -> None:
         self._append_notices(session)
-        asides.append_notifications(self.out, session, self.encoding)
+        asynchronous_messages.append_notifications(self.out, session, self.encoding)
         self._append_parameter_changes(session)
 
     def _append_parameter_changes(self, session: FrontEndSession) -> None:
-        asides.append_parameter_changes(self.out, session, self.encoding)
+        asynchronous_messages.append_parameter_changes(self.out, session, self.encoding)
 
     # The less frequent messages.
 

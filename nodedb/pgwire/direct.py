@@ -11,7 +11,6 @@ from abc import abstractmethod
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final
 
-from nodedb.errors import SurelyNotCommitted
 from nodedb.pgwire import backend
 from nodedb.pgwire.buffers import SMALL_BYTES
 from nodedb.pgwire.parameters import is_long
@@ -26,15 +25,16 @@ from nodedb.pgwire.templates import (
     query_text,
     recognise,
 )
-from nodedb.waiter import Waiter
+from nodedb.runtime.errors import SurelyNotCommitted
+from nodedb.runtime.waiter import Waiter
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
-    from nodedb.context.api import AnswerAtOnce, FastPath, FastPathOutcome, FrontEndSession
     from nodedb.pgwire import message as m
     from nodedb.pgwire.errors import FatalError
     from nodedb.pgwire.gate import Gate
     from nodedb.pgwire.io import ConnectionIo
+    from nodedb.session.context.api import AnswerAtOnce, FastPath, FastPathOutcome, FrontEndSession
     from sql.types.encoding import Encoding
 
 SYNC_TAG: Final = ord("S")

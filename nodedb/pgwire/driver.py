@@ -22,7 +22,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, cast
 
 from cluster.transport.accepting import Acceptor
-from nodedb.context.api import SessionFactory
 from nodedb.pgwire.client_socket import ClientSocket
 from nodedb.pgwire.closing import Closing
 from nodedb.pgwire.config import PgWireSettings
@@ -32,7 +31,8 @@ from nodedb.pgwire.handshake import Door
 from nodedb.pgwire.logins import LoginFailures
 from nodedb.pgwire.outbox import ClientOutbox
 from nodedb.pgwire.tls import TlsChannel, TlsOffer, tls_facts
-from nodedb.waiter import Waiter
+from nodedb.runtime.waiter import Waiter
+from nodedb.session.context.api import SessionFactory
 from sql.errors import (
     AdminShutdown,
     CannotConnectNow,

@@ -12,16 +12,16 @@ Source: PostgreSQL docs, "Error and Notice Message Fields".
 import logging
 from typing import Final
 
-from nodedb.context.api import Notice
-from nodedb.context.database_statistics import SessionEnding
-from nodedb.errors import (
+from nodedb.pgwire import sqlstate
+from nodedb.runtime.errors import (
     LogCorrupted,
     MapFull,
     StorageError,
     StorageFull,
     StoreCorrupted,
 )
-from nodedb.pgwire import sqlstate
+from nodedb.session.context.api import Notice
+from nodedb.session.context.database_statistics import SessionEnding
 from sql import errors as sql_errors
 from sql.errors import ProtocolViolation, RaisedError, SqlError
 

@@ -2,8 +2,8 @@
 
 It is a connection and a session like any other, but for what it stands between: its messages come
 in frames from the client's gateway, which has let the client in, and what it writes goes there in
-frames (``nodedb.gateway.message``). So a client cannot tell who answers: formats, errors, notices
-and limits are those of the same code.
+frames (``nodedb.session.peers.message``). So a client cannot tell who answers: formats, errors,
+notices and limits are those of the same code.
 
 What the session has open here (a transaction block, locks, cursors) dies with the stream; what of
 its state can move, the gateway has (``nodedb.session.state``).
@@ -22,24 +22,24 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, cast
 
 from cluster.transport.api import RemoteError
-from nodedb.errors import SurelyNotCommitted
-from nodedb.gateway import message as f
-from nodedb.gateway.channel import Channel
-from nodedb.gateway.leadership import AlwaysLeader
-from nodedb.gateway.loopback import ADDRESS, ForwardingLeadership, Loopback
 from nodedb.kv.completions import CompletionRecord
 from nodedb.pgwire.connection import Connection
 from nodedb.pgwire.errors import ConnectionLost, FatalError
+from nodedb.pgwire.forwarding.channel import Channel
+from nodedb.pgwire.forwarding.loopback import ADDRESS, ForwardingLeadership, Loopback
+from nodedb.runtime.errors import SurelyNotCommitted
+from nodedb.runtime.waiter import Waiter
+from nodedb.session.peers import message as f
 from nodedb.session.state import StateSync, pinned_by, without_texts
-from nodedb.waiter import Waiter
+from nodedb.txn.leadership import AlwaysLeader
 from sql.errors import SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
     from cluster.transport.api import Peer, Stream, Transport
-    from nodedb.context.api import CopyIn, FastPath, FrontEndSession
     from nodedb.pgwire.config import PgWireSettings
     from nodedb.pgwire.gate import Gate
     from nodedb.pgwire.templates import Template
+    from nodedb.session.context.api import CopyIn, FastPath, FrontEndSession
     from nodedb.session.manager import SessionManager
 
 FAULT_FORWARD: Final = "NODEDB_FAULT_FORWARD"
@@ -134,7 +134,7 @@ class Executor:
             self._channel.abort(reason)
         self.connection.lost()
 
-    # From the gateway: nodedb.gateway.channel.ChannelOwner
+    # From the gateway: nodedb.pgwire.forwarding.channel.ChannelOwner
 
     def on_chunk(self, chunk: bytes) -> None:
         """Take a frame."""
@@ -384,7 +384,7 @@ class Executor:
     def let_go(self) -> None:
         """Executors have nothing elsewhere."""
 
-    # nodedb.context.node_services.FrontEnd
+    # nodedb.session.context.node_services.FrontEnd
 
     def deliver_asynchronous(self, process_id: int) -> None:
         """Send what the session has pending if its client is idle."""

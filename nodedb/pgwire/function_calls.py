@@ -13,8 +13,8 @@ from nodedb.pgwire.rows import FORMAT_CODES
 from sql.errors import InvalidParameterValue
 
 if TYPE_CHECKING:
-    from nodedb.context.api import FrontEndSession
     from nodedb.pgwire.shapes import Shapes
+    from nodedb.session.context.api import FrontEndSession
     from sql.types.encoding import Encoding
 
 _BEFORE_VALUE: Final = 7

@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
-    from nodedb.context.api import FrontEndSession
     from nodedb.pgwire.codec import FrontendDecoder
     from nodedb.pgwire.config import PgWireSettings
     from nodedb.pgwire.errors import ConnectionLost, FatalError
+    from nodedb.session.context.api import FrontEndSession
 
 
 class Gate(Protocol):

@@ -1,7 +1,7 @@
 """From the first byte to a session: TLS request, startup message, authentication.
 
 Order of checks, as a client sees it: TLS, startup message, room for one more, the rule for this
-client (``nodedb.config.hba``), its certificate, its password, may the role log in, does the
+client (``nodedb.runtime.config.hba``), its certificate, its password, may the role log in, does the
 database exist. So nothing about roles and databases leaks to those without the password.
 
 Source: PostgreSQL docs, "Message Flow" (Start-up, SASL Authentication, SSL Session Encryption).
@@ -10,8 +10,6 @@ Source: PostgreSQL docs, "Message Flow" (Start-up, SASL Authentication, SSL Sess
 import dataclasses
 from collections.abc import Callable
 
-from nodedb.config.hba import HbaRule, find_rule
-from nodedb.context.api import Credential, FrontEndSession, SessionFactory
 from nodedb.pgwire import backend
 from nodedb.pgwire import message as m
 from nodedb.pgwire.auth import ScramServer, password_failed
@@ -25,7 +23,9 @@ from nodedb.pgwire.startup import (
     StartupMessage,
 )
 from nodedb.pgwire.tls import TlsChannel
-from nodedb.waiter import Waiter
+from nodedb.runtime.config.hba import HbaRule, find_rule
+from nodedb.runtime.waiter import Waiter
+from nodedb.session.context.api import Credential, FrontEndSession, SessionFactory
 from sql.errors import InvalidAuthorizationSpecification, ProtocolViolation, SqlError
 
 # Before the password is checked nobody may make us buffer much.

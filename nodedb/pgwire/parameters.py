@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from nodedb.context.prepared import parameter_place
 from nodedb.pgwire import message as m
 from nodedb.pgwire.rows import BINARY_FORMAT, FORMAT_CODES, TEXT_FORMAT
+from nodedb.session.context.prepared import parameter_place
 from sql.errors import InvalidParameterValue, SqlError
 from sql.types.binary_texts import Convert, from_client
 from sql.types.scalar_text import decode_utf8
@@ -14,7 +14,7 @@ from sql.types.scalar_text import decode_utf8
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from nodedb.context.api import FrontEndSession
+    from nodedb.session.context.api import FrontEndSession
     from sql.types.base import SqlType
     from sql.types.encoding import Encoding
 

@@ -15,23 +15,27 @@ import struct
 from collections import deque
 from typing import TYPE_CHECKING, Final, cast
 
-from nodedb.context.api import FrontEndSession, Result
-from nodedb.context.replication_progress import SenderProgress
 from nodedb.pgwire import backend
 from nodedb.pgwire import message as m
 from nodedb.pgwire.errors import ConnectionLost, FatalError
-from nodedb.replication.answers import answer
-from nodedb.replication.commands import StartReplication, is_command, parse_command
-from nodedb.replication.decoding import open_slot
-from nodedb.waiter import Waiter
+from nodedb.runtime.waiter import Waiter
+from nodedb.session.context.api import FrontEndSession, Result
+from nodedb.session.context.replication_progress import SenderProgress
+from nodedb.session.statements.replication.answers import answer
+from nodedb.session.statements.replication.commands import (
+    StartReplication,
+    is_command,
+    parse_command,
+)
+from nodedb.session.statements.replication.decoding import open_slot
 from sql.errors import ActiveSqlTransaction, ProtocolViolation
 
 if TYPE_CHECKING:
-    from nodedb.context.context import SessionContext
     from nodedb.pgwire.connection import Connection
-    from nodedb.replication.decoding import Decoded, SlotReader
-    from nodedb.schedule import Timer
+    from nodedb.runtime.schedule import Timer
+    from nodedb.session.context.context import SessionContext
     from nodedb.session.session import Session
+    from nodedb.session.statements.replication.decoding import Decoded, SlotReader
     from nodedb.txn.transaction import Transaction
 
 _LOGGER: Final = logging.getLogger("nodedb.pgwire")

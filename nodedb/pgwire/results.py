@@ -10,7 +10,6 @@ from abc import abstractmethod
 from collections.abc import Awaitable, Sequence
 from typing import Final
 
-from nodedb.context.api import CopyIn, CopyOut, FrontEndSession, Result
 from nodedb.pgwire import backend
 from nodedb.pgwire import message as m
 from nodedb.pgwire.buffers import SMALL_BYTES
@@ -19,6 +18,7 @@ from nodedb.pgwire.config import PgWireSettings
 from nodedb.pgwire.errors import ConnectionLost, FatalError, error_fields, framing_lost
 from nodedb.pgwire.rows import RowEncoder
 from nodedb.pgwire.shapes import Shapes
+from nodedb.session.context.api import CopyIn, CopyOut, FrontEndSession, Result
 from sql.errors import ProtocolViolation, SqlError
 from sql.types.base import Row
 

@@ -26,7 +26,7 @@ import struct
 from collections.abc import Callable, Sequence
 from typing import Any, Final
 
-from nodedb.context.api import FormatSettings, ResultColumn
+from nodedb.session.context.api import FormatSettings, ResultColumn
 from sql.errors import InvalidParameterValue, UntranslatableCharacter
 from sql.types import catalog
 from sql.types.base import Datum, Row, SqlType

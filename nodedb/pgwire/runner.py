@@ -3,8 +3,8 @@
 from collections.abc import Callable, Coroutine
 from typing import Any
 
-from nodedb.context.api import FrontEndSession
-from nodedb.fibers import FiberRunner, WaitingClient
+from nodedb.runtime.fibers import FiberRunner, WaitingClient
+from nodedb.session.context.api import FrontEndSession
 
 
 class FlushingRunner(FiberRunner):

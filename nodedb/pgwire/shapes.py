@@ -7,9 +7,9 @@ identity.
 from collections.abc import Sequence
 from typing import Any, Final
 
-from nodedb.context.api import FormatSettings, ResultColumn
 from nodedb.pgwire import backend
 from nodedb.pgwire.rows import TEXT_FORMAT, RowEncoder, depends_on_settings, row_encoder
+from nodedb.session.context.api import FormatSettings, ResultColumn
 from sql.types.encoding import Encoding
 
 _SHAPES_MAX: Final = 512

@@ -13,7 +13,7 @@ from sql.functions.long_calls import suspendable
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from nodedb.context.api import FrontEndSession
+    from nodedb.session.context.api import FrontEndSession
 
 
 @suspendable

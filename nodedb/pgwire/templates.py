@@ -21,9 +21,9 @@ from nodedb.pgwire.parameters import AT_ONCE_BYTES_MAX
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from nodedb.context.api import FastPath
     from nodedb.pgwire import message as m
     from nodedb.pgwire.rows import RowEncoder
+    from nodedb.session.context.api import FastPath
 
 BIND_TAG: Final = ord("B")
 _QUERY_TAG: Final = ord("Q")

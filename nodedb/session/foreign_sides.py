@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 from sql.errors import FeatureNotSupported
 
 if TYPE_CHECKING:
-    from nodedb.context.context import SessionContext
-    from nodedb.context.foreign_work import ForeignSide
+    from nodedb.session.context.context import SessionContext
+    from nodedb.session.context.foreign_work import ForeignSide
 
 
 def foreign_side(session: SessionContext, name: str) -> ForeignSide:
@@ -23,10 +23,10 @@ def foreign_side(session: SessionContext, name: str) -> ForeignSide:
 
 def _made(session: SessionContext, name: str) -> ForeignSide:
     if name == "file_fdw":
-        from nodedb.foreign.files.foreign_files import ForeignFiles  # noqa: PLC0415  seldom used
+        from nodedb.session.foreign.files.foreign_files import ForeignFiles  # noqa: PLC0415  seldom used
 
         return ForeignFiles(session)
     assert name == "postgres_fdw", name
-    from nodedb.foreign.servers import RemoteServers  # noqa: PLC0415  its driver loads slowly
+    from nodedb.session.foreign.servers import RemoteServers  # noqa: PLC0415  its driver loads slowly
 
     return RemoteServers(session)

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from nodedb.context.prepared import PreparedStatement
-from nodedb.execution import preparing
 from nodedb.session import reading
+from nodedb.session.context.prepared import PreparedStatement
+from nodedb.session.execution import preparing
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.routines import Routine
 from sql.errors import FeatureNotSupported, ProtocolViolation, UndefinedFunction
@@ -14,8 +14,8 @@ from sql.functions.tables import LISTED_FUNCTIONS
 from sql.types.catalog import type_by_oid
 
 if TYPE_CHECKING:
-    from nodedb.catalog.session_catalog import SessionCatalog
-    from nodedb.context.context import SessionContext
+    from nodedb.session.context.context import SessionContext
+    from sql.access.session_catalog import SessionCatalog
     from sql.types.base import SqlType
 
 

@@ -14,17 +14,16 @@ from functools import partial
 from itertools import count as count_from
 from typing import TYPE_CHECKING, Final
 
-from nodedb.catalog import acl
-from nodedb.catalog.claims import object_resource
-from nodedb.catalog.ddl.large_objects import create_store, described, drop_comment
-from nodedb.catalog.large_objects import ObjectRow, ObjectRows, undefined_object
-from nodedb.context import holdings
-from nodedb.context.context import SessionContext
-from nodedb.ddl.ddl import change_catalog
-from nodedb.execution.large_objects import newest_rows, own_command, snapshot_rows
-from nodedb.kv.locks import ACCESS_SHARE
+from nodedb.kv.locks.table import ACCESS_SHARE
+from nodedb.kv.metadata.claims import object_resource
+from nodedb.session.context import holdings
+from nodedb.session.context.context import SessionContext
+from nodedb.session.execution.large_objects import newest_rows, own_command, snapshot_rows
+from nodedb.session.statements.ddl.ddl import change_catalog
+from sql.access import acl
 from sql.catalog.descriptor import FIRST_USER_ID, LargeObject
 from sql.catalog.large_objects import CHOSEN_OIDS, OBJECT_BYTES_MAX, find_store
+from sql.ddl.large_objects import create_store, described, drop_comment
 from sql.errors import (
     InsufficientPrivilege,
     InvalidParameterValue,
@@ -33,6 +32,7 @@ from sql.errors import (
     UndefinedObject,
     UniqueViolation,
 )
+from sql.executor.large_objects import ObjectRow, ObjectRows, undefined_object
 from sql.functions.context import VALUE_BYTES_MAX
 
 if TYPE_CHECKING:

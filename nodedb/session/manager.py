@@ -6,25 +6,25 @@ import secrets
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from nodedb.admin.read_only import ReadOnlySetting
-from nodedb.catalog import acl
-from nodedb.clock import sql_timestamp
-from nodedb.context import assignment, roles
-from nodedb.context.api import Credential
-from nodedb.context.client import ClientIdentity, SessionCensus
-from nodedb.context.context import SessionContext
-from nodedb.context.node_services import FrontEnd, NodeServices, StoreRoom
-from nodedb.context.system_defaults import SystemDefaults
-from nodedb.latency import Latency
-from nodedb.programs.background import BackgroundCaller
+from nodedb.runtime.clock import sql_timestamp
+from nodedb.runtime.latency import Latency
+from nodedb.session.context import assignment, roles
+from nodedb.session.context.api import Credential
+from nodedb.session.context.client import ClientIdentity, SessionCensus
+from nodedb.session.context.context import SessionContext
+from nodedb.session.context.node_services import FrontEnd, NodeServices, StoreRoom
+from nodedb.session.context.system_defaults import SystemDefaults
+from nodedb.session.programs.background import BackgroundCaller
 from nodedb.session.services import Services
 from nodedb.session.session import Session
-from nodedb.statements.auto_analyze import AutoAnalyze
+from nodedb.session.statements.admin.read_only import ReadOnlySetting
+from nodedb.session.statements.auto_analyze import AutoAnalyze
+from nodedb.session.statements.views.lock_rows import SessionLockNames
+from nodedb.session.variables.client_socket import SocketVariables
+from nodedb.session.variables.newer_variables import known_here
+from nodedb.session.variables.settings import node_setting_text
 from nodedb.txn.running import young_snapshot
-from nodedb.variables.client_socket import SocketVariables
-from nodedb.variables.newer_variables import known_here
-from nodedb.variables.settings import node_setting_text
-from nodedb.views.lock_rows import SessionLockNames
+from sql.access import acl
 from sql.catalog.descriptor import SUPERUSER_ID, Database
 from sql.errors import (
     CannotConnectNow,
@@ -39,17 +39,17 @@ from sql.functions.system_acl import PG_MONITOR
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from nodedb.catalog.metadata import MetadataState
-    from nodedb.catalog.session_catalog import VirtualTables
-    from nodedb.clock import Clock
-    from nodedb.gateway.leadership import Leadership
-    from nodedb.gateway.message import Prime
-    from nodedb.schedule import Schedule
-    from nodedb.temporary_files import TemporaryFiles
-    from nodedb.tracing import Tracer
+    from nodedb.kv.metadata.state import MetadataState
+    from nodedb.runtime.clock import Clock
+    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.tracing import Tracer
+    from nodedb.runtime.waiter import Interrupts
+    from nodedb.session.peers.message import Prime
+    from nodedb.storage.temporary_files import TemporaryFiles
+    from nodedb.txn.leadership import Leadership
     from nodedb.txn.manager import TransactionManager
     from nodedb.txn.transaction import Transaction
-    from nodedb.waiter import Interrupts
+    from sql.access.session_catalog import VirtualTables
     from sql.catalog.descriptor import Role, Table
 
 _NOT_SETTINGS: Final = ("user", "database", "replication")
@@ -264,7 +264,7 @@ class SessionManager(NodeServices[SessionContext]):
                 raise TooManyConnections(f'too many connections for database "{database.name}"')
 
     def _start_settings(self, role: Role, database_id: int) -> dict[str, str]:
-        """Return the node's settings; ``nodedb.context.assignment.start`` adds the rest."""
+        """Return the node's settings; ``nodedb.session.context.assignment.start`` adds the rest."""
         settings = self.defaults.values | self.read_only.defaults
         settings["max_connections"] = str(self._connections_max)
         settings["superuser_reserved_connections"] = str(self._connections_reserved)

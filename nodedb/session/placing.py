@@ -1,4 +1,4 @@
-"""Where the statements of a client's request may run; see ``nodedb.gateway.placement``.
+"""Where the statements of a client's request may run; see ``nodedb.session.plans.placement``.
 
 Queries are planned to learn what they touch, through the plan cache, so a statement that is sent
 again and again is not planned for it a second time.
@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from nodedb.context.prepared import PreparedStatement, declared_type
-from nodedb.execution import as_of, preparing
-from nodedb.gateway.placement import Placement, place_statement
-from nodedb.gateway.plan_cache import is_dml
+from nodedb.session.context.prepared import PreparedStatement, declared_type
+from nodedb.session.execution import as_of, preparing
+from nodedb.session.plans.placement import Placement, place_statement
+from nodedb.session.plans.plan_cache import is_dml
 from sql.ast.query import FunctionCall
 from sql.ast.utility import Begin, CallProcedure, SetTransaction
 from sql.ast.walk import walk
@@ -19,8 +19,8 @@ from sql.ast.walk import walk
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from nodedb.context.context import SessionContext
-    from nodedb.context.prepared import ParsedSimple
+    from nodedb.session.context.context import SessionContext
+    from nodedb.session.context.prepared import ParsedSimple
     from sql.ast.query import DmlStatement
     from sql.ast.utility import ExecutePrepared, Statement
 

@@ -11,7 +11,7 @@ from sql.parser.lexer import escape_warnings, tokenize
 from sql.parser.rules import STANDARD
 
 if TYPE_CHECKING:
-    from nodedb.context.context import SessionContext
+    from nodedb.session.context.context import SessionContext
     from sql.ast.utility import Statement
     from sql.parser.rules import Rules
 

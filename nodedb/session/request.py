@@ -8,15 +8,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from nodedb.clock import POSTGRES_EPOCH_US
-from nodedb.context.statement_tracking import counts_for
-from nodedb.errors import LeaderChanged
-from nodedb.execution import plan_log
-from nodedb.execution.statement_log import StatementLog
+from nodedb.runtime.clock import POSTGRES_EPOCH_US
+from nodedb.runtime.errors import LeaderChanged
+from nodedb.session.context.statement_tracking import counts_for
+from nodedb.session.execution import plan_log
+from nodedb.session.execution.statement_log import StatementLog
 from sql.errors import QueryCanceled
 
 if TYPE_CHECKING:
-    from nodedb.context.context import SessionContext
+    from nodedb.session.context.context import SessionContext
 
 
 class Request:

@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, cast
 
-from nodedb.context.api import Result
-from nodedb.ddl.ddl import run_ddl
-from nodedb.execution import admission, cursors, planned, result_shape, rows
-from nodedb.gateway.placement import Placement
 from nodedb.session import placing
-from nodedb.statements.utility import UTILITY_CLASSES, columns_of, execute_utility
+from nodedb.session.context.api import Result
+from nodedb.session.execution import admission, cursors, planned, result_shape, rows
+from nodedb.session.plans.placement import Placement
+from nodedb.session.statements.ddl.ddl import run_ddl
+from nodedb.session.statements.utility import UTILITY_CLASSES, columns_of, execute_utility
 from sql.ast import utility as u
 from sql.errors import UniqueViolation
 
 if TYPE_CHECKING:
-    from nodedb.context.context import SessionContext
-    from nodedb.context.prepared import Portal
-    from nodedb.programs.calling import SessionPrograms
+    from nodedb.session.context.context import SessionContext
+    from nodedb.session.context.prepared import Portal
+    from nodedb.session.programs.calling import SessionPrograms
     from sql.ast.ddl import DdlStatement
     from sql.ast.utility import Statement
 

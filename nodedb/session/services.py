@@ -8,23 +8,23 @@ from __future__ import annotations
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from nodedb.admin import backends
-from nodedb.admin.alter_system import reload_conf
-from nodedb.context import holdings
-from nodedb.context.assignment import assign, check_examine
-from nodedb.context.transaction_id import has_transaction_id
-from nodedb.ddl.ddl import newest_sequence, open_sequence
-from nodedb.execution.cursors import current_key
-from nodedb.programs.calling import SessionPrograms
+from nodedb.derived.vectors.search import GraphSearch
+from nodedb.runtime.waiter import Waiter
 from nodedb.session import running
+from nodedb.session.context import holdings
+from nodedb.session.context.assignment import assign, check_examine
+from nodedb.session.context.transaction_id import has_transaction_id
+from nodedb.session.execution.cursors import current_key
 from nodedb.session.foreign_sides import foreign_side
 from nodedb.session.large_objects import SessionLargeObjects
-from nodedb.transaction_control import snapshots
-from nodedb.vectors.search import GraphSearch
-from nodedb.views import activity_rows, statement_rows, system_rows
-from nodedb.views.database_rows import reset_everywhere
-from nodedb.views.sizes import stored_bytes
-from nodedb.waiter import Waiter
+from nodedb.session.programs.calling import SessionPrograms
+from nodedb.session.statements.admin import backends
+from nodedb.session.statements.admin.alter_system import reload_conf
+from nodedb.session.statements.ddl.ddl import newest_sequence, open_sequence
+from nodedb.session.statements.transaction_control import snapshots
+from nodedb.session.statements.views import activity_rows, statement_rows, system_rows
+from nodedb.session.statements.views.database_rows import reset_everywhere
+from nodedb.session.statements.views.sizes import stored_bytes
 from sql.catalog.descriptor import Sequence
 from sql.errors import ObjectNotInPrerequisiteState
 
@@ -32,9 +32,9 @@ if TYPE_CHECKING:
     from collections.abc import Sequence as SequenceOf
     from contextlib import AbstractContextManager
 
-    from nodedb.context.context import SessionContext
-    from nodedb.context.foreign_work import ForeignSide
-    from nodedb.programs.call_stack import CallStack
+    from nodedb.session.context.context import SessionContext
+    from nodedb.session.context.foreign_work import ForeignSide
+    from nodedb.session.programs.call_stack import CallStack
     from sql.catalog.snapshot import CatalogSnapshot
     from sql.executor.nearest import VectorSource
     from sql.functions.context import ExecutionContext
@@ -92,7 +92,7 @@ class Services:
     @cached_property
     def slots(self) -> SlotServices:
         """What works with replication slots."""
-        from nodedb.replication.slot_functions import SessionSlots  # noqa: PLC0415  seldom needed
+        from nodedb.session.statements.replication.slot_functions import SessionSlots  # noqa: PLC0415  seldom needed
 
         return SessionSlots(self._session, self._before_effect)
 

@@ -4,10 +4,11 @@ The state is a ``SessionContext``; what is done with it is decided by the module
 joins. A statement goes: parse -> ``preparing.plan`` -> ``running.run`` -> ``Result``.
 
 * A query or DML statement is bound, planned and cached (``PlanCache``), then executed over a
-``StatementStore`` (``nodedb.execution.planned``).
-* Point reads and writes by primary key run without building operators (``nodedb.execution.point``).
+``StatementStore`` (``nodedb.session.execution.planned``).
+* Point reads and writes by primary key run without building operators
+  (``nodedb.session.execution.point``).
 * DDL is executed against the transaction's catalog overlay; everything else by
-``nodedb.statements.utility``.
+``nodedb.session.statements.utility``.
 
 Source: PostgreSQL docs, "Message Flow", "Extended Query".
 """
@@ -17,22 +18,29 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.context import holdings, roles
-from nodedb.context.api import Notice, Notification, Result, ResultColumn, StatementDescription
-from nodedb.context.leftovers import LONG_TEXT_CHARACTERS, free_gradually
-from nodedb.context.long_parameters import decode_long
-from nodedb.context.portals import close_execution, rewind
-from nodedb.context.prepared import ParsedSimple, Portal, PreparedStatement, declared_types
-from nodedb.ddl.temporary import drop_temporary, try_to_drop_temporary
-from nodedb.execution import admission, constraints, cursors, preparing, restart
-from nodedb.gateway.plan_cache import is_dml
-from nodedb.session import fast_path_async, placing, reading, running
-from nodedb.session.fast_path import FastStatement, fast_path_of
+from nodedb.session import placing, reading, running
+from nodedb.session.context import holdings, roles
+from nodedb.session.context.api import (
+    Notice,
+    Notification,
+    Result,
+    ResultColumn,
+    StatementDescription,
+)
+from nodedb.session.context.leftovers import LONG_TEXT_CHARACTERS, free_gradually
+from nodedb.session.context.long_parameters import decode_long
+from nodedb.session.context.portals import close_execution, rewind
+from nodedb.session.context.prepared import ParsedSimple, Portal, PreparedStatement, declared_types
+from nodedb.session.execution import admission, constraints, cursors, preparing, restart
+from nodedb.session.fast_path import waiting
+from nodedb.session.fast_path.choice import FastStatement, fast_path_of
 from nodedb.session.function_calls import prepare_call
+from nodedb.session.plans.plan_cache import is_dml
 from nodedb.session.request import Request
 from nodedb.session.simple import SimpleQueries
-from nodedb.statements.utility import columns_of
-from nodedb.transaction_control.committing import commit
+from nodedb.session.statements.ddl.temporary import drop_temporary, try_to_drop_temporary
+from nodedb.session.statements.transaction_control.committing import commit
+from nodedb.session.statements.utility import columns_of
 from sql.ast.utility import Begin, CommitStatement, Rollback
 from sql.catalog.row_types import fields_of
 from sql.errors import (
@@ -50,9 +58,9 @@ from sql.functions.reg import RegResolver
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from nodedb.context.context import SessionContext
-    from nodedb.context.database_statistics import SessionEnding
-    from nodedb.context.forwarding import Forwarding
+    from nodedb.session.context.context import SessionContext
+    from nodedb.session.context.database_statistics import SessionEnding
+    from nodedb.session.context.forwarding import Forwarding
     from sql.catalog.descriptor import Table
     from sql.functions.programs import RoutineCaller
     from sql.types.base import Datum, SqlType
@@ -63,7 +71,7 @@ _STATUSES: Final = {"idle": b"I", "implicit": b"I", "open": b"T", "failed": b"E"
 
 
 class Session:
-    """A session after authentication. Implements ``nodedb.context.api.FrontEndSession``."""
+    """A session after authentication. Implements ``nodedb.session.context.api.FrontEndSession``."""
 
     __slots__ = (
         "_block",
@@ -295,12 +303,12 @@ class Session:
 
     async def execute_without_portal(
         self, statement: str, values: Sequence[bytes | None], formats: Sequence[int]
-    ) -> fast_path_async.FastPathAnswer | None:
+    ) -> waiting.FastPathAnswer | None:
         """Bind, execute and sync a point statement, BEGIN or COMMIT, that may have to wait.
 
         None when it is something else.
         """
-        return await fast_path_async.execute(self.context, self.request, statement, values, formats)
+        return await waiting.execute(self.context, self.request, statement, values, formats)
 
     # Extended protocol
 

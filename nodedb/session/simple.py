@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from nodedb.context.prepared import ParsedSimple, Portal, PreparedStatement
-from nodedb.errors import LeaderChanged
-from nodedb.execution import preparing
-from nodedb.gateway.plan_cache import is_dml
+from nodedb.runtime.errors import LeaderChanged
 from nodedb.session import reading
-from nodedb.session.fast_path import FastStatement, fast_path_of
+from nodedb.session.context.prepared import ParsedSimple, Portal, PreparedStatement
+from nodedb.session.execution import preparing
+from nodedb.session.fast_path.choice import FastStatement, fast_path_of
+from nodedb.session.plans.plan_cache import is_dml
 from sql.errors import AdminShutdown, QueryCanceled, SqlError
 from sql.functions.domains import has_domains
 from sql.functions.long_calls import self_contained
@@ -26,7 +26,7 @@ from sql.types.io import text_input
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from nodedb.context.context import SessionContext
+    from nodedb.session.context.context import SessionContext
     from nodedb.session.request import Request
     from sql.types.base import Datum, SqlType
 

@@ -20,16 +20,16 @@ from zlib import crc32
 
 import msgspec
 
-from nodedb.context.prepared import PreparedNames, PreparedStatement, declared_type
-from nodedb.execution.preparing import PARAMETRIZED
-from nodedb.gateway.message import (
+from nodedb.session.context.prepared import PreparedNames, PreparedStatement, declared_type
+from nodedb.session.execution.preparing import PARAMETRIZED
+from nodedb.session.peers.message import (
     BlockState,
     PreparedState,
     SessionState,
     SettingsState,
 )
-from nodedb.gateway.plan_cache import is_dml
-from nodedb.variables.newer_variables import known_everywhere
+from nodedb.session.plans.plan_cache import is_dml
+from nodedb.session.variables.newer_variables import known_everywhere
 from sql.ast import utility as u
 from sql.errors import SqlError
 from sql.parser import parse_statements
@@ -37,7 +37,7 @@ from sql.parser import parse_statements
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from nodedb.context.context import SessionContext
+    from nodedb.session.context.context import SessionContext
     from sql.ast.query import DmlStatement
     from sql.ast.utility import Statement
     from sql.parser.rules import Rules

@@ -30,17 +30,17 @@ from typing import Final, cast
 
 import lmdb
 
-from nodedb.errors import StorageError
+from nodedb.runtime.errors import StorageError
 from nodedb.storage.disk_jobs import DiskJobs, blocking
 from nodedb.storage.engine import DISK_RESERVE_BYTES_DEFAULT, TRIM_ROWS
-from nodedb.storage.engine_room import EngineRoom, Room
+from nodedb.storage.free_space import EngineRoom, Room
 from nodedb.storage.lmdb_databases import META, PIECES, LmdbDatabases
 from nodedb.storage.lmdb_environment import LmdbEnvironment, translated
 from nodedb.storage.lmdb_generations import Generations
 from nodedb.storage.lmdb_rewrite import RecordingTransaction, Rewrite, discard
 from nodedb.storage.lmdb_snapshot import LmdbSnapshot, SpaceHandle
 from nodedb.storage.lmdb_space import LmdbSpace
-from nodedb.storage.value_pieces import Pieces, piece_bytes_max
+from nodedb.storage.value_chunks import Pieces, piece_bytes_max
 from nodedb.storage.writeback import Writeback
 
 MAP_BYTES_DEFAULT: Final = 1 << 40

@@ -7,7 +7,13 @@ from typing import Final
 
 import lmdb
 
-from nodedb.errors import MapFull, StorageError, StorageFull, StoreCorrupted, TooManySnapshots
+from nodedb.runtime.errors import (
+    MapFull,
+    StorageError,
+    StorageFull,
+    StoreCorrupted,
+    TooManySnapshots,
+)
 from nodedb.storage.data_file import DataFile, allocate_lock_file, settle_file
 from nodedb.storage.log_file import sync_directory
 from nodedb.storage.short_file import require_uncut

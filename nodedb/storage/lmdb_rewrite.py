@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import lmdb
 
-from nodedb.errors import StorageError
+from nodedb.runtime.errors import StorageError
 from nodedb.storage.data_file import FILE_NAME
 from nodedb.storage.lmdb_environment import LmdbEnvironment
 from nodedb.storage.log_file import sync_directory

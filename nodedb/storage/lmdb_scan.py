@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from nodedb.storage.engine import KeyValue, cut_values
 from nodedb.storage.long_keys import iterate
-from nodedb.storage.value_pieces import PieceReader
+from nodedb.storage.value_chunks import PieceReader
 
 _SCAN_STEP_FIRST: Final = 4
 _SCAN_STEP_FACTOR: Final = 4

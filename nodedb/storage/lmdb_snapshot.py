@@ -5,10 +5,10 @@ from typing import Any, Final, NamedTuple, Protocol
 
 import lmdb
 
-from nodedb.errors import StorageError
+from nodedb.runtime.errors import StorageError
 from nodedb.storage.engine import KeyValue, chunked
 from nodedb.storage.lmdb_scan import scan_cursor, take_cursor
-from nodedb.storage.value_pieces import PieceReader
+from nodedb.storage.value_chunks import PieceReader
 
 _CHUNK_ROWS: Final = 256
 

@@ -9,11 +9,11 @@ from typing import Any, Protocol
 
 import lmdb
 
-from nodedb.errors import StorageError
+from nodedb.runtime.errors import StorageError
 from nodedb.storage.engine import KeyValue
 from nodedb.storage.lmdb_scan import scan_cursor, scan_cursor_keys, scan_cursor_values
 from nodedb.storage.long_keys import KEY_BYTES_MAX, split_value, stored_key, stored_value
-from nodedb.storage.value_pieces import Pieces
+from nodedb.storage.value_chunks import Pieces
 
 
 class SpaceOwner(Protocol):

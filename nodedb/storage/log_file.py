@@ -14,7 +14,7 @@ import mmap
 import os
 from typing import Final, Protocol
 
-from nodedb.descriptors import open_kept
+from nodedb.runtime.file_descriptors import open_kept
 from nodedb.storage.disk_jobs import blocking
 from nodedb.storage.wal_format import BLOCK_BYTES
 

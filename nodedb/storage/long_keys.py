@@ -17,7 +17,7 @@ from operator import itemgetter
 from typing import Any, Final
 
 from nodedb.storage.engine import KeyValue
-from nodedb.storage.value_pieces import PieceReader
+from nodedb.storage.value_chunks import PieceReader
 
 _HASH_BYTES: Final = 16
 STORED_BYTES_MAX: Final = 511

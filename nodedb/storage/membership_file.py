@@ -24,7 +24,7 @@ from typing import Final, Protocol, TypeVar
 import msgspec
 
 from cluster.membership.catalog import Identity, RoutingSnapshot, SavedMembership, Topology
-from nodedb.errors import StorageError, StoreMismatch
+from nodedb.runtime.errors import StorageError, StoreMismatch
 from nodedb.storage.log_file import sync_directory
 from nodedb.storage.store import StoreDirectory
 

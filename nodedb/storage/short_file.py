@@ -12,7 +12,7 @@ from typing import Final
 
 import lmdb
 
-from nodedb.errors import StoreCorrupted
+from nodedb.runtime.errors import StoreCorrupted
 
 _READ_THROUGH: Final = """
 import lmdb, os, sys

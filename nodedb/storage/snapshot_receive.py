@@ -32,7 +32,7 @@ from zlib import crc32
 
 import msgspec
 
-from nodedb.errors import StorageFull
+from nodedb.runtime.errors import StorageFull
 from nodedb.storage.engine import DISK_RESERVE_BYTES_DEFAULT
 from nodedb.storage.log_file import LogDirectory, LogFile
 from nodedb.storage.snapshot_format import (

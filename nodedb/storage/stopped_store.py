@@ -14,7 +14,7 @@ from typing import NoReturn
 
 import lmdb
 
-from nodedb.errors import StorageError, StoreCorrupted, StoreLocked, StoreMismatch
+from nodedb.runtime.errors import StorageError, StoreCorrupted, StoreLocked, StoreMismatch
 from nodedb.storage.data_file import is_torn
 from nodedb.storage.disk_jobs import DiskJobs
 from nodedb.storage.engine import TRIM_ROWS, KeyValue, cut_values

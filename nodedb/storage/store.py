@@ -25,7 +25,7 @@ from typing import Final
 
 import msgspec
 
-from nodedb.errors import StorageError, StoreLocked, StoreMismatch, StoreTooNew
+from nodedb.runtime.errors import StorageError, StoreLocked, StoreMismatch, StoreTooNew
 from nodedb.storage.log_file import RealLogDirectory, sync_directory
 
 STORE_FORMAT_VERSION: Final = 4

@@ -26,7 +26,7 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import Final, NamedTuple, Protocol
 
-from nodedb.errors import LogCorrupted, StorageError, StorageFull
+from nodedb.runtime.errors import LogCorrupted, StorageError, StorageFull
 from nodedb.storage.disk_jobs import DiskJobs
 from nodedb.storage.log_file import LogDirectory, LogFile
 from nodedb.storage.wal_format import (

@@ -21,7 +21,7 @@ import re
 from collections.abc import Callable
 from typing import Final
 
-from nodedb.errors import LogCorrupted, StorageError, StorageFull, StoreTooNew
+from nodedb.runtime.errors import LogCorrupted, StorageError, StorageFull, StoreTooNew
 from nodedb.storage.log_file import LogDirectory, LogFile
 from nodedb.storage.wal_format import (
     BATCH_HEADER_BYTES,

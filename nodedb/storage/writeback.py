@@ -10,7 +10,7 @@ import os
 from threading import Event
 from typing import Final
 
-from nodedb.clock import SystemClock
+from nodedb.runtime.clock import SystemClock
 
 PIECE_COUNT: Final = 32
 _START_WRITING: Final = 2

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING
 from cluster.ids import METADATA_GROUP
 from cluster.metadata.command import CatalogCommand, Setting, encode_command
 from cluster.metadata.settings import ROWS_APPEARED
-from nodedb.kv.effects import FinishPrepared
+from nodedb.kv.log_commands import FinishPrepared
 from nodedb.txn.prepared_rows import RETRY_SECONDS, drop, name_of, prepare, propose
 from nodedb.txn.timestamps import leader_has_changed
 from sql.errors import DiskFull, SerializationFailure, StatementCompletionUnknown

@@ -9,7 +9,7 @@ from cluster.metadata.command import CatalogChangeWithRows, CatalogCommand, Comm
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from nodedb.txn.part import Part
+    from nodedb.txn.participants import Part
     from nodedb.txn.router import Router
     from nodedb.txn.transaction import Transaction
 

@@ -19,12 +19,12 @@ from nodedb.kv import request as r
 from nodedb.kv.journal_requests import JournalPage, ReadJournal
 from nodedb.kv.vshard_fences import TABLE_KEYS
 from nodedb.txn.distributed import REQUEST_SECONDS, Level
-from nodedb.txn.part import Part
+from nodedb.txn.participants import Part
 from nodedb.txn.relocation import IN_USE
 from sql.errors import SerializationFailure, SqlError
 
 if TYPE_CHECKING:
-    from nodedb.kv.effects import Write
+    from nodedb.kv.log_commands import Write
     from nodedb.txn.relocation import VshardMove
     from nodedb.txn.router import Router
 

@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING, Final, Protocol, assert_never
 
 import msgspec
 
-from nodedb.kv.lock_waits import deadlock_error
-from nodedb.lives.calls import in_background
+from nodedb.kv.locks.waits import deadlock_error
 from nodedb.txn.distributed import gather
+from nodedb.txn.liveness.calls import in_background
 from nodedb.txn.wait_graph import ReportedTransaction, WaitGraph, WaitReport, reported_line
 from nodedb.txn.waiting import QueueDeadlock
 from sql.errors import DeadlockDetected
@@ -25,8 +25,8 @@ from sql.errors import DeadlockDetected
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
 
-    from nodedb.kv.lock_grants import LockGrants
-    from nodedb.kv.locks import LockRequest, LockTable
+    from nodedb.kv.leader.lock_grants import LockGrants
+    from nodedb.kv.locks.table import LockRequest, LockTable
     from nodedb.txn.transaction import Transaction
     from nodedb.txn.waiting import LockWaits
 

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
     from nodedb.txn.distributed import Coordinator
     from nodedb.txn.ordered_changes import OrderedChanges
-    from nodedb.txn.part import Part
+    from nodedb.txn.participants import Part
     from nodedb.txn.running import RunningTransactions
 
 

@@ -10,13 +10,14 @@ are counted: all that were written, locked, or, under SERIALIZABLE, read (PROTOC
   prepare; the log of the primary group has the decision, and the client is answered. The others are
   told afterwards, and the decision is forgotten when all have confirmed it.
 
-Where every process coordinates, ``nodedb.txn.short_commit`` does the last two in fewer steps.
+Where every process coordinates, ``nodedb.txn.last_agent_commit`` does the last two in fewer steps.
 A long transaction is always prepared, after its writes were staged piece by piece (rule 78).
 
 The coordinator may be lost at any point: the groups find out among themselves
-(``nodedb.kv.leaseholder``). Requests are repeated until they are answered or ``COMMIT_SECONDS`` are
-over; then nobody knows (40003). Whoever owns the transactions tells the groups of ``locked_groups``
-about once a second that they live (``nodedb.kv.request.Touch``): who is silent loses his locks.
+(``nodedb.kv.leader.leaseholder``). Requests are repeated until they are answered or
+``COMMIT_SECONDS`` are over; then nobody knows (40003). Whoever owns the transactions tells the
+groups of ``locked_groups`` about once a second that they live (``nodedb.kv.request.Touch``): who is
+silent loses his locks.
 """
 
 from __future__ import annotations
@@ -28,12 +29,14 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from msgspec.structs import replace
 
-from nodedb.errors import LeaderChanged
 from nodedb.kv import request as r
 from nodedb.kv.keys import widen_spans
-from nodedb.kv.locks import ROW_UPDATE
+from nodedb.kv.locks.table import ROW_UPDATE
 from nodedb.kv.ranged_dict import RangedDict, tables_in
 from nodedb.kv.recent_writes import Range, ReadSet
+from nodedb.runtime.errors import LeaderChanged
+from nodedb.runtime.waiter import Runner, Waiter
+from nodedb.txn.last_agent_commit import RENEWALS_MAX, ShortCommit
 from nodedb.txn.leader_requests import (
     COMMIT_SECONDS,
     PAUSE_SECONDS_MAX,
@@ -42,9 +45,7 @@ from nodedb.txn.leader_requests import (
     LeaderRequests,
 )
 from nodedb.txn.refusals import conflict, outcome_unknown, refusal_error
-from nodedb.txn.short_commit import RENEWALS_MAX, ShortCommit
 from nodedb.txn.sliced_sort import RUN_KEYS, in_sorted_pieces
-from nodedb.waiter import Runner, Waiter
 from sql.errors import (
     CannotConnectNow,
     SerializationFailure,
@@ -55,8 +56,8 @@ from sql.errors import (
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Iterable, Iterator, Sequence
 
-    from nodedb.kv.effects import Write
-    from nodedb.tracing import TraceSpan
+    from nodedb.kv.log_commands import Write
+    from nodedb.runtime.tracing import TraceSpan
 
 __all__ = [
     "COMMIT_SECONDS",
@@ -107,7 +108,7 @@ class DistributedTransaction:
     """One transaction. ``snapshot`` is what its present statement reads at."""
 
     is_gateway = False
-    """Another node coordinates, and has named this one (``nodedb.txn.gateway_transactions``)."""
+    """Another node coordinates, and has named this one (``txn.before_v9.gateway_transactions``)."""
     life = 0
     """Of its process when it began, where every process coordinates."""
     open_until = 0

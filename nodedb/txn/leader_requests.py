@@ -8,16 +8,16 @@ from typing import TYPE_CHECKING, Any, Final
 
 from cluster.ids import METADATA_GROUP
 from nodedb.kv import request as r
+from nodedb.runtime.waiter import Runner, Waiter
 from nodedb.txn.refusals import outcome_unknown, unreachable
-from nodedb.waiter import Runner, Waiter
 from sql.errors import CannotConnectNow
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine
 
+    from nodedb.kv.leader.served_group import NewestTimestamp
     from nodedb.kv.request import OnAnswer
-    from nodedb.kv.served_group import NewestTimestamp
-    from nodedb.schedule import Schedule
+    from nodedb.runtime.schedule import Schedule
 
 REQUEST_SECONDS: Final = 10.0
 """How long a statement looks for the leader of a group."""

@@ -15,8 +15,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection
 
     from nodedb.kv.group import DataGroup
-    from nodedb.kv.local_leader import LocalLeader
-    from nodedb.kv.served_group import NewestTimestamp
+    from nodedb.kv.leader.local_leader import LocalLeader
+    from nodedb.kv.leader.served_group import NewestTimestamp
     from nodedb.txn.routing import Routing
 
 

@@ -20,7 +20,9 @@ from cluster.metadata.command import (
     CatalogCommand,
     encode_command,
 )
-from nodedb.kv.effects import (
+from nodedb.kv.group import APPLY_SLICE_ROWS
+from nodedb.kv.keys import PREFIX, widen_spans
+from nodedb.kv.log_commands import (
     ClearStorage,
     Completed,
     Completing,
@@ -33,8 +35,6 @@ from nodedb.kv.effects import (
     encode_slice,
     long_writes,
 )
-from nodedb.kv.group import APPLY_SLICE_ROWS
-from nodedb.kv.keys import PREFIX, widen_spans
 from nodedb.txn import staging
 from nodedb.txn.catalog_commit import commit_with_catalog
 from nodedb.txn.large_buffer import KeyBatch, used_up
@@ -51,9 +51,9 @@ from sql.errors import DiskFull
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from nodedb.runtime.waiter import Waiter
     from nodedb.txn.running import RunningTransactions
     from nodedb.txn.transaction import Transaction
-    from nodedb.waiter import Waiter
 
 LONG_ROWS: Final = 4 * APPLY_SLICE_ROWS
 """A transaction of more writes is encoded and applied in slices."""

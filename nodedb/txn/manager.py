@@ -1,9 +1,9 @@
 """Statements and commits of a node's transactions: all that a session knows of where rows are.
 
-A statement gets a ``nodedb.txn.store.StatementStore``. COMMIT makes entries of the write buffer,
-and lets go of the locks when they are applied. While one log has all rows it orders the commits
-(``nodedb.txn.log_commit``); with more groups keys are routed (``nodedb.txn.router``), and commits
-are ordered by their timestamps (``nodedb.txn.routed_commit``).
+A statement gets a ``nodedb.txn.rows.store.StatementStore``. COMMIT makes entries of the write
+buffer, and lets go of the locks when they are applied. While one log has all rows it orders the
+commits (``nodedb.txn.log_commit``); with more groups keys are routed (``nodedb.txn.router``), and
+commits are ordered by their timestamps (``nodedb.txn.routed_commit``).
 """
 
 from __future__ import annotations
@@ -11,22 +11,23 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from cluster.ids import FIRST_DATA_GROUP
-from nodedb.kv.closing import is_settled
 from nodedb.kv.disposal import FREED_AT_ONCE, emptying
+from nodedb.kv.leader.closed_timestamps import is_settled
 from nodedb.kv.recall import recall
 from nodedb.kv.recent_writes import ReadSet
 from nodedb.storage.key_codec import prefix_end
-from nodedb.txn import log_commit, requests, routed_commit
-from nodedb.txn.deferred import count_holders, defer_keys, waiting_check
+from nodedb.txn import log_commit, routed_commit
+from nodedb.txn.before_v9 import requests
 from nodedb.txn.large_buffer import PAYLOAD
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.numbering import TransactionNumbers
 from nodedb.txn.prepared_rows import drop_left_over
-from nodedb.txn.routed_keys import RoutedKeys
-from nodedb.txn.row_versions import stamp_rows
+from nodedb.txn.rows.deferred import count_holders, defer_keys, waiting_check
+from nodedb.txn.rows.routed_keys import RoutedKeys
+from nodedb.txn.rows.row_versions import stamp_rows
+from nodedb.txn.rows.store import StatementStore
 from nodedb.txn.running import RELEASED_AT_ONCE, RunningTransactions
 from nodedb.txn.staging import unstage_left_over
-from nodedb.txn.store import StatementStore
 from nodedb.txn.timestamps import leader_has_changed
 from nodedb.txn.transaction import COMMAND_STEP, Mark, Transaction
 from sql.errors import FeatureNotSupported, StatementCompletionUnknown
@@ -34,11 +35,11 @@ from sql.errors import FeatureNotSupported, StatementCompletionUnknown
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable
 
-    from nodedb.txn.part import Part
+    from nodedb.runtime.waiter import Interrupts, Waiter
+    from nodedb.txn.participants import Part
     from nodedb.txn.relocation_status import RelocationStatus
     from nodedb.txn.router import Router
     from nodedb.txn.table_codec import TableCodec, Values
-    from nodedb.waiter import Interrupts, Waiter
 
 SETTLE_SECONDS: Final = 0.001
 RUNS_FREED_AT_ONCE: Final = 8

@@ -18,8 +18,8 @@ from __future__ import annotations
 from collections import OrderedDict, deque
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from nodedb.errors import SurelyNotCommitted
 from nodedb.kv.keys import PREFIX, TIMESTAMP_MAX
+from nodedb.runtime.errors import SurelyNotCommitted
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

@@ -14,7 +14,7 @@ from sql.errors import FeatureNotSupported, InvalidParameterValue
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from nodedb.clock import Clock
+    from nodedb.runtime.clock import Clock
     from nodedb.txn.transaction import Transaction
 
 ENDED_MAX: Final = 100_000

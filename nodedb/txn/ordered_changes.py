@@ -15,22 +15,22 @@ from msgspec.structs import replace
 
 from cluster.ids import METADATA_GROUP
 from cluster.metadata.command import CatalogChangeAt, ForgetDecisions
-from nodedb.book.message import CATALOG_COMMIT, COMMIT_MODE
-from nodedb.book.questions import propose_by_leader
-from nodedb.errors import LeaderChanged
-from nodedb.lives.calls import started
+from nodedb.runtime.errors import LeaderChanged
+from nodedb.txn.global_locks.ddl_requests import propose_by_leader
+from nodedb.txn.global_locks.message import CATALOG_COMMIT, COMMIT_MODE
+from nodedb.txn.liveness.calls import started
 from sql.errors import DiskFull, SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from cluster.metadata.state import ClusterState
-    from nodedb.lives.process import Lives
+    from nodedb.runtime.waiter import Interrupts
     from nodedb.txn.distributed import Coordinator
-    from nodedb.txn.part import Part
+    from nodedb.txn.liveness.process import Lives
+    from nodedb.txn.participants import Part
     from nodedb.txn.running import RunningTransactions
     from nodedb.txn.transaction import Transaction
-    from nodedb.waiter import Interrupts
 
 DECISION_SECONDS: Final = 10.0
 FINISHED_MAX: Final = 16

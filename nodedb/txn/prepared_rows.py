@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from nodedb.kv.effects import (
+from nodedb.kv.log_commands import (
     ClearStorage,
     Completed,
     FinishPrepared,
@@ -25,8 +25,8 @@ from nodedb.kv.effects import (
     encode_effects,
     encode_long,
 )
+from nodedb.runtime.waiter import Runner
 from nodedb.txn.timestamps import leader_has_changed
-from nodedb.waiter import Runner
 from sql.errors import DiskFull, SerializationFailure, SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from cluster.ids import METADATA_GROUP
-from nodedb.errors import LeaderChanged, SurelyNotCommitted
 from nodedb.kv import request as r
+from nodedb.runtime.errors import LeaderChanged, SurelyNotCommitted
 from sql.errors import (
     CannotConnectNow,
     ConfigurationLimitExceeded,

@@ -13,8 +13,8 @@ cluster version 9 it goes like this:
   (``cluster.metadata.command.MoveVshards``).
 
 From cluster version 7 on the notes are those of the old group's leader, and both groups have the
-fence in their logs before the cut (``nodedb.kv.moving_group``): that also stops writers whom the
-coordinator does not know of. Below it the coordinator notes what its own transactions write.
+fence in their logs before the cut (``nodedb.kv.leader.moving_group``): that also stops writers whom
+the coordinator does not know of. Below it the coordinator notes what its own transactions write.
 
 So whatever dies, and whenever, the rows are all here or all there. Timestamps below the cut are
 read where the rows were then (``nodedb.txn.routing``), for as long as their versions are kept.
@@ -40,21 +40,21 @@ from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID
 from nodedb.kv.move_requests import PinVshards
 from nodedb.kv.ranged_dict import get_all
 from nodedb.kv.vshard_fences import TABLE_KEYS
+from nodedb.runtime.waiter import Interrupts, Waiter
 from nodedb.txn.distributed import REQUEST_SECONDS, Coordinator, Level, gather, refusal_error
 from nodedb.txn.large_buffer import VSHARD
-from nodedb.txn.part import TAKEN_AT_ONCE, Part
+from nodedb.txn.participants import TAKEN_AT_ONCE, Part
 from nodedb.txn.relocation_status import RelocationStatus
 from nodedb.txn.timestamps import leader_has_changed
-from nodedb.waiter import Interrupts, Waiter
 from sql.errors import SerializationFailure, SqlError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 
-    from nodedb.kv.effects import Write
     from nodedb.kv.fault_points import OperationStep
+    from nodedb.kv.log_commands import Write
+    from nodedb.txn.before_v9.gateway_transactions import GatewayTransactions
     from nodedb.txn.decisions import Decisions
-    from nodedb.txn.gateway_transactions import GatewayTransactions
     from nodedb.txn.local_groups import LocalGroups
     from nodedb.txn.routing import Routing
     from nodedb.txn.running import RunningTransactions

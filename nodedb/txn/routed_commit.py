@@ -4,7 +4,7 @@ Where the metadata leader leads all groups of a transaction, that is validated, 
 proposed in one step: an entry for each group that it writes. That must be one group, or groups that
 have no other voter: then one batch of the log commits all entries or none.
 
-Every other commit goes by requests to the leaders (``nodedb.txn.short_commit``,
+Every other commit goes by requests to the leaders (``nodedb.txn.last_agent_commit``,
 ``nodedb.txn.distributed``).
 """
 
@@ -13,33 +13,33 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from nodedb.kv.effects import (
+from nodedb.kv.group import APPLY_SLICE_ROWS
+from nodedb.kv.keys import PREFIX
+from nodedb.kv.log_commands import (
     RowWrites,
     Write,
     encode_effects,
 )
-from nodedb.kv.group import APPLY_SLICE_ROWS
-from nodedb.kv.keys import PREFIX
 from nodedb.kv.vshard_fences import written_vshards
-from nodedb.memory import STEP_BYTES
-from nodedb.txn import requests
+from nodedb.runtime.memory import STEP_BYTES
+from nodedb.runtime.waiter import Runner, Waiter
+from nodedb.txn.before_v9 import requests
 from nodedb.txn.change_commit import commit_change
 from nodedb.txn.large_buffer import LargeBuffer
+from nodedb.txn.last_agent_commit import ShortCommit
 from nodedb.txn.leader_requests import FRESH_SECONDS
 from nodedb.txn.prepared_rows import LONG_BYTES
 from nodedb.txn.refusals import outcome_unknown
-from nodedb.txn.short_commit import ShortCommit
 from nodedb.txn.timestamps import leader_has_changed
-from nodedb.waiter import Runner, Waiter
 from sql.errors import StatementCompletionUnknown
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from nodedb.kv.local_leader import LocalLeader
+    from nodedb.kv.leader.local_leader import LocalLeader
     from nodedb.kv.request import Presumed
-    from nodedb.txn.part import Part
-    from nodedb.txn.presumed_keys import PresumedKeys
+    from nodedb.txn.participants import Part
+    from nodedb.txn.preconditions import PresumedKeys
     from nodedb.txn.router import Router
     from nodedb.txn.transaction import Transaction
 

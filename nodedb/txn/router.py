@@ -3,9 +3,9 @@
 With lives every process coordinates its own clients' transactions. Snapshots, names and row ids are
 then those of ``nodedb.txn.timestamp_batches``, and a row is locked at its group's leader alone.
 
-Below cluster version 9 the metadata leader coordinates (``nodedb.member.leadership``), and takes a
-row's lock in its own table first. Other nodes run only queries and single statements on rows, as
-gateway transactions (``nodedb.txn.gateway_transactions``).
+Below cluster version 9 the metadata leader coordinates (``nodedb.server.member.leadership``), and
+takes a row's lock in its own table first. Other nodes run only queries and single statements on
+rows, as gateway transactions (``nodedb.txn.before_v9.gateway_transactions``).
 """
 
 from __future__ import annotations
@@ -15,19 +15,19 @@ from typing import TYPE_CHECKING, Final
 from cluster.ids import FIRST_DATA_GROUP
 from cluster.metadata.oracle import pack_timestamp
 from nodedb.kv import request as r
-from nodedb.kv.locks import ROW_UPDATE, rows_in
+from nodedb.kv.locks.table import ROW_UPDATE, rows_in
+from nodedb.runtime.waiter import Interrupts
+from nodedb.txn.before_v9.gateway_transactions import GatewayTransactions
 from nodedb.txn.decisions import Decisions
 from nodedb.txn.distributed import Coordinator, Level
-from nodedb.txn.gateway_transactions import GatewayTransactions
 from nodedb.txn.key_changes import KeyChanges
 from nodedb.txn.leader_requests import PAUSE_SECONDS_MIN, REQUEST_SECONDS
 from nodedb.txn.local_groups import LocalGroups, NotAtHand
-from nodedb.txn.part import Part, interruptible
+from nodedb.txn.participants import Part, interruptible
 from nodedb.txn.refusals import unreachable
 from nodedb.txn.relocation import Relocation
 from nodedb.txn.timestamps import leader_has_changed
 from nodedb.txn.transaction import Transaction
-from nodedb.waiter import Interrupts
 from sql.errors import DiskFull, SerializationFailure
 
 if TYPE_CHECKING:

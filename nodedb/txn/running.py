@@ -19,7 +19,10 @@ from cluster.metadata.command import (
     encode_command,
 )
 from nodedb.kv.disposal import Disposal
-from nodedb.kv.effects import (
+from nodedb.kv.keys import TIMESTAMP_MAX
+from nodedb.kv.leader.served_group import wake
+from nodedb.kv.locks.table import LockTable
+from nodedb.kv.log_commands import (
     CollectGarbage,
     Completing,
     FinishPrepared,
@@ -27,11 +30,9 @@ from nodedb.kv.effects import (
     RowWrites,
     encode_effects,
 )
-from nodedb.kv.keys import TIMESTAMP_MAX
-from nodedb.kv.locks import LockTable
 from nodedb.kv.recent_writes import RecentWrites
-from nodedb.kv.served_group import wake
-from nodedb.memory import TRANSACTION_BYTES_MAX, UNLIMITED, NodeMemory
+from nodedb.runtime.memory import TRANSACTION_BYTES_MAX, UNLIMITED, NodeMemory
+from nodedb.runtime.waiter import Interrupts, Waiter
 from nodedb.txn.checks import ALL_CHECKS, Checks
 from nodedb.txn.exported import ExportedSnapshots
 from nodedb.txn.moves import Moves
@@ -41,16 +42,15 @@ from nodedb.txn.transaction import Transaction
 from nodedb.txn.violations import reads_have_changed
 from nodedb.txn.waiting import LockWaits
 from nodedb.txn.written_rows import WrittenRows
-from nodedb.waiter import Interrupts, Waiter
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterable
 
     from cluster.metadata.oracle import TimestampOracle
-    from nodedb.clock import Clock
     from nodedb.kv.group import DataGroup
-    from nodedb.kv.replicator import Replicator
-    from nodedb.schedule import Schedule
+    from nodedb.kv.replication.replicator import Replicator
+    from nodedb.runtime.clock import Clock
+    from nodedb.runtime.schedule import Schedule
     from sql.catalog.descriptor import Table
 
 SNAPSHOT_AGE_SECONDS_MAX_DEFAULT: Final = 3600.0

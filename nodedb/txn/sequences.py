@@ -19,16 +19,16 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 import msgspec
 
-from nodedb.errors import LeaderChanged
-from nodedb.kv.effects import RowWrites, encode_effects
 from nodedb.kv.keys import SEQUENCE_STORAGE_ID, index_prefix, vshard_of
+from nodedb.kv.log_commands import RowWrites, encode_effects
+from nodedb.runtime.errors import LeaderChanged
+from nodedb.runtime.waiter import Waiter
 from nodedb.storage.key_codec import prefix_end
-from nodedb.waiter import Waiter
 from sql.errors import NumericValueOutOfRange, SequenceGeneratorLimitExceeded, SqlError
 
 if TYPE_CHECKING:
+    from nodedb.runtime.waiter import Interrupts
     from nodedb.txn.manager import TransactionManager
-    from nodedb.waiter import Interrupts
     from sql.catalog.descriptor import Sequence
 
 PREALLOCATED: Final = 32
@@ -74,7 +74,7 @@ class _Running:
 
 
 class SequenceHome(Protocol):
-    """The way to the process that has the running values (``nodedb.member.sequence_calls``)."""
+    """The way to the process that has the running values (``server.member.sequence_calls``)."""
 
     async def draw(
         self, sequence: Sequence, wanted: int, interrupts: Interrupts

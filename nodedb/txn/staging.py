@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from nodedb.runtime.waiter import Runner
 from nodedb.txn.prepared_rows import drop, note_dropped
-from nodedb.waiter import Runner
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

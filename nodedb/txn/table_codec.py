@@ -9,9 +9,9 @@ key's values
 
 A unique entry with a NULL in its key (and NULLs distinct) takes the second form, for it conflicts
 with nothing. So do the entries of a deferrable unique constraint, which two rows may share until it
-is checked (``nodedb.txn.deferred``). Unique entries are distributed by their own key, as are those
-of a deferrable constraint; the others live with their row. Those of
-inverted indexes: ``nodedb.txn.token_entries``.
+is checked (``nodedb.txn.rows.deferred``). Unique entries are distributed by their own key, as are
+those of a deferrable constraint; the others live with their row. Those of inverted indexes:
+``nodedb.txn.token_entries``.
 """
 
 from __future__ import annotations
@@ -173,8 +173,9 @@ class IndexCodec:
     def __init__(self, table: Table, index: Index) -> None:
         self.index = index
         self.index_id = index.index_id
-        # While an index is being built (``nodedb.schema_change``): the first state of the two takes
-        # no new entries, and in both a unique entry may be missing, or be that of another row.
+        # While an index is being built (``nodedb.derived.index_build``): the first state of the two
+        # takes no new entries, and in both a unique entry may be missing, or be that of another
+        # row.
         self.is_filled = index.state != "delete_only"
         self.is_public = index.state in ("public", "invisible")
         self.is_unique = index.unique and not index.deferrable

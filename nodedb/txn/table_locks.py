@@ -1,7 +1,7 @@
 """Taking locks other than rows': of tables, of the catalog, and advisory ones.
 
 With one coordinator all are in its lock table. Where every process coordinates only weak table
-locks are, up to ROW EXCLUSIVE; the others are asked of the book (``nodedb.book``).
+locks are, up to ROW EXCLUSIVE; the others are asked of the book (``nodedb.txn.global_locks``).
 """
 
 from __future__ import annotations
@@ -10,26 +10,26 @@ from enum import Enum
 from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar
 
-from nodedb.book.questions import CatalogQuestion, ask_everybody
-from nodedb.errors import LeaderChanged
-from nodedb.kv.locks import ROW_EXCLUSIVE
-from nodedb.lives.calls import in_background, started
+from nodedb.kv.locks.table import ROW_EXCLUSIVE
+from nodedb.runtime.errors import LeaderChanged
+from nodedb.txn.global_locks.ddl_requests import CatalogQuestion, ask_everybody
+from nodedb.txn.liveness.calls import in_background, started
 from nodedb.txn.waiting import QueueDeadlock
 from sql.errors import LockNotAvailable
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from nodedb.book.client import BookClient, Booked
-    from nodedb.book.keeper import BookKeeper
-    from nodedb.book.message import BookResource, Verdict
-    from nodedb.clock import Clock
-    from nodedb.kv.locks import LockOwner, LockTable
-    from nodedb.lives.process import Lives
-    from nodedb.schedule import Schedule, Timer
+    from nodedb.kv.locks.table import LockOwner, LockTable
+    from nodedb.runtime.clock import Clock
+    from nodedb.runtime.schedule import Schedule, Timer
+    from nodedb.runtime.waiter import Interrupts
+    from nodedb.txn.global_locks.client import BookClient, Booked
+    from nodedb.txn.global_locks.message import BookResource, Verdict
+    from nodedb.txn.global_locks.server import BookKeeper
+    from nodedb.txn.liveness.process import Lives
     from nodedb.txn.transaction import Transaction
     from nodedb.txn.waiting import LockWaits
-    from nodedb.waiter import Interrupts
 
 _Answer = TypeVar("_Answer")
 LAST_TRY_MS: Final = 500

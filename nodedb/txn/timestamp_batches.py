@@ -14,13 +14,13 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from nodedb.kv import request as r
-from nodedb.waiter import Waiter
+from nodedb.runtime.waiter import Waiter
 
 if TYPE_CHECKING:
     from collections.abc import Generator
 
     from nodedb.kv.request import OnAnswer
-    from nodedb.schedule import Schedule, Timer
+    from nodedb.runtime.schedule import Schedule, Timer
     from nodedb.txn.leader_requests import LeaderRequests
 
 NAME_COUNT: Final = 8192

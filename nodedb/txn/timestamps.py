@@ -20,18 +20,18 @@ from typing import TYPE_CHECKING, Final
 from cluster.ids import METADATA_GROUP
 from cluster.metadata.command import TimestampWindow, encode_command
 from cluster.metadata.oracle import COUNTER_BITS, physical_ms
-from nodedb.errors import LeaderChanged
+from nodedb.runtime.errors import LeaderChanged
+from nodedb.runtime.waiter import Interrupts, Waiter
 from nodedb.txn.timestamp_gaps import GAP_TIMESTAMPS, TimestampGaps
-from nodedb.waiter import Interrupts, Waiter
 from sql.errors import DiskFull
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from cluster.metadata.oracle import OracleStart, TimestampOracle
-    from nodedb.clock import Clock
-    from nodedb.kv.replicator import Replicator
-    from nodedb.schedule import Schedule
+    from nodedb.kv.replication.replicator import Replicator
+    from nodedb.runtime.clock import Clock
+    from nodedb.runtime.schedule import Schedule
     from sql.errors import SerializationFailure
 
 _LOGGER: Final = logging.getLogger("nodedb.timestamps")
@@ -82,7 +82,7 @@ class LocalTimestamps:
         """Commits that had to wait for the clock."""
 
     def follow(self, clock: Clock) -> None:
-        """Make timestamps by a clock that is not set back (``nodedb.clock.LineClock``)."""
+        """Make timestamps by a clock that is not set back (``nodedb.runtime.clock.LineClock``)."""
         self._clock = clock
 
     @property

@@ -17,21 +17,21 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from sortedcontainers import SortedList  # type: ignore[import-untyped]  # ships no types
 
-from nodedb.memory import STEP_BYTES, UNLIMITED, NodeMemory
+from nodedb.runtime.memory import STEP_BYTES, UNLIMITED, NodeMemory
+from nodedb.runtime.waiter import Interrupts
 from nodedb.txn.large_buffer import COMMAND, OLDER, PAYLOAD, BufferedWrite, KeyBatch, LargeBuffer
 from nodedb.txn.moves import RowMove, note_move
-from nodedb.waiter import Interrupts
 from sql.errors import OutOfMemory, QueryCanceled
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Sequence
 
     from nodedb.kv.completions import CompletionRecord
-    from nodedb.kv.locks import LockRequest
+    from nodedb.kv.locks.table import LockRequest
     from nodedb.kv.recent_writes import Range, ReadSet
     from nodedb.txn.counts import CountKey
-    from nodedb.txn.part import Part
-    from nodedb.txn.presumed_keys import PresumedKeys
+    from nodedb.txn.participants import Part
+    from nodedb.txn.preconditions import PresumedKeys
     from sql.catalog.descriptor import Index
     from sql.catalog.snapshot import CatalogSnapshot
     from sql.errors import UniqueViolation
@@ -217,7 +217,7 @@ class Transaction:
         self.has_chunks = False
         """It has written long values outside their rows."""
         self.stamped = _NO_PREFIXES
-        """Of the tables whose rows it commits with its xid (``nodedb.txn.row_versions``)."""
+        """Of the tables whose rows it commits with its xid (``nodedb.txn.rows.row_versions``)."""
         self.catalog: CatalogSnapshot | None = None
         """The definitions when a transaction with one snapshot took it."""
         self.reads: ReadSet | None = None

@@ -2,7 +2,7 @@
 
 A process reports its transactions and the lines of its lock tables: its own, the book's, those of
 the groups that it leads. Here the lines become ``QueuedLock``s again whose owners are sessions, so
-that ``nodedb.kv.lock_waits`` words them as on one node.
+that ``nodedb.kv.locks.waits`` words them as on one node.
 
 Reports are of different moments: a cycle in them may never have stood. It does if each of its
 sessions was in the same numbered wait in an earlier round already, and had no lock on its way
@@ -16,10 +16,10 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from nodedb.kv.holders import Holder
 from nodedb.kv.keys import PREFIX
-from nodedb.kv.lock_modes import CONFLICTS
-from nodedb.kv.lock_queue import CatalogResource, LockNames, LockOwner, LockRequest, QueuedLock
+from nodedb.kv.leader.holders import Holder
+from nodedb.kv.locks.modes import CONFLICTS
+from nodedb.kv.locks.queue import CatalogResource, LockNames, LockOwner, LockRequest, QueuedLock
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 
 if TYPE_CHECKING:

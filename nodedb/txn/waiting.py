@@ -1,6 +1,6 @@
 """Waiting for a lock: until it is granted, or a timeout, a cancel request or a deadlock ends it.
 
-The queue itself is ``nodedb.kv.locks``. Here are the timers around it: ``lock_timeout``, and
+The queue itself is ``nodedb.kv.locks.table``. Here are the timers around it: ``lock_timeout``, and
 ``log_lock_waits``, which tells of waits longer than ``deadlock_timeout``. (Deadlocks are not looked
 for by that timer, as in PostgreSQL, but at once, or by ``nodedb.txn.deadlocks``.)
 """
@@ -12,19 +12,19 @@ from collections import Counter
 from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol
 
-from nodedb.fibers import send_notices
-from nodedb.kv.lock_waits import context_of, described, key_context
+from nodedb.kv.locks.waits import context_of, described, key_context
+from nodedb.runtime.fibers import send_notices
 from nodedb.txn.wait_graph import WaitGraph, WaitReport, is_row_key
 from sql.errors import DeadlockDetected, LockNotAvailable, SqlError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterable
 
-    from nodedb.clock import Clock
-    from nodedb.kv.locks import LockNames, LockOwner, LockRequest, LockTable
-    from nodedb.schedule import Schedule, Timer
+    from nodedb.kv.locks.table import LockNames, LockOwner, LockRequest, LockTable
+    from nodedb.runtime.clock import Clock
+    from nodedb.runtime.schedule import Schedule, Timer
+    from nodedb.runtime.waiter import Waiter
     from nodedb.txn.transaction import Transaction
-    from nodedb.waiter import Waiter
 
 _LOGGER: Final = logging.getLogger("nodedb.locks")
 

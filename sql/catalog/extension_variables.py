@@ -4,7 +4,7 @@
 Sessions know them whether or not a database has the extension, as if its library were preloaded:
 SET checks a value at once, and no module is imported for that.
 
-Rows are as in ``nodedb.variables.variable_table``: name, kind, default, unit, minimum, maximum,
+Rows are as in ``nodedb.session.variables.variable_table``: name, kind, default, unit, minimum, maximum,
 values, context, category, description.
 """
 

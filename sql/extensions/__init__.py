@@ -33,7 +33,8 @@ To add an extension:
 4. ``@MODULE.function(...)``, ``MODULE.operator(...)``, ``MODULE.operator_classes``; any other DDL
    in ``MODULE.script``. Declarations, stored forms, key bytes and tokens are formats on disk: never
    change what is there.
-5. Tests: a corpus file recorded from PostgreSQL. ``tests/unit/nodedb/ddl/test_extensions.py``
-   creates, moves and drops every extension.
+5. Tests: a corpus file recorded from PostgreSQL.
+   ``tests/unit/nodedb/session/statements/ddl/test_extensions.py`` creates, moves and drops every
+   extension.
 6. Its name in ``docs/sql/search.md``.
 """

@@ -1,6 +1,6 @@
 """file_fdw: foreign tables over files of the node, in COPY's formats or in Parquet.
 
-This half checks options and plans; ``nodedb.foreign.files`` reads.
+This half checks options and plans; ``nodedb.session.foreign.files`` reads.
 
 Source: PostgreSQL docs, "file_fdw".
 """

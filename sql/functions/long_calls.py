@@ -1,10 +1,10 @@
 """Calls that take long: a value may keep one function busy for minutes.
 
 A statement lets others run between batches of rows, never amid a call: functions are plain code.
-Who runs statements (``nodedb.preemption``) may still suspend one there, for a value's computation
-shares nothing with others. Where that cannot be, since what was read a moment ago must still hold,
-the computation is given up with ``TakesLong``, and done elsewhere: such functions are marked here.
-The marks cost nothing when the functions run.
+Who runs statements (``nodedb.runtime.preemption``) may still suspend one there, for a value's
+computation shares nothing with others. Where that cannot be, since what was read a moment ago must
+still hold, the computation is given up with ``TakesLong``, and done elsewhere: such functions are
+marked here. The marks cost nothing when the functions run.
 
 Parsing and planning share nothing either: they work on a text and on a catalog that never changes.
 Who can stand a wait amid them calls them through ``self_contained``.

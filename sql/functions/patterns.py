@@ -14,7 +14,7 @@ from sql.functions.implementation import implements, register
 from sql.functions.prepared import prepares
 from sql.functions.regex_translate import RegexFlags, compile_matcher, compile_regex, parse_flags
 from sql.types.array import ArrayValue
-from sql.types.room import PART_BYTES, gathered
+from sql.types.memory_check import PART_BYTES, gathered
 from sql.types.unicode import lower
 
 _WILDCARD: Final = re.compile(r"[%_\\]")

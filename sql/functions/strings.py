@@ -31,8 +31,8 @@ from sql.types.array import EMPTY_ARRAY, ArrayValue
 from sql.types.base import Datum, SqlType
 from sql.types.catalog import BOOL, BPCHAR, INET
 from sql.types.io import text_output
+from sql.types.memory_check import ask_for_parts
 from sql.types.network import cidr_out
-from sql.types.room import ask_for_parts
 from sql.types.unicode import lower, normalize, upper
 
 register("lower(text)", lower)

@@ -1,7 +1,7 @@
 """Which of PostgreSQL's own tables, views and functions are not everybody's, and whose they are.
 
 Superusers may use all of them, pg_read_all_data read all. Whoever implements a function that is
-listed here need not think of it: ``nodedb.catalog`` and the calls' code ask this list.
+listed here need not think of it: ``sql.access`` and the calls' code ask this list.
 
 Source: PostgreSQL 15's system_functions.sql and system_views.sql, and ``relacl``, ``proacl`` there.
 """

@@ -13,7 +13,7 @@ from typing import Final
 
 from sql.errors import ArraySubscriptError, InvalidTextRepresentation, ProgramLimitExceeded
 from sql.types.base import Datum, SqlType
-from sql.types.room import ask_for_parts
+from sql.types.memory_check import ask_for_parts
 
 DIMENSIONS_MAX: Final = 6
 ELEMENTS_MAX: Final = 134_217_727

@@ -1,4 +1,4 @@
-"""The call into DuckDB, in a file of its own: ``nodedb.preemption`` never interrupts this one.
+"""The call into DuckDB, in a file of its own: ``runtime.preemption`` never interrupts this one.
 
 The library runs signal handlers amid a query. It takes what one raises for Ctrl-C, and must not
 have another statement enter it there.

@@ -25,8 +25,8 @@ from sql.errors import (
 )
 from sql.types.json_place import place_of
 from sql.types.letters import with_non_ascii
+from sql.types.memory_check import ask_for
 from sql.types.numeric import numeric_in, numeric_out
-from sql.types.room import ask_for
 
 JsonTree = Any
 NESTING_MAX: Final = 900

@@ -16,7 +16,7 @@ from typing import Any, Final, NamedTuple
 from sql.errors import InvalidParameterValue, InvalidXmlContent, InvalidXmlDocument
 from sql.types import unicode
 from sql.types.encoding import encoding_named
-from sql.types.room import ask_for_parts
+from sql.types.memory_check import ask_for_parts
 
 _BLANK: Final = r"[ \t\r\n]"
 _VALUE: Final = rf"""{_BLANK}*={_BLANK}*(?:"([^"]*)"|'([^']*)')"""

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 
 import psycopg
 
-from nodedb.console.files import PAGES
+from nodedb.server.console.files import PAGES
 from tests.browser.chromium import DESKTOP, PHONE, Page, chromium
 from tests.browser.visiting import blocked, visit
 from tests.lib.cluster_process import ClusterProcess, running_cluster

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from nodedb.console import files
+from nodedb.server.console import files
 from tests.browser.chromium import CHROMIUM, DESKTOP, PHONE, Page
 from tests.browser.visiting import (
     IS_DRAWN,

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nodedb.console.files import PAGES
+from nodedb.server.console.files import PAGES
 from tests.browser.chromium import CHROMIUM, Page
 from tests.browser.visiting import WIDTHS, blocked, find, go, sign_in, visit, wait_until_well
 from tests.fault.test_full_disk import FLAGS, MIB, fill

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nodedb.storage.engine_room import TAIL_BYTES_MAX
+from nodedb.storage.free_space import TAIL_BYTES_MAX
 from tests.fault.test_full_disk import MIB
 from tests.lib.cluster_process import (
     ClusterProcess,

@@ -10,7 +10,7 @@ import pytest
 
 from tests.cluster.test_relocation import SEED, Transfers, groups, make_accounts, moving
 from tests.lib.cluster_process import ClusterProcess, query, wait_for
-from tests.unit.nodedb.test_small_keys import shares
+from tests.unit.nodedb.txn.test_small_keys import shares
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -3,7 +3,7 @@
 from typing import Any
 
 from nodedb.cli.main import _parser
-from nodedb.config.node_config import field_names
+from nodedb.runtime.config.node_config import field_names
 from tests.manual.page import blocks_of
 
 

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 import yaml
 
-from nodedb.health.alerts import ALERTS
+from nodedb.runtime.health.alerts import ALERTS
 from tools.make_dashboard import dashboard
 from tools.make_metrics import RULES, rules
 

@@ -10,7 +10,7 @@ import pytest
 import yaml
 from cryptography import x509
 
-from nodedb.config import load_config
+from nodedb.runtime.config import load_config
 from tests.deploy.commands import flags_of
 from tests.deploy.conftest import make_secrets
 from tests.deploy.test_docker import compose_command

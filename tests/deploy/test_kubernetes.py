@@ -8,7 +8,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from nodedb.config import load_config
+from nodedb.runtime.config import load_config
 from tests.deploy import kubernetes_model as k8s
 from tests.deploy.commands import flags_of, start_flags
 from tests.e2e.test_health import ask

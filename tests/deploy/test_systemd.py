@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nodedb.config import load_config
-from nodedb.config.node_config import field_names
+from nodedb.runtime.config import load_config
+from nodedb.runtime.config.node_config import field_names
 from tests.deploy.conftest import ROOT
 from tests.lib.cluster_process import http, wait_for
 from tests.lib.node_process import NODEDB, NodeProcess, running

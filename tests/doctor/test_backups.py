@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nodedb.cli.backup_files import BackupReader
-from nodedb.cli.restore_staged import Restore
+from nodedb.cli.backup.files import BackupReader
+from nodedb.cli.backup.restore_staged import Restore
 from tests.doctor.practice import Doctor, causes, shell, url
 from tests.lib.cluster_process import query, wait_for
 from tests.lib.node_process import running

@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
+from nodedb.cli.doctor.checks.maintenance import CHECKED_ALERTS
+from nodedb.cli.doctor.diagnosis import described_checks
 from nodedb.cli.free_ports import free_ports
-from nodedb.doctor.checks.upkeep import CHECKED_ALERTS
-from nodedb.doctor.diagnosis import described_checks
 from tests.doctor.practice import Doctor, causes, run_doctor
 
 HERE = Path(__file__).parent

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nodedb.certificates import create_node
 from nodedb.cli.free_ports import free_ports
+from nodedb.runtime.certificates import create_node
 from tests.doctor.practice import (
     Doctor,
     causes,

@@ -13,20 +13,20 @@ from typing import TYPE_CHECKING, Any
 import psycopg
 import pytest
 
+from nodedb.backup.catalog.saved import decode_saved
 from nodedb.backup.errors import BackupFailed, StoreFailed
 from nodedb.backup.log import changed_rows, writing
 from nodedb.backup.log.archiver import Archiver, slot_name, stop_archiving
 from nodedb.backup.log.as_of import ClusterAsOf
 from nodedb.backup.log.history import catalog_events
+from nodedb.backup.log.maintenance import log_faults, needless_log
 from nodedb.backup.log.moments import restorable
 from nodedb.backup.log.segments import PARTS, read_segment, stored_segments
 from nodedb.backup.log.starts import STARTS
-from nodedb.backup.log.upkeep import log_faults, needless_log
 from nodedb.backup.manifest import moment_of
 from nodedb.backup.pruning import Retention, prune
-from nodedb.catalog.saved import decode_saved
+from nodedb.cli.backup.restore_staged import Restore
 from nodedb.cli.main import main
-from nodedb.cli.restore_staged import Restore
 from nodedb.cli.sql_client import SqlFailed
 from tests.lib.archived import Archived, url_of
 from tests.lib.cluster_process import PATIENT, query, running_cluster, wait_for

@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Any
 import psycopg
 import pytest
 
-from nodedb.cli.backup_files import BackupReader
-from nodedb.cli.restore_staged import Restore
-from nodedb.copy.backup_message import row_ends
+from nodedb.backup.stream import row_ends
+from nodedb.cli.backup.files import BackupReader
+from nodedb.cli.backup.restore_staged import Restore
 from tests.e2e.test_ddl_dump import dump
 from tests.lib.cluster_process import query, running_cluster, wait_for
 from tests.lib.node_process import NODEDB, NodeProcess, run_to_end, running

@@ -14,7 +14,7 @@ from nodedb.backup.keys import make_key_file
 from nodedb.backup.lease import reading
 from nodedb.backup.repository import Repository
 from nodedb.backup.taking import cluster_of, take_backup
-from nodedb.cli.backup import connect
+from nodedb.cli.backup.command import connect
 from tests.e2e.test_backup import url_of
 from tests.lib.cluster_process import ClusterProcess, query, running_cluster, wait_for
 from tests.lib.node_process import NODEDB, NodeProcess, run_to_end, running

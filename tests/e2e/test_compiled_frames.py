@@ -10,7 +10,7 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from nodedb.version import is_compiled
+from nodedb.runtime.version import is_compiled
 from tests.lib.compiled_files import COMPILED
 from tests.lib.node_process import running
 
@@ -57,6 +57,6 @@ def test_compiled_code_neither_calls_nor_is_called_by_sql(tmp_path: Path, groups
                 for statement in STATEMENTS:
                     connection.execute(statement)
         meetings = dict(re.findall(r"^meets (\S+) by (.*)$", node.log(), re.M))
-    fast_path = f"nodedb/session/fast_path_{'routed' if groups else 'rows'}.py"
-    assert {"nodedb/txn/store.py", fast_path} <= meetings.keys()
+    fast_path = f"nodedb/session/fast_path/{'routed' if groups else 'local'}.py"
+    assert {"nodedb/txn/rows/store.py", fast_path} <= meetings.keys()
     assert not {file: calls for file, calls in meetings.items() if file in COMPILED}

@@ -15,9 +15,9 @@ from urllib.parse import urlsplit
 import pytest
 from scramp import ScramClient
 
-from nodedb.console.console import STREAMS_MAX
-from nodedb.console.sections import SECTIONS
-from nodedb.console.sign_in import ATTEMPTS_MAX
+from nodedb.server.console.console import STREAMS_MAX
+from nodedb.server.console.sections import SECTIONS
+from nodedb.server.console.sign_in import ATTEMPTS_MAX
 from tests.lib.cluster_process import wait_for
 from tests.lib.node_process import NodeProcess, running
 

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nodedb.console.client import SHOWN_BYTES_MAX, VALUE_BYTES_MAX
-from nodedb.console.console import SESSIONS_MAX
-from nodedb.console.queries import APPLICATION_NAME, QUERY_ROWS_MAX, STATEMENTS_MAX
+from nodedb.server.console.client import SHOWN_BYTES_MAX, VALUE_BYTES_MAX
+from nodedb.server.console.console import SESSIONS_MAX
+from nodedb.server.console.queries import APPLICATION_NAME, QUERY_ROWS_MAX, STATEMENTS_MAX
 from tests.e2e.test_console import Browser
 from tests.lib.cluster_process import query, wait_for
 

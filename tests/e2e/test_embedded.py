@@ -70,9 +70,11 @@ def test_in_parallel_workers(tmp_path: Path) -> None:
 def test_what_is_not_used_is_not_imported(tmp_path: Path) -> None:
     shown = python(tmp_path, "-c", f"import sys, {PLUGIN}; print(*sys.modules)").split()
     assert {name for name in shown if name.startswith(("nodedb", "sql"))} == {"nodedb", PLUGIN}
-    shown = python(tmp_path, "-c", "import sys, nodedb.node; print(*sys.modules)").split()
+    shown = python(
+        tmp_path, "-c", "import sys, nodedb.server.node.node; print(*sys.modules)"
+    ).split()
     slow = {"aiohttp", "cryptography", "prometheus_client", "numpy", "pyarrow", "duckdb", "asyncpg"}
-    assert not {*slow, "nodedb.member.member"}.intersection(shown)
+    assert not {*slow, "nodedb.server.member.member"}.intersection(shown)
 
 
 def test_threads_get_databases_of_their_own_and_strangers_none() -> None:

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import pytest
 from psycopg.pq import ConnStatus, DiagnosticField, ExecStatus
 
-from nodedb.variables.variable_table import VARIABLES, WITHOUT_EFFECT
+from nodedb.session.variables.variable_table import VARIABLES, WITHOUT_EFFECT
 
 if TYPE_CHECKING:
     import psycopg

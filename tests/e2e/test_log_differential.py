@@ -16,8 +16,8 @@ from nodedb.backup.keys import make_key_file
 from nodedb.backup.log.archiver import Archiver
 from nodedb.backup.log.as_of import ClusterAsOf
 from nodedb.backup.log.history import catalog_events
+from nodedb.backup.log.maintenance import log_faults
 from nodedb.backup.log.moments import restorable
-from nodedb.backup.log.upkeep import log_faults
 from nodedb.backup.manifest import moment_of
 from nodedb.backup.repository import Repository
 from nodedb.cli.main import main

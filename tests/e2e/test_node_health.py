@@ -16,9 +16,9 @@ import psycopg
 import pytest
 from psycopg import errors
 
-from nodedb.catalog.virtual.cluster_views import INTERNAL_VIEWS
-from nodedb.version import release_number
+from nodedb.runtime.version import release_number
 from sql.ast.utility import SHOW_SOURCES
+from sql.system_catalogs.cluster_views import INTERNAL_VIEWS
 from tests.lib.authority import Authority
 from tests.lib.cluster_process import http, query, wait_for
 from tests.lib.machine_process import one_in_each, pids, stopped

@@ -6,7 +6,7 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from nodedb.catalog.virtual.cluster_views import INTERNAL_VIEWS
+from sql.system_catalogs.cluster_views import INTERNAL_VIEWS
 from tests.lib.cluster_process import wait_for
 from tests.lib.node_process import running
 

@@ -191,7 +191,7 @@ def computing_processes(node: NodeProcess) -> set[int]:
     found = set()
     for child in children:
         try:
-            if b"nodedb.apart" in Path(f"/proc/{child}/cmdline").read_bytes():
+            if b"nodedb.runtime.workers" in Path(f"/proc/{child}/cmdline").read_bytes():
                 found.add(int(child))
         except OSError:
             continue

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Any
 import psycopg
 import pytest
 
-from nodedb.cli import restore_tables
+from nodedb.cli.backup import restore_tables
+from nodedb.cli.backup.restore_staged import StagedRestore
 from nodedb.cli.main import main
-from nodedb.cli.restore_staged import StagedRestore
 from tests.e2e.test_backup import OBJECTS, TYPES, begun, needs_pg_dump, url_of
 from tests.e2e.test_ddl_dump import dump
 from tests.lib.cluster_process import query, running_cluster, wait_for

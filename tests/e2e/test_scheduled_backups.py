@@ -14,10 +14,10 @@ import pytest
 from psycopg.rows import dict_row
 
 from nodedb.backup.keys import make_key_file
-from nodedb.cli.backup import connect
-from nodedb.cli.backup_files import BackupReader
+from nodedb.cli.backup.command import connect
+from nodedb.cli.backup.files import BackupReader
+from nodedb.cli.backup.restore_staged import Restore
 from nodedb.cli.main import main
-from nodedb.cli.restore_staged import Restore
 from tests.e2e.test_backup import url_of
 from tests.lib.cluster_process import query, running_cluster, wait_for
 from tests.lib.machine_process import eventually, is_running

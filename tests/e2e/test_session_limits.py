@@ -6,7 +6,7 @@ import psycopg
 import pytest
 from psycopg import errors
 
-from nodedb.context.advisory_locks import LOCKS_MAX
+from nodedb.session.context.advisory_locks import LOCKS_MAX
 from tests.lib.cluster_process import READY_SECONDS, wait_for
 from tests.lib.node_process import SqlServer
 from tests.lib.servers import Serve

@@ -7,7 +7,7 @@ import psycopg
 import pytest
 from psycopg import IsolationLevel, errors
 
-from nodedb.copy.backup_message import End, Header, TableRows, decode_backup, split_rows
+from nodedb.backup.stream import End, Header, TableRows, decode_backup, split_rows
 from tests.lib.node_process import NodeProcess, running
 from tests.lib.servers import Serve
 

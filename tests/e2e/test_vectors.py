@@ -22,7 +22,7 @@ from pgvector.sqlalchemy import VECTOR
 from tests.e2e.test_columns import is_running, workers_of
 from tests.lib.cluster_process import ClusterProcess, is_balanced, wait_for
 from tests.lib.node_process import NodeProcess, running
-from tests.unit.nodedb.vectors import recording
+from tests.unit.nodedb.derived.vectors import recording
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -8,7 +8,7 @@ from functools import partial
 import lmdb
 import pytest
 
-from nodedb.errors import StorageError
+from nodedb.runtime.errors import StorageError
 from nodedb.storage import data_file
 from nodedb.storage.data_file import FILE_NAME
 from nodedb.storage.lmdb_engine import LmdbEngine

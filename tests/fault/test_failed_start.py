@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from nodedb.config import load_config
-from nodedb.errors import StorageError, StorageFull
-from nodedb.node import NodeServer
+from nodedb.runtime.config import load_config
+from nodedb.runtime.errors import StorageError, StorageFull
+from nodedb.server.node.node import NodeServer
 from nodedb.storage.log_file import RealLogFile
 
 ANY_PORT = "127.0.0.1:0"

@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pytest
 
-from nodedb.storage.memory_engine import MemoryEngine
 from nodedb.storage.snapshot_digest import digest
+from tests.lib.memory_engine import MemoryEngine
 from tests.lib.snapshots import fill, open_lmdb
 
 SEEDS = [int(os.environ["SNAPSHOT_SEED"])] if "SNAPSHOT_SEED" in os.environ else list(range(3))
@@ -26,7 +26,7 @@ WORDS = ("received", "loaded", "switching", "switching", "installed")
 FOLLOWER = """
 import sys
 from nodedb.storage.log_file import RealLogDirectory
-from nodedb.storage.memory_engine import MemoryEngine
+from tests.lib.memory_engine import MemoryEngine
 from nodedb.storage.snapshot_receive import SnapshotInbox
 from nodedb.storage.snapshot_install import SnapshotLoad
 from tests.lib.snapshots import chunks, fill, open_lmdb, read

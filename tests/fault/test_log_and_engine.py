@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from nodedb.errors import LogCorrupted
-from nodedb.storage.memory_engine import MemoryEngine
+from nodedb.runtime.errors import LogCorrupted
 from nodedb.storage.wal import Wal
+from tests.lib.memory_engine import MemoryEngine
 
 sys.path.insert(0, str(Path(__file__).parent))
 from simulated_disk import PowerLoss, SimulatedDisk

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from nodedb.machine.layout import further_numbers
+from nodedb.server.multiprocess.layout import further_numbers
 from tests.lib.cluster_process import (
     READY_SECONDS,
     ClusterProcess,

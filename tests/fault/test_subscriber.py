@@ -18,7 +18,7 @@ import psycopg
 import pytest
 
 from nodedb.cli.free_ports import free_ports
-from nodedb.gateway.process_ids import node_of
+from nodedb.session.plans.process_ids import node_of
 from tests.lib.cluster_process import ClusterProcess, query, wait_for
 from tests.lib.subscribers import running_postgresql
 

@@ -15,7 +15,7 @@ from pathlib import Path
 
 import pytest
 
-from nodedb.errors import StorageError, StorageFull
+from nodedb.runtime.errors import StorageError, StorageFull
 from nodedb.storage.wal import Wal
 
 sys.path.insert(0, str(Path(__file__).parent))

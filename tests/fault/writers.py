@@ -17,10 +17,10 @@ from pathlib import Path
 import psycopg
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP, VSHARD_COUNT
-from nodedb.catalog.metadata import MetadataState
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import HEADER, HEADER_BYTES, SCHEMA_CHANGE_STORAGE_ID, index_prefix
-from nodedb.kv.replicator import Replicator
+from nodedb.kv.metadata.state import MetadataState
+from nodedb.kv.replication.replicator import Replicator
 from nodedb.storage.lmdb_engine import LmdbEngine
 from nodedb.storage.store import StoreDirectory
 from nodedb.storage.wal import Wal

@@ -19,7 +19,7 @@ FILES = (
     "LICENSE",
     "tools/wheel/backend.py",
     "nodedb/__init__.py",
-    "nodedb/version.py",
+    "nodedb/runtime/version.py",
 )
 NO_COMPILER = {"CC": "no-such-compiler"}
 
@@ -51,7 +51,7 @@ def build_of(project: Path, wheel: str) -> str:
     """Return what the code in a wheel says of itself."""
     with zipfile.ZipFile(project / "dist" / wheel) as archive:
         archive.extractall(project / wheel)
-    question = "from nodedb.version import describe_build; print(describe_build())"
+    question = "from nodedb.runtime.version import describe_build; print(describe_build())"
     said = subprocess.check_output([sys.executable, "-c", question], cwd=project / wheel, text=True)
     return said.strip().partition(", ")[2]
 

@@ -130,7 +130,7 @@ def test_the_worker_for_columns(installed: Environment, node: NodeProcess) -> No
         plan = connection.execute(f"EXPLAIN ANALYZE {total}").fetchall()
         assert "(never executed)" in str(plan), "the row executor has answered instead"
         assert connection.execute(total).fetchall() == [(20_000,)]
-    assert runs_worker(node, installed, "nodedb.columns")
+    assert runs_worker(node, installed, "nodedb.derived.columns")
 
 
 def test_the_worker_for_vectors(installed: Environment, node: NodeProcess) -> None:
@@ -148,7 +148,7 @@ def test_the_worker_for_vectors(installed: Environment, node: NodeProcess) -> No
 
     wait_for(is_linked, SECONDS, "graph")
     assert query(node, nearest) == [(7,)]
-    assert runs_worker(node, installed, "nodedb.vectors")
+    assert runs_worker(node, installed, "nodedb.derived.vectors")
 
 
 def test_the_worker_for_python_functions(installed: Environment, node: NodeProcess) -> None:
@@ -162,7 +162,7 @@ def test_the_worker_for_long_calls(installed: Environment, node: NodeProcess) ->
     query(node, "CREATE EXTENSION pgcrypto")
     checked = "SELECT crypt('key', hash) = hash FROM crypt('key', gen_salt('bf', 8)) hash"
     assert query(node, checked) == [(True,)]
-    assert runs_worker(node, installed, "nodedb.apart")
+    assert runs_worker(node, installed, "nodedb.runtime.workers")
 
 
 def test_the_worker_for_foreign_files(node: NodeProcess, tmp_path: Path) -> None:
@@ -197,7 +197,7 @@ def test_a_node_inside_a_program(installed: Environment) -> None:
 
 @pytest.mark.parametrize("installed", ["wheel"], indirect=True)
 def test_a_missing_data_file_is_noticed(installed: Environment, store: Path) -> None:
-    name = "nodedb/console/static/pages/locks.js"
+    name = "nodedb/server/console/static/pages/locks.js"
     (file,) = installed.directory.glob(f"lib/*/site-packages/{name}")
     hidden = file.rename(file.with_suffix(".hidden"))
     try:

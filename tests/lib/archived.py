@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from nodedb.backup.backups import StoredBackup, list_backups
+from nodedb.backup.catalog.saved import decode_saved
 from nodedb.backup.log.archiver import Archiver
 from nodedb.backup.log.as_of import ClusterAsOf
 from nodedb.backup.repository import Repository
+from nodedb.backup.stream import split_rows
 from nodedb.backup.taking import cluster_of, take_backup
-from nodedb.catalog.saved import decode_saved
-from nodedb.cli.backup import connect
-from nodedb.copy.backup_message import split_rows
+from nodedb.cli.backup.command import connect
 from nodedb.storage.row_codec import decode_stored
 from nodedb.txn.sequences import PREALLOCATED_MAX
 from sql.catalog.descriptor import Table

@@ -9,8 +9,7 @@ from cluster.metadata.oracle import COUNTER_BITS
 from nodedb.backup.backups import BackupSummary, StoredBackup
 from nodedb.backup.progress import BackupProgress
 from nodedb.backup.repository import Repository
-from nodedb.clock import SystemClock
-from nodedb.copy.backup_message import (
+from nodedb.backup.stream import (
     End,
     Header,
     TableEnd,
@@ -20,6 +19,7 @@ from nodedb.copy.backup_message import (
     join_rows,
     split_rows,
 )
+from nodedb.runtime.clock import SystemClock
 
 CLUSTER = "4711"
 Tables = dict[int, list[bytes]]

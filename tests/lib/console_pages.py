@@ -5,7 +5,7 @@ import urllib.error
 import urllib.request
 from urllib.parse import urljoin
 
-from nodedb.console.files import PAGES
+from nodedb.server.console.files import PAGES
 
 _LINKED = re.compile(r'(?:href|src)="(/console/static/[^"]+)"')
 _IMPORTED = re.compile(r'(?:\bfrom |\bimport\(?\s*)"(\.[^"]+)"')

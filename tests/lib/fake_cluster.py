@@ -2,7 +2,7 @@
 
 import dataclasses
 
-from nodedb.context.cluster_view import GroupStatus, NodeStatus, PeerStatus
+from nodedb.session.context.cluster_view import GroupStatus, NodeStatus, PeerStatus
 
 
 def node_status(node_id: int, **changes: object) -> NodeStatus:

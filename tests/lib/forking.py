@@ -20,10 +20,10 @@ from typing import IO
 
 PARENT_COUNT = 3
 _IMPORTED_BY_A_START = (
-    "nodedb.node",
-    "nodedb.catalog.virtual",
-    "nodedb.console.console",
-    "nodedb.http.port",
+    "nodedb.server.node.node",
+    "sql.system_catalogs",
+    "nodedb.server.console.console",
+    "nodedb.server.http.port",
 )
 _MESSAGE_BYTES_MAX = 1 << 16
 _POLL_SECONDS = 0.02
@@ -137,13 +137,13 @@ def _fork_on_request(channel: socket.socket) -> list[str]:
 
 
 if __name__ == "__main__":
-    from nodedb import stack
     from nodedb.cli.main import main
+    from nodedb.runtime import stack
 
     gc.disable()
     for module in _IMPORTED_BY_A_START:
         stack.import_in_one_block(module)
-    sys.modules["nodedb.catalog.virtual"].virtual_tables()
+    sys.modules["sql.system_catalogs"].virtual_tables()
     gc.freeze()
     gc.enable()
     sys.argv = _fork_on_request(socket.socket(fileno=0))

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 import psycopg
 
 from nodedb.cli.free_ports import free_ports
-from nodedb.gateway.process_ids import node_of
+from nodedb.session.plans.process_ids import node_of
 from tests.lib.cluster_process import READY_SECONDS, http, query, wait_for
 
 if TYPE_CHECKING:

@@ -21,6 +21,13 @@ LAST_COMMITS = {
 }
 """For each earlier wire version, the last commit that spoke no newer one."""
 
+# The module of the node depends on the commit's layout.
+_IMPORT_THE_NODE = """
+import importlib, importlib.util
+name = "nodedb.node" if importlib.util.find_spec("nodedb.node") else "nodedb.server.node.node"
+print(importlib.import_module(name).__file__)
+"""
+
 
 def unpack(commit: str, directory: Path) -> dict[str, str]:
     """Unpack a commit's packages; returns the environment in which ``nodedb`` runs them."""
@@ -31,7 +38,7 @@ def unpack(commit: str, directory: Path) -> dict[str, str]:
     subprocess.run(["tar", "-x", "-C", directory], input=archive.stdout, check=True)
     environment = {"PYTHONPATH": str(directory)}
     # This also writes the bytecode once, instead of in three nodes at the same time.
-    question = [sys.executable, "-P", "-c", "import nodedb.node; print(nodedb.node.__file__)"]
+    question = [sys.executable, "-P", "-c", _IMPORT_THE_NODE]
     imported = subprocess.check_output(question, env=environment, text=True)
     assert imported.startswith(str(directory)), f"{commit} is hidden by {imported}"
     return environment

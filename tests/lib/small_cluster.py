@@ -13,15 +13,15 @@ from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.metadata.oracle import TimestampOracle, pack_timestamp
 from cluster.raft.config import RaftConfig
 from cluster.raft.message import Configuration
-from nodedb.catalog.metadata import MetadataState
-from nodedb.kv.fault_log import FaultDirectory, FaultFlusher
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import index_prefix
-from nodedb.kv.replicator import Replicator
-from nodedb.member.leadership import DataLeadership
+from nodedb.kv.metadata.state import MetadataState
+from nodedb.kv.replication.fault_log import FaultDirectory, FaultFlusher
+from nodedb.kv.replication.replicator import Replicator
+from nodedb.runtime.waiter import Runner
+from nodedb.server.member.leadership import DataLeadership
 from nodedb.storage.wal import Wal
 from nodedb.txn.manager import TransactionManager
-from nodedb.waiter import Runner
 from tests.simulation.node import SEGMENT_BYTES, SimulatedMember
 from tests.simulation.world import World
 
@@ -88,7 +88,7 @@ class Member(SimulatedMember):
         self._follow()
 
     def _follow(self) -> None:
-        """Have one node lead both groups, as ``nodedb.member.placing`` does."""
+        """Have one node lead both groups, as ``nodedb.server.member.placing`` does."""
         assert self.leadership is not None
         target = self.leadership.followed_leader()
         if target and self.follows:

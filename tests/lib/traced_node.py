@@ -8,11 +8,11 @@ import sys
 from pathlib import Path
 from types import FrameType
 
-import nodedb.node
+import nodedb.server.node.node
 from nodedb.cli.main import main
 from sql.functions.long_calls import SUSPENDABLE
 
-ROOT = f"{Path(nodedb.node.__file__).parents[1]}/"
+ROOT = f"{Path(nodedb.server.node.node.__file__).parents[3]}/"
 OUTSIDE, SUSPENDED, NODE = range(3)
 kinds: dict[str, int] = {"<plan>": SUSPENDED, f"{ROOT}sql/errors.py": OUTSIDE}
 named: set[str] = set()
@@ -22,7 +22,7 @@ def kind_of(frame: FrameType) -> int:
     code = frame.f_code
     kind = kinds.get(name := code.co_filename)
     if kind is None:
-        if name.startswith((f"{ROOT}sql/", f"{ROOT}nodedb/programs/")):
+        if name.startswith((f"{ROOT}sql/", f"{ROOT}nodedb/session/programs/")):
             kind = SUSPENDED
         else:
             kind = NODE if name.startswith((f"{ROOT}nodedb/", f"{ROOT}cluster/")) else OUTSIDE

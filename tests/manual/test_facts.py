@@ -13,8 +13,8 @@ from cluster.metadata.data import DATA_FORMAT
 from cluster.metadata.settings import BY_NAME as CLUSTER_SETTINGS
 from cluster.transport.config import WIRE_VERSION
 from nodedb.backup.repository import REPOSITORY_FORMAT
-from nodedb.config.node_config import PROCESSES_MAX, described_settings
-from nodedb.context.notifications import BACKLOG_BYTES_MAX
+from nodedb.runtime.config.node_config import PROCESSES_MAX, described_settings
+from nodedb.session.context.notifications import BACKLOG_BYTES_MAX
 from nodedb.storage.snapshot_format import SNAPSHOT_FORMAT_VERSION
 from nodedb.storage.store import STORE_FORMAT_VERSION
 from sql import errors

@@ -15,7 +15,7 @@ import pytest
 
 from cluster.metadata.settings import BY_NAME as CLUSTER_SETTINGS
 from nodedb.cli.main import _parser
-from nodedb.config.node_config import field_names
+from nodedb.runtime.config.node_config import field_names
 from tests.lib.node_process import running
 from tests.lib.repository import text_of, tracked_files
 from tests.manual.page import (

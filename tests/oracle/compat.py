@@ -15,7 +15,7 @@ from regression_table import REGRESSION
 from statements import HERE, RECORDED, corpus_files, read_statements
 from without_effect_table import OPTIONS
 
-from nodedb.variables.variable_table import WITHOUT_EFFECT
+from nodedb.session.variables.variable_table import WITHOUT_EFFECT
 
 PAGE: Final = HERE.parents[1] / "docs" / "compatibility.md"
 _CELL_CHARACTERS_MAX: Final = 160

@@ -26,19 +26,19 @@ from cluster.metadata.command import (
     decode_command,
 )
 from cluster.metadata.state import ClusterState
-from nodedb.book.client import BookClient
-from nodedb.book.keeper import BookKeeper
-from nodedb.book.message import Letter, decode_letter, encode_letter
-from nodedb.book.questions import questions
-from nodedb.errors import LeaderChanged
-from nodedb.kv import locks as modes
-from nodedb.kv.locks import CONFLICTS, LockTable
-from nodedb.lives.calls import in_background
+from nodedb.kv.locks import table as modes
+from nodedb.kv.locks.table import CONFLICTS, LockTable
+from nodedb.runtime.errors import LeaderChanged
+from nodedb.runtime.waiter import Interrupts, Waiter
+from nodedb.txn.global_locks.client import BookClient
+from nodedb.txn.global_locks.ddl_requests import questions
+from nodedb.txn.global_locks.message import Letter, decode_letter, encode_letter
+from nodedb.txn.global_locks.server import BookKeeper
+from nodedb.txn.liveness.calls import in_background
 from nodedb.txn.ordered_changes import OrderedChanges
 from nodedb.txn.table_locks import TableLocks, Taken
 from nodedb.txn.transaction import Transaction
 from nodedb.txn.waiting import LockWaits
-from nodedb.waiter import Interrupts, Waiter
 from sql.errors import SqlError, StatementCompletionUnknown
 from tests.lib.raft_checks import Violation
 from tests.simulation.virtual_time import Call, VirtualTime

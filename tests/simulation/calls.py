@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from cluster.transport.api import CallUnanswered, RemoteError
-from nodedb.waiter import Runner, Waiter
+from nodedb.runtime.waiter import Runner, Waiter
 
 if TYPE_CHECKING:
     from nodedb.kv import request as r
-    from nodedb.kv.leaseholder import Leaseholder
+    from nodedb.kv.leader.leaseholder import Leaseholder
     from tests.simulation.node import SimulatedMember
 
 CALL_SECONDS = 1.0

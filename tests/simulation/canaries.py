@@ -12,7 +12,7 @@ import msgspec
 
 from cluster.raft.configuration import quorum_size
 from cluster.raft.core import RaftCore
-from nodedb.kv.replicator import Replicator
+from nodedb.kv.replication.replicator import Replicator
 from nodedb.storage.wal import Wal
 from tests.simulation.node import SEGMENT_BYTES, make_replicator
 from tests.simulation.world import World

@@ -12,12 +12,12 @@ from typing import TYPE_CHECKING, Any
 from cluster.ids import METADATA_GROUP
 from cluster.metadata.command import CatalogCommand, encode_command
 from cluster.raft.config import RaftConfig
-from nodedb.catalog.bootstrap import bootstrap_catalog
-from nodedb.catalog.virtual import virtual_tables
-from nodedb.clock import sql_timestamp
-from nodedb.cron.scheduler import Scheduler
 from nodedb.kv.fault_points import Place
+from nodedb.runtime.clock import sql_timestamp
+from nodedb.server.cron.scheduler import Scheduler
 from nodedb.session.manager import SessionManager
+from sql.ddl.bootstrap import bootstrap_catalog
+from sql.system_catalogs import virtual_tables
 from tests.lib.raft_checks import Violation
 from tests.lib.small_cluster import START_US, Killed, Member, SmallCluster, Task
 
@@ -39,7 +39,7 @@ END
 
 
 class CronMember(Member):
-    """A member with sessions and a scheduler, joined as ``nodedb.node`` joins them."""
+    """A member with sessions and a scheduler, joined as ``nodedb.server.node.node`` joins them."""
 
     def start(self) -> None:
         self.on_place = None

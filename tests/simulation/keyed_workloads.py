@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from nodedb.kv.keys import index_prefix, prefix_range, vshard_of
-from nodedb.kv.locks import ROW_KEY_SHARE
+from nodedb.kv.locks.table import ROW_KEY_SHARE
 from nodedb.txn.distributed import Level
 from tests.lib.raft_checks import Violation
 from tests.serializability.list_append import KEYS

@@ -19,10 +19,10 @@ from cluster.ids import METADATA_GROUP
 from cluster.metadata.command import ClusterVersionBump
 from cluster.metadata.data import LIVES_VERSION
 from cluster.transport.methods import CATALOG
-from nodedb.member.booking import Booking
+from nodedb.runtime.waiter import Interrupts
+from nodedb.server.member.global_locks import Booking
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.timestamps import leader_has_changed
-from nodedb.waiter import Interrupts
 from sql.errors import SnapshotTooOld
 from tests.lib.raft_checks import Violation
 from tests.simulation.keyed_workloads import STRANGERS, UnknownWriter, place_of

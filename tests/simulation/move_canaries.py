@@ -12,16 +12,16 @@ from unittest.mock import patch
 from cluster.metadata.data import LIVES_VERSION
 from nodedb.kv.hidden_vshards import HiddenVshards
 from nodedb.kv.keys import TIMESTAMP_MAX
-from nodedb.kv.local_leader import LocalLeader
-from nodedb.kv.moving_group import MovingGroup
+from nodedb.kv.leader.local_leader import LocalLeader
+from nodedb.kv.leader.moving_group import MovingGroup
 from nodedb.kv.vshard_fences import CopyNotes
-from nodedb.txn import part, relocation
-from nodedb.txn.gateway_transactions import GatewayTransactions
+from nodedb.txn import participants, relocation
+from nodedb.txn.before_v9.gateway_transactions import GatewayTransactions
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.relocation import Relocation
 from nodedb.txn.router import Router
 from nodedb.txn.routing import Routing
-from nodedb.txn.store import StatementStore
+from nodedb.txn.rows.store import StatementStore
 from tests.simulation.living import LivingWorld
 from tests.simulation.moves import MOVES, OLD_VERSION, MovingWorld
 from tests.simulation.transactions import DATA_GROUPS
@@ -165,7 +165,7 @@ CANARIES: dict[str, type[MovingWorld]] = {
     "children looked for before the lock": _replacing(
         StatementStore, "_fresh_timestamp", lambda store: store.timestamp
     ),
-    "staged at the old version": _replacing(part, "STAGING_VERSION", OLD_VERSION, OldWorld),
+    "staged at the old version": _replacing(participants, "STAGING_VERSION", OLD_VERSION, OldWorld),
     "fence logged at the old version": _replacing(
         relocation, "LOGGED_FENCE_VERSION", OLD_VERSION, OldWorld
     ),

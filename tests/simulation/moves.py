@@ -1,11 +1,11 @@
 """Vshards move between data groups, replicas between nodes, and clients go on, while faults strike.
 
 Each node has all that the product has below sessions and transport: placement, leadership, the data
-groups (``nodedb.member.data_groups``), transactions (``nodedb.txn.manager``) and relocation.
+groups (``nodedb.server.member.data_groups``), transactions (``nodedb.txn.manager``) and relocation.
 An operator adds nodes, decommissions others, and wants vshards to be in other groups; the clients
 are those of ``tests.simulation.workloads``, who name keys, not groups. Some are at nodes that do not
 coordinate, which read, and append to a list, as gateway transactions
-(``nodedb.txn.gateway_transactions``).
+(``nodedb.txn.before_v9.gateway_transactions``).
 
 Watched beside what ``PlacementWorld`` and ``TransactionWorld`` watch: at the end every vshard is
 where it is wanted, and each row is in its vshard's group and in no other; a transaction's name in the
@@ -26,19 +26,19 @@ from cluster.metadata.command import WantVshards
 from cluster.metadata.data import LIVES_VERSION
 from cluster.metadata.oracle import TimestampOracle, pack_timestamp
 from cluster.raft.message import Configuration
-from nodedb.collecting import Collection, Horizon, LeaderVersions
 from nodedb.kv import request as r
-from nodedb.kv.effects import RowsPiece, RowWrites
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, TIMESTAMP_MAX, vshard_of
-from nodedb.kv.locks import ROW_UPDATE
-from nodedb.member.data_groups import DataGroups
-from nodedb.member.leadership import DataLeadership
-from nodedb.member.serving import Serving, lives_of
+from nodedb.kv.locks.table import ROW_UPDATE
+from nodedb.kv.log_commands import RowsPiece, RowWrites
+from nodedb.runtime.waiter import Interrupts
+from nodedb.server.member.data_groups import DataGroups
+from nodedb.server.member.leadership import DataLeadership
+from nodedb.server.member.serving import Serving, lives_of
 from nodedb.txn.distributed import Level
 from nodedb.txn.local_groups import NotAtHand
 from nodedb.txn.manager import TransactionManager
+from nodedb.txn.mvcc_gc import Collection, Horizon, LeaderVersions
 from nodedb.txn.timestamps import leader_has_changed
-from nodedb.waiter import Interrupts
 from sql.errors import SerializationFailure
 from tests.lib.raft_checks import Violation
 from tests.serializability.list_append import KEYS
@@ -66,7 +66,7 @@ from tests.simulation.workloads import (
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from nodedb.kv.leaseholder import Leaseholder
+    from nodedb.kv.leader.leaseholder import Leaseholder
     from nodedb.txn.distributed import Place
     from nodedb.txn.router import Router
     from tests.simulation.world import World

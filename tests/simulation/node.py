@@ -16,11 +16,11 @@ import msgspec
 
 from cluster.multiraft.message import decode_beat, encode_beat
 from cluster.raft.message import decode_messages, encode_messages
-from nodedb.kv.replicator import Replicator
+from nodedb.kv.replication.replicator import Replicator
 from nodedb.storage.disk_jobs import DiskJobs
-from nodedb.storage.memory_engine import MemoryEngine
 from nodedb.storage.wal import Wal
 from tests.fault.simulated_disk import SimulatedDisk
+from tests.lib.memory_engine import MemoryEngine
 from tests.simulation.calls import Calls
 
 if TYPE_CHECKING:
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
     from cluster.multiraft.message import Beat
     from cluster.raft.message import Message
-    from nodedb.errors import StorageError
+    from nodedb.runtime.errors import StorageError
     from nodedb.storage.engine import Engine
     from tests.simulation.virtual_time import Call
     from tests.simulation.world import World

@@ -11,18 +11,18 @@ from typing import TYPE_CHECKING
 
 from cluster.ids import METADATA_GROUP
 from cluster.metadata.oracle import TimestampOracle, pack_timestamp
-from nodedb.errors import LeaderChanged
 from nodedb.kv.request import Unanswered
+from nodedb.runtime.errors import LeaderChanged
+from nodedb.runtime.waiter import Interrupts
 from nodedb.txn.timestamps import LocalTimestamps
-from nodedb.waiter import Interrupts
 from sql.errors import DiskFull
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from nodedb.clock import Clock
-    from nodedb.kv.replicator import Replicator
-    from nodedb.schedule import Schedule
+    from nodedb.kv.replication.replicator import Replicator
+    from nodedb.runtime.clock import Clock
+    from nodedb.runtime.schedule import Schedule
 
 
 class OracleHost:

@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING, Any, Final
 from msgspec.structs import replace
 
 from nodedb.kv.keys import index_prefix
-from nodedb.kv.leaseholder import Leaseholder
-from nodedb.kv.row_edits import NEVER_HELD, completed
+from nodedb.kv.leader.leaseholder import Leaseholder
+from nodedb.kv.leader.read_modify_write import NEVER_HELD, completed
 from nodedb.storage.row_codec import decode_stored, encode_stored
 from nodedb.txn.distributed import DistributedTransaction
-from nodedb.txn.short_commit import ShortCommit
+from nodedb.txn.last_agent_commit import ShortCommit
 from tests.lib.raft_checks import Violation
 from tests.simulation.short_commits import LIFE, HastyShortWorld, ShortWorld
 from tests.simulation.workloads import GROUPS, Attempt, Clients, Lists, put

@@ -20,20 +20,20 @@ from typing import TYPE_CHECKING, Any
 from nodedb.kv import request as r
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import index_prefix
-from nodedb.kv.lock_grants import LockGrants
-from nodedb.kv.locks import ROW_MODES, ROW_UPDATE, LockTable
-from nodedb.kv.served_group import LeaderHost, NewestTimestamp
-from nodedb.lives.calls import in_background
-from nodedb.storage.memory_engine import MemoryEngine
+from nodedb.kv.leader.lock_grants import LockGrants
+from nodedb.kv.leader.served_group import LeaderHost, NewestTimestamp
+from nodedb.kv.locks.table import ROW_MODES, ROW_UPDATE, LockTable
+from nodedb.runtime.waiter import Interrupts, Waiter
 from nodedb.txn.deadlocks import Deadlocks
 from nodedb.txn.distributed import Coordinator, Level
-from nodedb.txn.leader_locks import LeaderLocks
+from nodedb.txn.liveness.calls import in_background
 from nodedb.txn.local_groups import LocalGroups
-from nodedb.txn.part import Part
+from nodedb.txn.participants import Part
+from nodedb.txn.rows.leader_locks import LeaderLocks
 from nodedb.txn.transaction import Transaction
 from nodedb.txn.waiting import LockWaits
-from nodedb.waiter import Interrupts, Waiter
 from sql.errors import LockNotAvailable, QueryCanceled, SqlError
+from tests.lib.memory_engine import MemoryEngine
 from tests.lib.raft_checks import Violation
 from tests.simulation.calls import answer_plainly
 from tests.simulation.virtual_time import Call, VirtualTime

@@ -12,14 +12,14 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from nodedb.kv import request as r
-from nodedb.kv.effects import CommitSteps
 from nodedb.kv.keys import index_prefix
-from nodedb.kv.leaseholder import Leaseholder
+from nodedb.kv.leader.leaseholder import Leaseholder
+from nodedb.kv.log_commands import CommitSteps
+from nodedb.runtime.waiter import Runner
 from nodedb.txn.distributed import Coordinator, DistributedTransaction, Level
+from nodedb.txn.last_agent_commit import ShortCommit
 from nodedb.txn.refusals import conflict
-from nodedb.txn.short_commit import ShortCommit
 from nodedb.txn.timestamp_batches import BatchedTimestamps, TimestampBatch
-from nodedb.waiter import Runner
 from tests.simulation import transaction_canaries as mistakes
 from tests.simulation.calls import answer_plainly, raise_bugs
 from tests.simulation.transactions import (
@@ -33,7 +33,7 @@ from tests.simulation.transactions import (
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from nodedb.kv.pending import Pending
+    from nodedb.kv.leader.pending import Pending
     from nodedb.kv.request import OnAnswer
 
 LIFE: Final = 1 << 32

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from nodedb.errors import MapFull, StorageFull
+from nodedb.runtime.errors import MapFull, StorageFull
 from nodedb.storage.snapshot_format import (
     SnapshotError,
     decode_chunk,

@@ -11,17 +11,23 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from cluster.metadata.catalog_order import ABORT_MARKS_MAX, CatalogOrder
-from nodedb.book import channel
-from nodedb.book.client import BookClient
-from nodedb.book.keeper import BookKeeper
-from nodedb.kv.locks import ACCESS_EXCLUSIVE, ACCESS_SHARE, ADVISORY_EXCLUSIVE, ROW_EXCLUSIVE, SHARE
-from nodedb.lives.calls import started
+from nodedb.kv.locks.table import (
+    ACCESS_EXCLUSIVE,
+    ACCESS_SHARE,
+    ADVISORY_EXCLUSIVE,
+    ROW_EXCLUSIVE,
+    SHARE,
+)
+from nodedb.txn.global_locks import channel
+from nodedb.txn.global_locks.client import BookClient
+from nodedb.txn.global_locks.server import BookKeeper
+from nodedb.txn.liveness.calls import started
 from nodedb.txn.ordered_changes import OrderedChanges
 from tests.lib.raft_checks import Violation
 from tests.simulation.book import ADVISORY, BookProcess, BookWorld
 
 if TYPE_CHECKING:
-    from nodedb.waiter import Waiter
+    from nodedb.runtime.waiter import Waiter
 
 TRIES = 100
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from nodedb.errors import LogCorrupted
+from nodedb.runtime.errors import LogCorrupted
 from tests.lib.raft_checks import Violation
 from tests.simulation.canaries import CANARIES
 from tests.simulation.world import World

@@ -11,8 +11,8 @@ from cluster.metadata.command import WantVshards
 from cluster.metadata.state import ClusterState
 from nodedb.kv import move_requests as m
 from nodedb.kv import request as r
-from nodedb.kv.copying_group import CopyingGroup
-from nodedb.kv.moving_group import MovingGroup
+from nodedb.kv.leader.copying_group import CopyingGroup
+from nodedb.kv.leader.moving_group import MovingGroup
 from nodedb.txn.distributed import Level
 from nodedb.txn.local_groups import LocalGroups
 from nodedb.txn.relocation import Relocation

@@ -2,8 +2,8 @@
 
 import pytest
 
-from nodedb.cron.rounds import SchedulingRound
-from nodedb.cron.run import ScheduledRun
+from nodedb.server.cron.rounds import SchedulingRound
+from nodedb.server.cron.run import ScheduledRun
 from tests.lib.raft_checks import Violation
 from tests.simulation.cron import HISTORY, CronWorld
 

@@ -8,8 +8,8 @@ import pytest
 
 from cluster.metadata.data import LIVES_VERSION
 from nodedb.kv import request as r
-from nodedb.lives import leases
 from nodedb.txn.distributed import Level
+from nodedb.txn.liveness import leases
 from tests.lib.raft_checks import Violation
 from tests.lib.small_cluster import Task
 from tests.simulation.living import LivingMember, LivingWorld
@@ -216,10 +216,16 @@ def an_old_cluster_has_one_coordinator() -> None:
 
 
 CANARIES: dict[Callable[[], None], tuple[str, Any]] = {
-    a_lease_outlives_its_leader: ("nodedb.lives.leases.LifeLeases._is_lease_over", lambda *_: True),
-    a_commit_comes_after_its_life: ("nodedb.lives.process.Lives.has_ended", lambda *_: False),
+    a_lease_outlives_its_leader: (
+        "nodedb.txn.liveness.leases.LifeLeases._is_lease_over",
+        lambda *_: True,
+    ),
+    a_commit_comes_after_its_life: (
+        "nodedb.txn.liveness.process.Lives.has_ended",
+        lambda *_: False,
+    ),
     a_commit_comes_after_its_sender_has_given_up: ("nodedb.kv.request.COMMIT_SPAN", 1 << 60),
-    an_old_snapshot_is_read_under_a_new_leader: ("nodedb.collecting.Horizon.is_shared", False),
+    an_old_snapshot_is_read_under_a_new_leader: ("nodedb.txn.mvcc_gc.Horizon.is_shared", False),
     an_old_cluster_has_one_coordinator: ("cluster.metadata.data.LIVES_VERSION", OLD_VERSION),
 }
 """A schedule, and the mistake that it catches (PROTOCOL rules 73, 80, 83, 85)."""

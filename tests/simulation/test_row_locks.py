@@ -7,12 +7,12 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from nodedb.kv.holders import Holder, Holders
-from nodedb.kv.locks import ROW_MODES
+from nodedb.kv.leader.holders import Holder, Holders
+from nodedb.kv.locks.table import ROW_MODES
 from nodedb.kv.request import Unlock
 from nodedb.txn.deadlocks import Deadlocks
-from nodedb.txn.part import Part
-from nodedb.txn.store import StatementStore
+from nodedb.txn.participants import Part
+from nodedb.txn.rows.store import StatementStore
 from nodedb.txn.wait_graph import WaitGraph
 from tests.lib.raft_checks import Violation
 from tests.simulation.living import LivingWorld

@@ -9,14 +9,14 @@ import msgspec
 import pytest
 
 from nodedb.kv import request as r
-from nodedb.kv.copying_group import COPY_SECONDS
-from nodedb.kv.effects import FinishPrepared, encode_effects
-from nodedb.kv.holders import SILENCE_SECONDS, Holders
 from nodedb.kv.keys import SEQUENCE_STORAGE_ID, index_prefix
-from nodedb.kv.leaseholder import Leaseholder
-from nodedb.kv.local_leader import LocalLeader
-from nodedb.kv.locks import ROW_UPDATE
-from nodedb.kv.moving_group import MovingGroup
+from nodedb.kv.leader.copying_group import COPY_SECONDS
+from nodedb.kv.leader.holders import SILENCE_SECONDS, Holders
+from nodedb.kv.leader.leaseholder import Leaseholder
+from nodedb.kv.leader.local_leader import LocalLeader
+from nodedb.kv.leader.moving_group import MovingGroup
+from nodedb.kv.locks.table import ROW_UPDATE
+from nodedb.kv.log_commands import FinishPrepared, encode_effects
 from nodedb.kv.vshard_fences import CopyNotes, VshardFences
 from nodedb.txn.distributed import Level
 from tests.lib.raft_checks import Violation
@@ -26,7 +26,7 @@ from tests.simulation.moves import OLD_VERSION
 from tests.simulation.scene import Scene, X, Y, append, wait_for
 
 if TYPE_CHECKING:
-    from nodedb.kv.pending import Pending
+    from nodedb.kv.leader.pending import Pending
     from nodedb.txn.distributed import DistributedTransaction
 
 NEW = X + b"new"

@@ -14,10 +14,10 @@ from typing import Any
 
 import pytest
 
-from nodedb.member.notify_calls import NotifyCalls
-from nodedb.member.sequence_calls import SequenceCalls
+from nodedb.runtime.waiter import Interrupts, Runner
+from nodedb.server.member.notify_calls import NotifyCalls
+from nodedb.server.member.sequence_calls import SequenceCalls
 from nodedb.txn.sequences import Sequences
-from nodedb.waiter import Interrupts, Runner
 from sql.catalog.descriptor import Sequence
 from sql.errors import SqlError
 from tests.lib.raft_checks import Violation

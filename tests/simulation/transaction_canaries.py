@@ -14,11 +14,11 @@ from cluster.ids import METADATA_GROUP
 from cluster.metadata.oracle import pack_timestamp
 from cluster.raft.core import RaftCore
 from nodedb.kv import request as r
-from nodedb.kv.effects import ForgetOutcomes, Intent
-from nodedb.kv.leaseholder import Leaseholder
-from nodedb.kv.replicator import Replicator
+from nodedb.kv.leader.leaseholder import Leaseholder
+from nodedb.kv.log_commands import ForgetOutcomes, Intent
+from nodedb.kv.replication.replicator import Replicator
+from nodedb.runtime.waiter import Runner, Waiter
 from nodedb.txn.distributed import Coordinator, DistributedTransaction, Level
-from nodedb.waiter import Runner, Waiter
 from tests.simulation.node import make_replicator
 from tests.simulation.oracle_host import OracleHost
 from tests.simulation.transactions import (
@@ -31,7 +31,7 @@ from tests.simulation.transactions import (
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from nodedb.kv.pending import Pending
+    from nodedb.kv.leader.pending import Pending
     from tests.simulation.node import SimulatedMember
 
 

@@ -23,7 +23,11 @@ from cluster.errors import ClusterError
 from cluster.metadata.command import TimestampWindow, decode_command
 from cluster.transport.api import TransportError
 from nodedb.kv import request as r
-from nodedb.kv.effects import (
+from nodedb.kv.group import DataGroup
+from nodedb.kv.leader.leaseholder import Leaseholder
+from nodedb.kv.leader.served_group import OVERDUE_SECONDS, LeaderHost, NewestTimestamp
+from nodedb.kv.locks.table import CONFLICTS
+from nodedb.kv.log_commands import (
     CollectGarbage,
     CommitSteps,
     LongIntent,
@@ -32,12 +36,8 @@ from nodedb.kv.effects import (
     RowWrites,
     encode_effects,
 )
-from nodedb.kv.group import DataGroup
-from nodedb.kv.leaseholder import Leaseholder
-from nodedb.kv.locks import CONFLICTS
 from nodedb.kv.recent_writes import ReadSet
 from nodedb.kv.replica_digest import replica_digest
-from nodedb.kv.served_group import OVERDUE_SECONDS, LeaderHost, NewestTimestamp
 from nodedb.txn.distributed import Coordinator, Level
 from tests.lib.raft_checks import Violation
 from tests.simulation.node import SimulatedMember

@@ -20,9 +20,9 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from nodedb.kv.keys import index_prefix, vshard_of
-from nodedb.kv.locks import ROW_SHARE_LOCK
+from nodedb.kv.locks.table import ROW_SHARE_LOCK
+from nodedb.runtime.waiter import Runner
 from nodedb.txn.distributed import Level
-from nodedb.waiter import Runner
 from sql.errors import (
     CannotConnectNow,
     DeadlockDetected,

@@ -31,9 +31,9 @@ from tests.simulation.virtual_time import VirtualTime
 
 if TYPE_CHECKING:
     from cluster.raft.core import RaftCore
-    from nodedb.kv.replicator import Replicator
+    from nodedb.kv.replication.replicator import Replicator
+    from nodedb.runtime.waiter import Waiter
     from nodedb.storage.wal import Wal
-    from nodedb.waiter import Waiter
 
 START_SECONDS = 4.0
 SAFETY_SECONDS = 60.0

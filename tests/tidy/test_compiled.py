@@ -12,9 +12,15 @@ import pytest
 from tests.lib.compiled_files import COMPILED
 
 ROOT = Path(__file__).parents[2]
-FOLDERS = ("cluster/", "nodedb/kv/", "nodedb/storage/", "nodedb/pgwire/", "nodedb/version.py")
+FOLDERS = (
+    "cluster/",
+    "nodedb/kv/",
+    "nodedb/storage/",
+    "nodedb/pgwire/",
+    "nodedb/runtime/version.py",
+)
 """Apart from sessions and statements: the timer suspends nothing that these have called."""
-NEED_FRAMES = ("inspect", "greenlet", "nodedb.fibers", "nodedb.preemption")
+NEED_FRAMES = ("inspect", "greenlet", "nodedb.runtime.fibers", "nodedb.runtime.preemption")
 OF_FRAMES = {"_getframe", "__code__"}
 
 
@@ -49,7 +55,7 @@ def test_nothing_depends_on_its_frames(file: str) -> None:
     [
         ("from sql.functions.long_calls import gives_up", "sql.functions.long_calls.gives_up"),
         ("def late():\n    from sql import types", "sql.types"),
-        ("from nodedb.fibers import own_fiber", "nodedb.fibers.own_fiber"),
+        ("from nodedb.runtime.fibers import own_fiber", "nodedb.runtime.fibers.own_fiber"),
         ("async def wait(): ...", "the coroutine wait"),
         ("import sys\nsys._getframe()", "_getframe"),
     ],

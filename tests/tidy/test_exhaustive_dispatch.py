@@ -17,8 +17,8 @@ ROOT = Path(__file__).resolve().parents[2]
 PARTS = 6
 """Each case takes a run of mypy: all of them in one test would not fit into a share of CI."""
 DISPATCHERS = {
-    "nodedb/statements/utility.py": "nodedb.statements.utility",
-    "nodedb/catalog/ddl/execute.py": "nodedb.catalog.ddl.execute",
+    "nodedb/session/statements/utility.py": "nodedb.session.statements.utility",
+    "sql/ddl/execute.py": "sql.ddl.execute",
 }
 CASE = re.compile(r"^        case (?!_)[^\n]*:\n(?:            [^\n]*\n|\n)*", re.MULTILINE)
 

@@ -7,7 +7,7 @@ import inspect
 import re
 from pathlib import Path
 
-from nodedb.variables.settings import BY_NAME as VARIABLES
+from nodedb.session.variables.settings import BY_NAME as VARIABLES
 from sql import errors as sql_errors
 from tests.lib.repository import ROOT, markdown_files, python_files, text_of, tracked_files
 from tests.manual.page import GENERATED
@@ -15,7 +15,7 @@ from tests.manual.page import GENERATED
 PACKAGES = ("nodedb", "sql", "cluster")
 
 # Initializers with code of their own. ``nodedb.start`` imports what it needs when it is called.
-INITIALIZERS_WITH_CODE = {"nodedb/__init__.py", "nodedb/catalog/virtual/__init__.py"}
+INITIALIZERS_WITH_CODE = {"nodedb/__init__.py", "sql/system_catalogs/__init__.py"}
 LEFTOVERS = {
     "breakpoint": re.compile(r"^\s*breakpoint\(", re.M),
     "FIXME": re.compile(r"\bFIXME\b"),

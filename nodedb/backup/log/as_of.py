@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final, Self
 from msgspec.structs import replace
 
 from nodedb.backup.backups import StoredBackup, list_backups
+from nodedb.backup.catalog.saved import decode_saved
 from nodedb.backup.errors import BackupFailed
 from nodedb.backup.lease import reading
 from nodedb.backup.log.changed_rows import ChangedRows
@@ -29,12 +30,11 @@ from nodedb.backup.log.segments import (
     start_of_part,
 )
 from nodedb.backup.log.starts import archived_starts, on_clock
+from nodedb.backup.log_stream import LogRows, LongPiece, decode_log, storages_in
 from nodedb.backup.manifest import BackupManifest, FileEntry, TableEntry, moment_of
 from nodedb.backup.parallel import map_ahead
 from nodedb.backup.progress import SILENT, BackupProgress
-from nodedb.catalog.saved import decode_saved
-from nodedb.copy.backup_message import join_rows
-from nodedb.copy.log_message import LogRows, LongPiece, decode_log, storages_in
+from nodedb.backup.stream import join_rows
 from sql.catalog.descriptor import Database, Schema, Table
 
 if TYPE_CHECKING:

@@ -8,7 +8,7 @@ import tempfile
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.backup.errors import BackupFailed
-from nodedb.copy.log_message import KEY_AT, LogRows, LongPiece
+from nodedb.backup.log_stream import KEY_AT, LogRows, LongPiece
 from nodedb.kv.journal import INSERTED, TIMESTAMP_BYTES, first_key
 from nodedb.kv.keys import prefix_range, storage_prefix
 

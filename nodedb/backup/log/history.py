@@ -13,8 +13,8 @@ from nodedb.backup.parallel import map_ahead
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from nodedb.backup.log_stream import ChangedObject, LoggedChange
     from nodedb.backup.repository import Repository
-    from nodedb.copy.log_message import ChangedObject, LoggedChange
 
 
 class CatalogEvent(NamedTuple):

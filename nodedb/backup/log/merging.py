@@ -14,7 +14,7 @@ from msgspec.msgpack import Ext
 from msgspec.structs import replace
 
 from nodedb.backup.errors import BackupFailed
-from nodedb.copy.backup_message import split_rows
+from nodedb.backup.stream import split_rows
 from nodedb.storage.long_values import MARK, ValueReference
 from nodedb.storage.row_codec import decode_stored, encode_stored
 from nodedb.storage.stamps import unstamped

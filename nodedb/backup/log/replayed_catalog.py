@@ -7,22 +7,22 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
+from nodedb.backup.catalog.saved import SequenceValue, encode_saved, kept
 from nodedb.backup.errors import BackupFailed
 from nodedb.backup.log.segments import read_segment
+from nodedb.backup.log_stream import KEY_AT, timestamp_in
 from nodedb.backup.parallel import map_ahead
-from nodedb.catalog.changes import decode_change
-from nodedb.catalog.saved import SequenceValue, encode_saved, kept
-from nodedb.copy.log_message import KEY_AT, timestamp_in
 from nodedb.kv.keys import PREFIX
+from sql.catalog.changes import decode_change
 from sql.catalog.descriptor import Sequence, Table
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from nodedb.backup.catalog.saved import SavedCatalog
     from nodedb.backup.log.segments import ArchivedSegment, SegmentName
+    from nodedb.backup.log_stream import LoggedChange
     from nodedb.backup.repository import Repository
-    from nodedb.catalog.saved import SavedCatalog
-    from nodedb.copy.log_message import LoggedChange
     from sql.catalog.descriptor import AnyDescriptor
 
 

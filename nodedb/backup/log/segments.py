@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import msgspec
 
 from nodedb.backup.errors import BackupFailed, ObjectDamaged, ObjectMissing
-from nodedb.copy.log_message import LOG_FORMAT_VERSION, LoggedChange
+from nodedb.backup.log_stream import LOG_FORMAT_VERSION, LoggedChange
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -44,7 +44,7 @@ class SegmentPart(msgspec.Struct, frozen=True):
 
 
 class ArchivedSegment(msgspec.Struct, frozen=True):
-    """What a server has sent (``nodedb.copy.log_message``); ``rows`` follow those of ``parts``."""
+    """What a server has sent (``nodedb.backup.log_stream``); ``rows`` follow those of ``parts``."""
 
     format: int
     changes: list[LoggedChange] = []

@@ -16,7 +16,7 @@ from nodedb.backup.log.segments import (
     SegmentPart,
     part_name,
 )
-from nodedb.copy.log_message import (
+from nodedb.backup.log_stream import (
     LOG_FORMAT_VERSION,
     LogBegin,
     LogEnd,

@@ -9,7 +9,7 @@ from typing import Final, Literal
 
 import msgspec
 
-from nodedb.context.backup_status import BackupsReport, JobKind
+from nodedb.backup.status import BackupsReport, JobKind
 
 MESSAGE_BYTES_MAX: Final = 64 << 20
 

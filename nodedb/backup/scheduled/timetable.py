@@ -9,8 +9,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from cluster.metadata.oracle import physical_ms
-from nodedb.catalog.cron_times import SECOND_US, time_after
-from nodedb.clock import sql_timestamp
+from nodedb.runtime.clock import sql_timestamp
+from sql.catalog.cron_times import SECOND_US, time_after
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -25,8 +25,8 @@ from nodedb.backup.repository import Repository
 from nodedb.backup.scheduled import timetable
 from nodedb.backup.scheduled.message import WorkerAnswer, WorkerEvent
 from nodedb.backup.scheduled.timetable import microseconds
+from nodedb.backup.status import BackupJob, BackupsReport, ListedBackup, RepositoryListing
 from nodedb.backup.taking import cluster_of, take_backup
-from nodedb.context.backup_status import BackupJob, BackupsReport, ListedBackup, RepositoryListing
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from nodedb.backup.backups import BackupSummary
     from nodedb.backup.log.archiver import LogConnection
     from nodedb.backup.scheduled.message import BackupOrders
-    from nodedb.clock import Clock
+    from nodedb.runtime.clock import Clock
 
 LOOK_SECONDS: Final = 0.25
 IDS_US: Final = 15_000_000

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from tqdm import tqdm
 
-from nodedb.clock import SystemClock
+from nodedb.runtime.clock import SystemClock
 
 if TYPE_CHECKING:
     from collections.abc import Callable

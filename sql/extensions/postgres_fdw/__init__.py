@@ -1,6 +1,6 @@
 """postgres_fdw: tables of other PostgreSQL or nodedb servers (ADR 0084).
 
-Here is what is said to them; ``nodedb.foreign`` has the connections.
+Here is what is said to them; ``nodedb.session.foreign`` has the connections.
 
 Source: PostgreSQL docs, "postgres_fdw".
 

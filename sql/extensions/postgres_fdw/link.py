@@ -49,7 +49,7 @@ class RemoteTransaction(Protocol):
 
 
 class Servers(Protocol):
-    """A session's connections (``nodedb.foreign.servers``)."""
+    """A session's connections (``nodedb.session.foreign.servers``)."""
 
     async def enter(self, server_id: int, role_id: int) -> RemoteTransaction:
         """Return the transaction of a role's user mapping; 0 is the current user."""

@@ -1,4 +1,4 @@
-"""The index methods hnsw and ivfflat. They have no entries: see ``nodedb.vectors``."""
+"""The index methods hnsw and ivfflat. They have no entries: see ``nodedb.derived.vectors``."""
 
 from __future__ import annotations
 

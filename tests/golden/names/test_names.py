@@ -17,8 +17,8 @@ from pathlib import Path, PurePath
 import msgspec
 import pytest
 
-from nodedb import preemption
-from nodedb.doctor.findings import CheckList
+from nodedb.cli.doctor.findings import CheckList
+from nodedb.runtime import preemption
 from sql.ast import utility
 from sql.programs import command_tags
 from tests.lib.repository import ROOT, python_files, text_of
@@ -88,7 +88,7 @@ def public_names() -> Iterator[str]:
     for kind in classes(msgspec.Struct):
         if kind.__module__ == utility.__name__ and kind not in command_tags._TAGS:
             yield f"command {kind.__name__.upper()}"
-        if re.fullmatch(r"nodedb\.kv\.\w*request\w*", kind.__module__):
+        if re.fullmatch(r"nodedb\.kv\.[\w.]*request\w*", kind.__module__):
             yield f"span {kind.__name__}"
 
 
@@ -105,6 +105,10 @@ def suspension_classes() -> Iterator[str]:
             yield f"{file.parent}/ {class_of(file)}"
         elif class_of(file) != class_of(file.with_name("__init__.py")):
             yield f"{file} {class_of(file)}"
+
+
+def test_suspension_classes_name_existing_paths() -> None:
+    assert [path for path in preemption.SUSPENSION_CLASSES if not (ROOT / path).exists()] == []
 
 
 @pytest.mark.parametrize("lines", [encoded_names, field_orders, public_names, suspension_classes])

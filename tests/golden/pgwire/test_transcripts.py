@@ -28,7 +28,7 @@ from pgwire_fakes import (
     startup,
 )
 
-from nodedb.context.api import Notification
+from nodedb.session.context.api import Notification
 
 SCRIPTS = sorted(Path(__file__).parent.glob("*.golden"))
 

@@ -14,7 +14,9 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
 
 from cluster.ids import VSHARD_COUNT
-from nodedb.kv.effects import (
+from nodedb.kv.group import DataGroup
+from nodedb.kv.keys import HEADER_BYTES, index_prefix, vshard_of
+from nodedb.kv.log_commands import (
     ClearStorage,
     CollectGarbage,
     Effects,
@@ -24,10 +26,8 @@ from nodedb.kv.effects import (
     encode_slice,
     long_writes,
 )
-from nodedb.kv.group import DataGroup
-from nodedb.kv.keys import HEADER_BYTES, index_prefix, vshard_of
-from nodedb.storage.memory_engine import MemoryEngine
 from sql.errors import SnapshotTooOld
+from tests.lib.memory_engine import MemoryEngine
 
 # Bytes 00 and ff at the end of keys are where range bounds go wrong; no key is a prefix of another.
 SUFFIXES = (b"\0\1", b"\0\xff\1", b"a\1", b"a\xff\xff\xff\1", b"b\1", b"\xff\xff\xff\xff\xff\1")

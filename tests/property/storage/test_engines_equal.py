@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
 
 from nodedb.storage.lmdb_engine import LmdbEngine
-from nodedb.storage.memory_engine import MemoryEngine
+from tests.lib.memory_engine import MemoryEngine
 
 # Few and close keys, around LMDB's limit too, so that runs of long keys with one prefix happen.
 _STEM = b"k" * 493

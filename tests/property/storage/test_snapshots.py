@@ -7,9 +7,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from nodedb.storage.log_file import RealLogDirectory
-from nodedb.storage.memory_engine import MemoryEngine
 from nodedb.storage.snapshot_digest import digest
 from nodedb.storage.snapshot_receive import SnapshotInbox
+from tests.lib.memory_engine import MemoryEngine
 from tests.lib.snapshots import content, install, open_lmdb, read
 
 KEYS = st.one_of(

@@ -17,7 +17,7 @@ from cluster.transport.config import LocalIdentity, TlsFiles, TransportSettings
 from cluster.transport.driver import TcpTransport
 from cluster.transport.faults import FaultPolicy
 from cluster.transport.handshake import Handshake, Hello
-from nodedb.certificates import create_ca, create_node
+from nodedb.runtime.certificates import create_ca, create_node
 
 SECRET = b"the secret of the test's cluster"
 MESSAGE, ECHO, SINK = 1, 3, 1

@@ -9,7 +9,7 @@ import uvloop
 
 from cluster.transport.completion import Completion
 from cluster.transport.runner import HandlerRun
-from nodedb.waiter import Interrupts, Runner, Waiter
+from nodedb.runtime.waiter import Interrupts, Runner, Waiter
 from tests.lib.without_loop import run_without_loop
 
 

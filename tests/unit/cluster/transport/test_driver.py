@@ -12,7 +12,7 @@ import uvloop
 from cluster.transport import frame as f
 from cluster.transport.api import CallUnanswered, PeerUnavailable, RemoteError, StreamBroken
 from cluster.transport.config import FRAME_BYTES_MAX
-from nodedb.waiter import Runner
+from nodedb.runtime.waiter import Runner
 from tests.lib.fault_text import parse_faults
 from tests.unit.cluster.transport.nodes import (
     ECHO,

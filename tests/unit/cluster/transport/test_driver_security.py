@@ -18,7 +18,7 @@ from cluster.transport.config import TlsFiles, TransportSettings
 from cluster.transport.credentials.driver import CredentialsError
 from cluster.transport.driver import TcpTransport
 from cluster.transport.handshake import HandshakeRefused
-from nodedb.certificates import create_client, create_node
+from nodedb.runtime.certificates import create_client, create_node
 from tests.lib.authority import Authority
 from tests.unit.cluster.transport.nodes import (
     NOW,

@@ -8,14 +8,14 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from nodedb.backup import pieces
+from nodedb.backup import chunks
 from nodedb.backup.backups import BACKUPS, MANIFESTS, StoredBackup, find_backup, list_backups
 from nodedb.backup.errors import BackupFailed, ObjectDamaged
 from nodedb.backup.keys import BackupSecret
 from nodedb.backup.repository import Repository
+from nodedb.backup.stream import join_rows
 from nodedb.backup.taking import take_backup
 from nodedb.backup.verifying import verify_backups
-from nodedb.copy.backup_message import join_rows
 from tests.lib.backup_source import CLUSTER, Notes, SendingCluster, random_rows, rows_in
 
 ROWS = random_rows(8000, seed=1)
@@ -25,7 +25,7 @@ ROWS = random_rows(8000, seed=1)
 def repository(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Repository:
     """Has pieces of a 32nd of their size, and cuts them at the same rows in every run."""
     for name in ("PIECE_BYTES_MIN", "PIECE_BYTES_MEAN", "PIECE_BYTES_MAX"):
-        monkeypatch.setattr(pieces, name, getattr(pieces, name) // 32)
+        monkeypatch.setattr(chunks, name, getattr(chunks, name) // 32)
     with monkeypatch.context() as patch:
         patch.setattr("secrets.token_bytes", bytes)
         return Repository.open_or_create(str(tmp_path), BackupSecret("key", bytes(32)), CLUSTER)
@@ -59,7 +59,7 @@ def test_all_kinds_of_tables_come_back(repository: Repository) -> None:
     stored = sum(each.size for folder in ("pieces/", MANIFESTS) for each in repository.list(folder))
     assert summary.stored_bytes == summary.uploaded_bytes == stored < len(join_rows(ROWS)) * 0.6
     sizes = [each.size for each in StoredBackup(repository, summary).stored.tables[4]]
-    assert max(sizes) <= pieces.PIECE_BYTES_MAX + 44
+    assert max(sizes) <= chunks.PIECE_BYTES_MAX + 44
     assert verdicts(repository) == [[]]
 
 

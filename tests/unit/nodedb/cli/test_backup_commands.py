@@ -13,7 +13,7 @@ from nodedb.backup.backups import BackupSummary, StoredBackup, backup_ids
 from nodedb.backup.keys import make_key_file
 from nodedb.backup.repository import Repository
 from nodedb.backup.taking import take_backup
-from nodedb.cli.backup_progress import ProgressAsLines, size_in_words
+from nodedb.cli.backup.progress import ProgressAsLines, size_in_words
 from nodedb.cli.main import main
 from tests.lib.backup_source import CLUSTER, SendingCluster, random_rows
 

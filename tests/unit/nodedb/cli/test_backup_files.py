@@ -8,10 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from nodedb.cli.backup_files import PIECE_BYTES, BackupReader, BackupWriter
-from nodedb.cli.failure import CommandFailed
-from nodedb.cli.main import main
-from nodedb.copy.backup_message import (
+from nodedb.backup.stream import (
     End,
     Header,
     TableEnd,
@@ -20,6 +17,9 @@ from nodedb.copy.backup_message import (
     join_rows,
     split_rows,
 )
+from nodedb.cli.backup.files import PIECE_BYTES, BackupReader, BackupWriter
+from nodedb.cli.failure import CommandFailed
+from nodedb.cli.main import main
 
 ROWS = [b"row %d" % number for number in range(1000)]
 HEADER = Header(

@@ -21,17 +21,17 @@ from cluster.metadata.command import (
     encode_command,
 )
 from cluster.raft.message import ConfChange, Configuration, encode_conf_change
-from nodedb.catalog.changes import CatalogChange as Change
-from nodedb.catalog.metadata import MetadataState
 from nodedb.cli.debug import describe_entry
 from nodedb.cli.main import main
-from nodedb.errors import StorageError
-from nodedb.kv.effects import ClearStorage, RowWrites, encode_effects
 from nodedb.kv.group import DataGroup
+from nodedb.kv.log_commands import ClearStorage, RowWrites, encode_effects
+from nodedb.kv.metadata.state import MetadataState
+from nodedb.runtime.errors import StorageError
 from nodedb.storage.lmdb_engine import LmdbEngine
 from nodedb.storage.stopped_store import StoppedStore
 from nodedb.storage.store import StoreDirectory
 from nodedb.storage.wal import Wal
+from sql.catalog.changes import CatalogChange as Change
 
 JOIN = NodeJoin(2, "store-2", "127.0.0.1:9402", sql_address="127.0.0.1:5402")
 CHANGE = CatalogCommand(Change(statements=("CREATE TABLE",), user="ann", next_id=12).encode())

@@ -11,11 +11,11 @@ import pytest
 from nodedb.cli.main import main
 from nodedb.cli.node import admin_token
 from nodedb.cli.token import seconds_of
-from nodedb.drain import DrainPhase, DrainProgress
-from nodedb.http.phases import StartPhases
-from nodedb.http.port import HttpPort
-from nodedb.http.services import HttpServices, IssuedToken, TokenRefused
-from nodedb.http.starting import listen
+from nodedb.server.drain import DrainPhase, DrainProgress
+from nodedb.server.http.phases import StartPhases
+from nodedb.server.http.port import HttpPort
+from nodedb.server.http.services import HttpServices, IssuedToken, TokenRefused
+from nodedb.server.http.starting import listen
 from tests.lib.fake_cluster import FakeView
 
 

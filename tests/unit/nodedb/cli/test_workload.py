@@ -4,7 +4,7 @@ import pytest
 
 from nodedb.cli.address import parse_sql_url
 from nodedb.cli.main import main
-from nodedb.cli.workload import hosts_of, percent, positive, rate_of
+from nodedb.cli.workload.command import hosts_of, percent, positive, rate_of
 
 
 def test_each_host_has_the_whole_address() -> None:

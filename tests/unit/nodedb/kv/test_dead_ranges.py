@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from nodedb.kv import dead_ranges, group, old_versions
-from nodedb.kv.effects import CollectGarbage, RowWrites
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import HEADER_BYTES, index_prefix, prefix_range
-from nodedb.storage.memory_engine import MemoryEngine
+from nodedb.kv.log_commands import CollectGarbage, RowWrites
+from tests.lib.memory_engine import MemoryEngine
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

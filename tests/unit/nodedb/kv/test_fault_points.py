@@ -12,17 +12,17 @@ from typing import Final
 import pytest
 
 from cluster.ids import FIRST_DATA_GROUP
-from nodedb.kv.applier import COMMIT_INTERVAL_SECONDS
-from nodedb.kv.effects import RowWrites, encode_effects
-from nodedb.kv.fault_log import FaultDirectory, FaultFlusher
 from nodedb.kv.fault_points import PHASES, FaultPoints, Place, fault_points
 from nodedb.kv.group import APPLY_SLICE_ROWS
 from nodedb.kv.keys import HEADER, HEADER_BYTES, index_prefix, vshard_of
-from nodedb.storage.memory_engine import MemoryEngine
+from nodedb.kv.log_commands import RowWrites, encode_effects
+from nodedb.kv.replication.applier import COMMIT_INTERVAL_SECONDS
+from nodedb.kv.replication.fault_log import FaultDirectory, FaultFlusher
 from nodedb.storage.wal import Wal
 from nodedb.storage.wal_format import BATCH_HEADER_BYTES, BLOCK_BYTES
 from sql.errors import StatementCompletionUnknown
 from tests.fault.simulated_disk import PowerLoss, SimulatedDisk
+from tests.lib.memory_engine import MemoryEngine
 from tests.unit.nodedb.txn.simulation import SimulatedNode
 
 SEGMENT_BYTES: Final = 1 << 16

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from nodedb.kv import effects as e
+from nodedb.kv import log_commands as e
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import index_prefix, prefix_range
-from nodedb.storage.memory_engine import MemoryEngine
+from tests.lib.memory_engine import MemoryEngine
 
 TABLE, SYSTEM = index_prefix(100, 1), index_prefix(1, 1)
 KEY, VSHARD = TABLE + b"k", 7

@@ -10,12 +10,12 @@ import pytest
 from nodedb.kv.keys import index_prefix
 from nodedb.kv.new_versions import RUN_ROWS_MAX, VersionSpaces, put_each
 from nodedb.storage.lmdb_engine import LmdbEngine
-from nodedb.storage.memory_engine import MemoryEngine
+from tests.lib.memory_engine import MemoryEngine
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from nodedb.kv.effects import Write
+    from nodedb.kv.log_commands import Write
     from nodedb.storage.engine import Engine
 
 KEY_COUNT = 3 * RUN_ROWS_MAX

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from nodedb.kv.effects import ForgetOutcomes, Intent, OneGroupCommit, Outcome, Write
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import index_prefix, vshard_of
+from nodedb.kv.log_commands import ForgetOutcomes, Intent, OneGroupCommit, Outcome, Write
 from nodedb.kv.replica_digest import replica_digest
-from nodedb.storage.memory_engine import MemoryEngine
+from tests.lib.memory_engine import MemoryEngine
 
 PREFIX = index_prefix(100, 1)
 

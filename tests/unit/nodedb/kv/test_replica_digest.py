@@ -4,11 +4,11 @@ import random
 
 import pytest
 
-from nodedb.kv.effects import ClearStorage, CollectGarbage, RowWrites
 from nodedb.kv.group import DataGroup
+from nodedb.kv.log_commands import ClearStorage, CollectGarbage, RowWrites
 from nodedb.kv.replica_digest import replica_digest
-from nodedb.storage.memory_engine import MemoryEngine
 from nodedb.storage.snapshot_digest import digest
+from tests.lib.memory_engine import MemoryEngine
 
 
 class Replica:

@@ -9,7 +9,7 @@ import pytest
 
 from nodedb.kv.keys import HEADER, HEADER_BYTES
 from nodedb.kv.sampling import Reservoir, sample_range
-from nodedb.storage.memory_engine import MemoryEngine
+from tests.lib.memory_engine import MemoryEngine
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Generator

@@ -18,7 +18,14 @@ psql itself looks for "copy from stdin" and "to stdout" in what it sends: they a
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from nodedb.context.api import (
+from nodedb.pgwire.auth import make_scram_secret
+from nodedb.pgwire.config import PgWireSettings
+from nodedb.pgwire.connection import Connection
+from nodedb.pgwire.handshake import Door
+from nodedb.pgwire.tls import TlsChannel
+from nodedb.runtime.errors import LogCorrupted, MapFull, StorageError, StorageFull, StoreCorrupted
+from nodedb.runtime.waiter import Interrupts, Waiter
+from nodedb.session.context.api import (
     Credential,
     Notice,
     Notification,
@@ -26,13 +33,6 @@ from nodedb.context.api import (
     ResultColumn,
     StatementDescription,
 )
-from nodedb.errors import LogCorrupted, MapFull, StorageError, StorageFull, StoreCorrupted
-from nodedb.pgwire.auth import make_scram_secret
-from nodedb.pgwire.config import PgWireSettings
-from nodedb.pgwire.connection import Connection
-from nodedb.pgwire.handshake import Door
-from nodedb.pgwire.tls import TlsChannel
-from nodedb.waiter import Interrupts, Waiter
 from sql.errors import (
     AdminShutdown,
     BadCopyFileFormat,

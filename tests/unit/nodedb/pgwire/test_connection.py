@@ -21,12 +21,12 @@ from pgwire_fakes import (
     startup,
 )
 
-from nodedb.config.hba import parse_rule
-from nodedb.context.api import Notification, Result
 from nodedb.pgwire.config import PgWireSettings
 from nodedb.pgwire.errors import ConnectionLost, FatalError
 from nodedb.pgwire.tls import TlsChannel
-from nodedb.waiter import Waiter
+from nodedb.runtime.config.hba import parse_rule
+from nodedb.runtime.waiter import Waiter
+from nodedb.session.context.api import Notification, Result
 from sql.errors import (
     AdminShutdown,
     CannotConnectNow,

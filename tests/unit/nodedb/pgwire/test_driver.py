@@ -18,11 +18,11 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from pgwire_fakes import FakeFactory, describe, query, startup
 
-from nodedb.config.hba import parse_rule
 from nodedb.pgwire.config import PgWireSettings
 from nodedb.pgwire.driver import PgWireServer
 from nodedb.pgwire.outbox import ClientOutbox
-from nodedb.supervisor import LoopSchedule
+from nodedb.runtime.config.hba import parse_rule
+from nodedb.runtime.tasks import LoopSchedule
 from sql.errors import AdminShutdown
 
 LOOPBACK = PgWireSettings(insecure_networks=("127.0.0.0/8",))

@@ -9,13 +9,13 @@ import pytest
 import scramp
 from pgwire_fakes import FakeFactory, Harness, frame, startup
 
-from nodedb.certificates.client_tls import load_client_tls
-from nodedb.config.hba import parse_rule
 from nodedb.pgwire.auth import end_point_binding
 from nodedb.pgwire.config import PgWireSettings
 from nodedb.pgwire.driver import PgWireServer
 from nodedb.pgwire.errors import FatalError
 from nodedb.pgwire.tls import TlsOffer
+from nodedb.runtime.certificates.client_tls import load_client_tls
+from nodedb.runtime.config.hba import parse_rule
 from sql.errors import QueryCanceled
 from tests.lib.authority import Authority
 from tests.unit.nodedb.pgwire.test_driver import outbox_of

@@ -8,7 +8,7 @@ import pytest
 import uvloop
 
 from nodedb.pgwire.outbox import SHORT_BYTES_MAX, WAIT_SECONDS_MAX, ClientOutbox
-from nodedb.supervisor import LoopSchedule
+from nodedb.runtime.tasks import LoopSchedule
 
 
 class NotingSocket:

@@ -6,7 +6,7 @@ import pytest
 
 from nodedb.pgwire.codec import _DECODERS
 from nodedb.pgwire.phases import phase_after
-from tests.unit.nodedb.gateway.forwarding_world import (
+from tests.unit.nodedb.pgwire.forwarding.forwarding_world import (
     SYNC,
     World,
     bind,

@@ -6,10 +6,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 from pgwire_fakes import FakeFormat, Harness, describe, query
 
-from nodedb.context.api import ResultColumn
 from nodedb.pgwire import backend
 from nodedb.pgwire.rows import depends_on_settings, row_encoder
 from nodedb.pgwire.shapes import Shapes
+from nodedb.session.context.api import ResultColumn
 from sql.types import catalog
 from sql.types.base import SqlType
 from sql.types.io import DEFAULT_CONTEXT, binary_output, wire_text_output

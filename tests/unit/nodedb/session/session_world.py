@@ -14,16 +14,16 @@ from typing import TYPE_CHECKING, Any
 
 from cluster.ids import METADATA_GROUP
 from cluster.metadata.command import CatalogCommand, encode_command
-from nodedb.catalog.bootstrap import bootstrap_catalog
-from nodedb.catalog.virtual import virtual_tables
 from nodedb.session.manager import SessionManager
+from sql.ddl.bootstrap import bootstrap_catalog
+from sql.system_catalogs import virtual_tables
 from tests.unit.nodedb.txn.simulation import SimulatedNode, Task
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine, Sequence
 
-    from nodedb.context.api import Result
-    from nodedb.context.context import SessionContext
+    from nodedb.session.context.api import Result
+    from nodedb.session.context.context import SessionContext
     from sql.errors import SqlError
 
 Answer = list[tuple[Any, ...]] | str
@@ -57,7 +57,7 @@ class Sessions:
     def user(self, name: str = "nodedb", **parameters: str) -> User:
         return User(self, name, parameters)
 
-    # nodedb.context.node_services.FrontEnd
+    # nodedb.session.context.node_services.FrontEnd
 
     def deliver_asynchronous(self, process_id: int) -> None:
         """Nothing: tests ask for what is there."""

@@ -7,8 +7,8 @@ from itertools import pairwise
 
 import pytest
 
-from nodedb.context import leftovers
 from nodedb.session import session
+from nodedb.session.context import leftovers
 from sql.binder.bound import Const
 from tests.unit.nodedb.session.session_world import Sessions
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from nodedb.schema_change import build
+from nodedb.derived.index_build import build
 from tests.unit.nodedb.session.session_world import Sessions, User
 
 ROWS = 2500

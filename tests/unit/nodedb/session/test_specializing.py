@@ -1,6 +1,6 @@
 """Copied methods do what the inherited ones would."""
 
-from nodedb.session.specializing import OwnMethods
+from nodedb.session.fast_path.specializing import OwnMethods
 
 
 class Base(OwnMethods):

@@ -6,9 +6,9 @@ import sys
 import lmdb
 import pytest
 
-from nodedb.errors import MapFull, StorageError, StorageFull, TooManySnapshots
+from nodedb.runtime.errors import MapFull, StorageError, StorageFull, TooManySnapshots
 from nodedb.storage.lmdb_engine import LmdbEngine
-from nodedb.storage.memory_engine import MemoryEngine
+from tests.lib.memory_engine import MemoryEngine
 
 ROW = b"x" * 1000
 
@@ -210,7 +210,7 @@ def test_full_disk_at_commit_stops_the_engine(path):
     """A child process with a limit on file size: LMDB's write fails as on a full disk."""
     script = f"""
 import resource, signal
-from nodedb.errors import StorageError
+from nodedb.runtime.errors import StorageError
 from nodedb.storage.lmdb_engine import LmdbEngine
 signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
 engine = LmdbEngine({path!r}, map_bytes=1 << 26, disk_reserve_bytes=0)

@@ -131,5 +131,5 @@ def test_one_that_fails_changes_nothing(engine, path, way, monkeypatch):
 
 
 def test_no_room_for_a_copy(engine, monkeypatch):
-    monkeypatch.setattr("nodedb.storage.engine_room.free_bytes", lambda _: 1 << 20)
+    monkeypatch.setattr("nodedb.storage.free_space.free_bytes", lambda _: 1 << 20)
     assert not engine.begin_rewrite()

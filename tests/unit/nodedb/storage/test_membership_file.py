@@ -15,7 +15,7 @@ from cluster.membership.catalog import (
     record_membership,
 )
 from cluster.membership.message import MemberNode
-from nodedb.errors import StorageError, StoreMismatch
+from nodedb.runtime.errors import StorageError, StoreMismatch
 from nodedb.storage.membership_file import MembershipFile
 from nodedb.storage.store import StoreDirectory
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import lmdb
 import pytest
 
-from nodedb.errors import StoreCorrupted
+from nodedb.runtime.errors import StoreCorrupted
 from nodedb.storage.lmdb_environment import LmdbEnvironment
 
 PAGE_BYTES = 4096

@@ -5,12 +5,11 @@ from zlib import crc32
 
 import pytest
 
-from nodedb.errors import MapFull, StorageFull
-from nodedb.kv.effects import RowWrites
 from nodedb.kv.group import DataGroup
+from nodedb.kv.log_commands import RowWrites
+from nodedb.runtime.errors import MapFull, StorageFull
 from nodedb.storage.lmdb_databases import _DROP_PAGES_MAX, PIECES
 from nodedb.storage.log_file import RealLogDirectory
-from nodedb.storage.memory_engine import MemoryEngine
 from nodedb.storage.snapshot_digest import digest
 from nodedb.storage.snapshot_format import (
     RUN_ROWS,
@@ -27,6 +26,7 @@ from nodedb.storage.snapshot_install import SnapshotLoad, settle_log
 from nodedb.storage.snapshot_receive import SnapshotInbox
 from nodedb.storage.stopped_store import ReadOnlyEngine
 from nodedb.storage.wal import Wal
+from tests.lib.memory_engine import MemoryEngine
 from tests.lib.snapshots import (
     CONFIGURATION,
     content,

@@ -7,9 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from nodedb.errors import StorageFull
+from nodedb.runtime.errors import StorageFull
 from nodedb.storage.log_file import RealLogDirectory
-from nodedb.storage.memory_engine import MemoryEngine
 from nodedb.storage.snapshot_format import (
     SnapshotCorrupted,
     SnapshotFailed,
@@ -18,6 +17,7 @@ from nodedb.storage.snapshot_format import (
 )
 from nodedb.storage.snapshot_install import SnapshotLoad
 from nodedb.storage.snapshot_receive import TRIM_BYTES, SnapshotInbox
+from tests.lib.memory_engine import MemoryEngine
 from tests.lib.snapshots import chunks, content, fill, install, read, receive
 
 sys.path.insert(0, str(Path(__file__).parents[3] / "fault"))

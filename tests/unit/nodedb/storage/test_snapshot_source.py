@@ -4,7 +4,6 @@ import random
 
 import pytest
 
-from nodedb.storage.memory_engine import MemoryEngine
 from nodedb.storage.snapshot_digest import digest
 from nodedb.storage.snapshot_format import (
     HEADER,
@@ -28,6 +27,7 @@ from nodedb.storage.snapshot_format import (
     encode_resume_point,
 )
 from nodedb.storage.snapshot_source import SnapshotSources
+from tests.lib.memory_engine import MemoryEngine
 from tests.lib.snapshots import CONFIGURATION, chunks, content, fill, open_lmdb, read
 
 

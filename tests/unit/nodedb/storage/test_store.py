@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from nodedb.errors import StoreLocked, StoreMismatch, StoreTooNew
+from nodedb.runtime.errors import StoreLocked, StoreMismatch, StoreTooNew
 from nodedb.storage.membership_file import MembershipFile
 from nodedb.storage.store import StoreDirectory
 from tests.lib.small_disk import fill_to_the_last_byte, small_disk
@@ -28,7 +28,7 @@ def test_second_process_is_refused_and_told_where(tmp_path):
     path = str(tmp_path)
     store = StoreDirectory(path)
     script = f"""
-from nodedb.errors import StoreLocked
+from nodedb.runtime.errors import StoreLocked
 from nodedb.storage.store import StoreDirectory
 try:
     StoreDirectory({path!r})

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from nodedb.errors import LogCorrupted, StorageError, StorageFull, StoreTooNew
+from nodedb.runtime.errors import LogCorrupted, StorageError, StorageFull, StoreTooNew
 from nodedb.storage import wal_format
 from nodedb.storage.log_file import RealLogDirectory
 from nodedb.storage.wal import StoredHardState, Wal

@@ -6,7 +6,7 @@ import queue
 
 import pytest
 
-from nodedb.errors import StorageError
+from nodedb.runtime.errors import StorageError
 from nodedb.storage import writeback
 from nodedb.storage.data_file import FILE_NAME
 from nodedb.storage.disk_jobs import DiskThread

@@ -10,22 +10,22 @@ from typing import TYPE_CHECKING, Any
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.metadata.oracle import TimestampOracle, pack_timestamp
-from nodedb.catalog.metadata import MetadataState
-from nodedb.kv.fault_log import FaultDirectory, FaultFlusher
 from nodedb.kv.fault_points import PassPlace, pass_none
 from nodedb.kv.group import DataGroup
-from nodedb.kv.replicator import Replicator
-from nodedb.storage.memory_engine import MemoryEngine
+from nodedb.kv.metadata.state import MetadataState
+from nodedb.kv.replication.fault_log import FaultDirectory, FaultFlusher
+from nodedb.kv.replication.replicator import Replicator
+from nodedb.runtime.waiter import Interrupts, Runner
 from nodedb.storage.wal import Wal
 from nodedb.txn.manager import TransactionManager
 from nodedb.txn.sequences import Sequences
-from nodedb.waiter import Interrupts, Runner
 from tests.fault.simulated_disk import SimulatedDisk
+from tests.lib.memory_engine import MemoryEngine
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
 
-    from nodedb.errors import StorageError
+    from nodedb.runtime.errors import StorageError
     from nodedb.txn.transaction import Transaction
 
 START_US = 1_700_000_000_000_000

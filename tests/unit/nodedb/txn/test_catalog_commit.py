@@ -13,16 +13,16 @@ import pytest
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.metadata.command import CatalogCommand, CatalogFence, encode_command
-from nodedb.catalog.bootstrap import bootstrap_catalog
-from nodedb.catalog.changed import ChangeTimes
-from nodedb.catalog.changes import Author, CatalogChange, CatalogOverlay
-from nodedb.kv.effects import FinishPrepared, PreparedRows, encode_effects
 from nodedb.kv.group import APPLY_SLICE_ROWS
+from nodedb.kv.log_commands import FinishPrepared, PreparedRows, encode_effects
+from nodedb.kv.metadata.changed import ChangeTimes
+from nodedb.runtime.waiter import Interrupts
 from nodedb.txn import prepared_rows
 from nodedb.txn.log_commit import LONG_ROWS
 from nodedb.txn.running import DECISIONS_MAX
-from nodedb.waiter import Interrupts
+from sql.catalog.changes import Author, CatalogChange, CatalogOverlay
 from sql.catalog.descriptor import Column, Table
+from sql.ddl.bootstrap import bootstrap_catalog
 from sql.errors import SerializationFailure, SqlError
 from tests.lib.small_cluster import Killed, SmallCluster, Task, row_key
 from tests.simulation.node import SEGMENT_BYTES
@@ -444,7 +444,7 @@ def test_a_table_counts_from_when_its_rows_do(
 
     encode = CatalogChange.encode
     monkeypatch.setattr(CatalogChange, "encode", lambda change, at=1: encode(change, at))
-    monkeypatch.setattr("nodedb.catalog.metadata.AWAITING_VERSION", 0)
+    monkeypatch.setattr("nodedb.kv.metadata.state.AWAITING_VERSION", 0)
     if is_lost:
         monkeypatch.setattr("nodedb.txn.catalog_commit.tell_appeared", tell_nothing)
     cluster, leader = started()

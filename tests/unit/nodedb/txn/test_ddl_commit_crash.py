@@ -8,13 +8,13 @@ entries as they are applied, around the engine's commit. After the restart catal
 import msgspec
 import pytest
 
-from nodedb.catalog.bootstrap import bootstrap_catalog
-from nodedb.catalog.changes import Author, CatalogOverlay
 from nodedb.kv.fault_points import Place
 from nodedb.kv.keys import index_prefix, storage_prefix
 from nodedb.txn.log_commit import LONG_ROWS
 from nodedb.txn.transaction import Transaction
+from sql.catalog.changes import Author, CatalogOverlay
 from sql.catalog.descriptor import Column, Table
+from sql.ddl.bootstrap import bootstrap_catalog
 from sql.errors import DiskFull
 from tests.fault.simulated_disk import SimulatedDisk
 from tests.unit.nodedb.txn.simulation import SimulatedNode, Task

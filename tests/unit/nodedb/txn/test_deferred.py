@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from nodedb.txn.deferred import keys_to_check
+from nodedb.txn.rows.deferred import keys_to_check
 from sql.errors import ObjectNotInPrerequisiteState, UniqueViolation
 from sql.executor.store import KeySpan
 from tests.unit.nodedb.txn.simulation import SimulatedNode, Task

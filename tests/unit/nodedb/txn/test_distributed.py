@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from nodedb.errors import LeaderChanged
 from nodedb.kv import request as r
-from nodedb.kv.served_group import NewestTimestamp
+from nodedb.kv.leader.served_group import NewestTimestamp
+from nodedb.runtime.errors import LeaderChanged
+from nodedb.runtime.waiter import Runner
 from nodedb.txn.decisions import Decisions
 from nodedb.txn.distributed import COMMIT_SECONDS, Coordinator, DistributedTransaction, Level
-from nodedb.waiter import Runner
 from sql.errors import SerializationFailure, StatementCompletionUnknown
 from tests.unit.nodedb.txn.simulation import SimulatedNode, SimulatedSchedule
 

@@ -12,7 +12,7 @@ from sql.executor.store import KeySpan
 from tests.unit.nodedb.txn.test_store import UNIQUE, Session, filled, read_all
 
 if TYPE_CHECKING:
-    from nodedb.txn.store import StatementStore
+    from nodedb.txn.rows.store import StatementStore
 
 BY_TEXT = 3
 

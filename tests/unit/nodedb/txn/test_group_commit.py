@@ -2,10 +2,10 @@
 
 import pytest
 
-from nodedb.kv.locks import ROW_UPDATE
-from nodedb.kv.replicator import LOG_TURNS
+from nodedb.kv.locks.table import ROW_UPDATE
+from nodedb.kv.replication.replicator import LOG_TURNS
+from nodedb.runtime.waiter import Waiter
 from nodedb.txn.running import SIBLINGS_MIN
-from nodedb.waiter import Waiter
 from tests.unit.nodedb.txn.simulation import SimulatedNode
 from tests.unit.nodedb.txn.test_store import PLAIN, Session
 

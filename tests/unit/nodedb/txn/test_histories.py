@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from nodedb.kv.keys import HEADER_BYTES
-from nodedb.waiter import Waiter
+from nodedb.runtime.waiter import Waiter
 from sql.catalog.descriptor import Sequence
 from sql.errors import DeadlockDetected, UniqueViolation
 from sql.executor.store import TableAccess

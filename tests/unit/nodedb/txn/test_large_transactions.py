@@ -10,9 +10,10 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from nodedb.kv import disposal
-from nodedb.kv.effects import decode_slice
-from nodedb.kv.kept_rows import KeptBatch
-from nodedb.txn import log_commit, manager, prepared_rows, row_locks, sliced_sort, store
+from nodedb.kv.log_commands import decode_slice
+from nodedb.kv.row_cache import KeptBatch
+from nodedb.txn import log_commit, manager, prepared_rows, sliced_sort
+from nodedb.txn.rows import row_locks, store
 from nodedb.txn.sliced_sort import in_sorted_pieces
 from nodedb.txn.transaction import SORTED_AT_ONCE
 from sql.errors import (

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 import pytest
 
+from nodedb.runtime.waiter import Waiter
 from nodedb.txn.checks import ALL_CHECKS, Checks
-from nodedb.waiter import Waiter
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Index, IndexKey
 from sql.errors import DeadlockDetected, SerializationFailure
 from sql.executor.store import KeySpan, TableAccess
@@ -26,7 +26,7 @@ from tests.serializability.list_append import SHAPES, Shape
 from tests.unit.nodedb.txn.simulation import SimulatedNode, Task
 
 if TYPE_CHECKING:
-    from nodedb.txn.store import StatementStore
+    from nodedb.txn.rows.store import StatementStore
     from nodedb.txn.transaction import Transaction as NodeTransaction
 
 LISTS = make_table("lists", [("k", INT4), ("v", TEXT)], primary_key=["k"], table_id=100)

@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from nodedb.txn.large_buffer import PAYLOAD, VSHARD
-from nodedb.txn.loading import put_stored
+from nodedb.txn.rows.loading import put_stored
 from sql.catalog.descriptor import Index, IndexKey, Table
 from sql.executor.store import IndexEntryMaker, TableAccess
 from sql.types.catalog import INT4, TEXT

@@ -10,8 +10,8 @@ from typing import Any
 
 import pytest
 
+from nodedb.runtime.waiter import Interrupts
 from nodedb.txn import log_commit, prepared_rows
-from nodedb.waiter import Interrupts
 from tests.lib.small_cluster import Killed, SmallCluster, Task, row_key
 
 ROWS = 120

@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, HEADER_BYTES, PREFIX
-from nodedb.member.left_storage import defined_indexes
+from nodedb.server.member.left_storage import defined_indexes
 from nodedb.storage.long_values import CHUNK_BYTES, CHUNKS_INDEX_ID, LONG_LENGTH, chunk_keys
-from nodedb.txn.long_writes import references_in
-from nodedb.txn.row_reads import RowReads
+from nodedb.txn.rows.long_writes import references_in
+from nodedb.txn.rows.row_reads import RowReads
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.errors import SqlError
 from tests.lib.long_values_script import SCRIPT

@@ -9,7 +9,8 @@ import pytest
 
 from cluster.metadata.data import MovedVshard
 from nodedb.kv import request as r
-from nodedb.kv.served_group import NewestTimestamp
+from nodedb.kv.leader.served_group import NewestTimestamp
+from nodedb.runtime.waiter import Runner
 from nodedb.txn.local_groups import LocalGroups
 from nodedb.txn.relocation import (
     COPY_BYTES,
@@ -22,7 +23,6 @@ from nodedb.txn.relocation import (
     next_step,
 )
 from nodedb.txn.routing import Routing
-from nodedb.waiter import Runner
 from sql.errors import SerializationFailure
 
 MIB = 1 << 20

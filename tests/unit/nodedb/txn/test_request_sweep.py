@@ -3,9 +3,9 @@
 import pytest
 
 from nodedb.kv.completions import KEPT_MS, CompletionRecord
-from nodedb.kv.replicator import Replicator
-from nodedb.txn import requests
-from nodedb.waiter import Waiter
+from nodedb.kv.replication.replicator import Replicator
+from nodedb.runtime.waiter import Waiter
+from nodedb.txn.before_v9 import requests
 from sql.errors import DiskFull
 from tests.unit.nodedb.txn.simulation import SimulatedNode
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from nodedb.txn.routed_scan import vshards_of
+from nodedb.txn.rows.routed_scan import vshards_of
 from nodedb.txn.table_codec import codec_of
 from sql.executor.store import KeySpan
 from sql.types.catalog import INT4, TEXT

@@ -15,10 +15,10 @@ import pytest
 
 from nodedb.kv import group as group_module
 from nodedb.kv import recent_writes
-from nodedb.kv.effects import LongWrites, RowWrites, decode_effects
+from nodedb.kv.log_commands import LongWrites, RowWrites, decode_effects
+from nodedb.runtime.waiter import Waiter
 from nodedb.txn import log_commit
 from nodedb.txn.checks import ALL_CHECKS, Checks
-from nodedb.waiter import Waiter
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Index, IndexKey
 from sql.errors import DeadlockDetected, SerializationFailure, UniqueViolation
 from sql.executor.store import KeySpan, TableAccess
@@ -27,7 +27,7 @@ from tests.lib.catalog_fixture import make_table
 from tests.unit.nodedb.txn.simulation import SimulatedNode, Task
 
 if TYPE_CHECKING:
-    from nodedb.txn.store import StatementStore
+    from nodedb.txn.rows.store import StatementStore
     from nodedb.txn.transaction import Transaction
 
 BY_GROUP = Index(id=900, name="t_grp", index_id=2, keys=(IndexKey(position=1),))

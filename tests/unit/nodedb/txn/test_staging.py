@@ -10,11 +10,17 @@ import pytest
 from cluster.ids import FIRST_DATA_GROUP
 from cluster.metadata.oracle import pack_timestamp
 from nodedb.kv import group as group_module
-from nodedb.kv.effects import KeepChanges, encode_effects
 from nodedb.kv.keys import HEADER_BYTES
+from nodedb.kv.log_commands import KeepChanges, encode_effects
 from nodedb.txn import log_commit, prepared_rows, staging, timestamps
 from sql.errors import DiskFull, QueryCanceled, SerializationFailure
-from tests.unit.nodedb.kv.test_long_entries import END, PREFIX, check_counters, key_of, write
+from tests.unit.nodedb.kv.replication.test_long_entries import (
+    END,
+    PREFIX,
+    check_counters,
+    key_of,
+    write,
+)
 from tests.unit.nodedb.txn.simulation import SimulatedNode, Task
 
 if TYPE_CHECKING:

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nodedb.kv.locks import ACCESS_EXCLUSIVE
-from nodedb.txn.row_reads import ROWS_AT_ONCE
-from nodedb.txn.scan import BATCH_BYTES, FIRST_BATCH_ROWS
+from nodedb.kv.locks.table import ACCESS_EXCLUSIVE
+from nodedb.txn.rows.row_reads import ROWS_AT_ONCE
+from nodedb.txn.rows.scan import BATCH_BYTES, FIRST_BATCH_ROWS
 from nodedb.txn.table_codec import codec_of
 from sql.catalog.descriptor import Index, IndexKey, Table
 from sql.errors import (
@@ -28,7 +28,7 @@ from tests.lib.catalog_fixture import make_table
 from tests.unit.nodedb.txn.simulation import SimulatedNode, Task
 
 if TYPE_CHECKING:
-    from nodedb.txn.store import StatementStore
+    from nodedb.txn.rows.store import StatementStore
     from nodedb.txn.transaction import Transaction
 
 COLUMNS = [("id", INT4), ("u", INT4), ("v", TEXT)]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from nodedb.kv import request as r
-from nodedb.kv.served_group import NewestTimestamp
+from nodedb.kv.leader.served_group import NewestTimestamp
 from nodedb.txn.leader_requests import LeaderRequests
 from nodedb.txn.timestamp_batches import (
     AWAY_SECONDS,

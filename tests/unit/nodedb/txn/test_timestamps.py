@@ -6,10 +6,10 @@ import random
 import pytest
 
 from cluster.metadata.oracle import COUNTER_BITS, LEAD_MS_MAX, WINDOW_MS
-from nodedb.context.block import TransactionBlock
+from nodedb.runtime.waiter import Interrupts, Runner, Waiter
+from nodedb.session.context.block import TransactionBlock
+from nodedb.session.variables.settings import Settings
 from nodedb.txn.timestamps import WAIT_SECONDS_MAX, TimestampRequests
-from nodedb.variables.settings import Settings
-from nodedb.waiter import Interrupts, Runner, Waiter
 from sql.errors import QueryCanceled
 from tests.unit.nodedb.txn.simulation import SimulatedNode
 

@@ -1,1 +1,0 @@
-"""Calls of C code that nothing interrupts are made in processes, which can be killed."""

@@ -1,0 +1,109 @@
+"""A table's rows as pieces, cut so that the next backup cuts at the same rows.
+
+Whether a piece ends behind a row depends on that row's bytes, not on its position, so what is
+inserted or deleted changes its own piece and leaves the others as they were. A piece that has
+changed is stored as a *patch*: compressed against the whole pieces that most of its rows were in,
+its *bases*. A base is never a patch, so a piece is read from three objects at most.
+"""
+
+from __future__ import annotations
+
+import zlib
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import msgspec
+
+from nodedb.backup.errors import ObjectDamaged
+from nodedb.backup.stream import row_ends
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from nodedb.backup.repository import Repository
+
+PIECES: Final = "pieces/"
+PIECE_BYTES_MIN: Final = 256 << 10
+PIECE_BYTES_MEAN: Final = 1 << 20
+PIECE_BYTES_MAX: Final = 4 << 20
+"""A piece ends with the row that reaches this."""
+HASH_BYTES: Final = 20
+_MASK: Final = (1 << 64) - 1
+
+
+class StoredPiece(msgspec.Struct, frozen=True, omit_defaults=True):
+    """Some rows, or a catalog. ``digest`` is the keyed hash of those ``size`` bytes.
+
+    ``marks`` are the CRCs of a few rows of a whole piece, by which it is found as a base.
+    """
+
+    name: str
+    digest: bytes
+    size: int
+    stored_bytes: int
+    marks: tuple[int, ...] = ()
+    bases: tuple[StoredPiece, ...] = ()
+
+    @property
+    def objects(self) -> tuple[StoredPiece, ...]:
+        """All that has to be fetched for it."""
+        return (*self.bases, self)
+
+
+class CutRows(NamedTuple):
+    """The bytes of a piece, and the CRC of each of its rows."""
+
+    data: bytes
+    checksums: list[int]
+
+
+class RowCutter:
+    """Cuts the rows of one table after the other."""
+
+    def __init__(self, repository: Repository) -> None:
+        # A secret factor, so that the sizes of objects cannot be foretold from guessed rows.
+        self._factor = int.from_bytes(repository.keyed_hash(b"cutting")[:8], "big") | 1
+        self._parts: list[bytes] = []
+        self._checksums: list[int] = []
+        self._size = 0
+
+    def add(self, rows: bytes) -> Iterator[CutRows]:
+        """Take whole rows; yields the pieces that end among them."""
+        factor, size, checksums = self._factor, self._size, self._checksums
+        # A row's chance to end a piece is by its length: pieces of any rows are equally large.
+        chance = _MASK // (PIECE_BYTES_MEAN - PIECE_BYTES_MIN)
+        first = start = 0
+        for end in row_ends(rows):
+            checksum = zlib.crc32(rows[start:end])
+            checksums.append(checksum)
+            length, start = end - start, end
+            size += length
+            if size >= PIECE_BYTES_MIN and (
+                (checksum * factor) & _MASK < length * chance or size >= PIECE_BYTES_MAX
+            ):
+                self._parts.append(rows[first:end])
+                yield from self.flush()
+                first, size, checksums = end, 0, self._checksums
+        if first < len(rows):
+            self._parts.append(rows[first:])
+        self._size = size
+
+    def flush(self) -> Iterator[CutRows]:
+        """Yield what is left of a table, if anything is."""
+        cut = CutRows(b"".join(self._parts), self._checksums)
+        self._parts, self._checksums, self._size = [], [], 0
+        if cut.data:
+            yield cut
+
+
+def digest_of(repository: Repository, data: bytes) -> bytes:
+    """Return what a piece is known by."""
+    return repository.keyed_hash(data)[:HASH_BYTES]
+
+
+def read_piece(repository: Repository, piece: StoredPiece) -> bytes:
+    """Return a piece's bytes, proven. Raises ObjectMissing, ObjectDamaged, StoreFailed."""
+    base = b"".join(read_piece(repository, each) for each in piece.bases)
+    data = repository.get(piece.name, base)
+    if digest_of(repository, data) != piece.digest:
+        raise ObjectDamaged(f"{repository.location}/{piece.name} is damaged: it has other rows")
+    return data

@@ -1,0 +1,165 @@
+"""Settings that are dangerous, have no effect, or differ where clients would notice."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import TYPE_CHECKING, Final
+
+from cluster.membership.address import is_loopback
+from nodedb.cli.doctor.facts import ClusterFacts
+from nodedb.cli.doctor.findings import CheckList, DoctorFinding, FindingWeight
+from nodedb.cli.doctor.remedies import restart_with, sql_command
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from nodedb.cli.doctor.facts import ExaminedNode, GatheredFacts
+    from nodedb.cli.doctor.findings import DoctorThresholds
+
+CHECKS: Final = CheckList[ClusterFacts]()
+_ALIKE: Final = ("set", "hba", "gc_ttl_seconds", "text_search_dir")
+"""With these a statement's outcome depends on the node; limits may follow each machine's size."""
+_FOR_TESTS: Final = ("fault_injection", "debug")
+
+
+def _is_reached_from_elsewhere(node: ExaminedNode) -> bool:
+    addresses = node.flag("sql_addr"), node.flag("advertise_sql")
+    return any(address and not is_loopback(address) for address in addresses)
+
+
+@CHECKS.add
+def insecure(
+    cluster: ClusterFacts, _facts: GatheredFacts, _limits: DoctorThresholds
+) -> Iterator[DoctorFinding]:
+    """Find ``--insecure``."""
+    for node in cluster.nodes:
+        if not node.flag("insecure"):
+            continue
+        networks = (node.flags or {}).get("insecure_network", [])
+        changes: dict[str, list[str]] = {"insecure": []}
+        if networks:
+            changes["insecure_network"] = []
+        advice, command = restart_with(node, changes)
+        if node.flag("join"):
+            advice, command = "Outside development, restart all nodes with certificates.", ""
+        yield DoctorFinding(
+            FindingWeight.WARNING if networks else FindingWeight.NOTE,
+            f"node {node.node_id} lets anybody in as any role from "
+            + ", ".join(["its machine", *networks]),
+            advice + " nodedb reset-password then gives the superuser a password.",
+            command,
+            node.node_id,
+        )
+
+
+@CHECKS.add
+def no_tls(
+    cluster: ClusterFacts, _facts: GatheredFacts, _limits: DoctorThresholds
+) -> Iterator[DoctorFinding]:
+    """Find a node that serves other machines without a certificate."""
+    for node in cluster.nodes:
+        if _is_reached_from_elsewhere(node) and not node.flag("certs_dir"):
+            yield DoctorFinding(
+                FindingWeight.WARNING,
+                f"node {node.node_id} serves other machines without TLS: rows travel in the clear",
+                "Make certificates by nodedb cert create-ca and create-node, and restart it with "
+                "--certs-dir.",
+                node_id=node.node_id,
+            )
+
+
+@CHECKS.add
+def flags_for_tests(
+    cluster: ClusterFacts, _facts: GatheredFacts, _limits: DoctorThresholds
+) -> Iterator[DoctorFinding]:
+    """Find ``--fault-injection`` and ``--debug``."""
+    for node in cluster.nodes:
+        if given := [name for name in _FOR_TESTS if node.flag(name)]:
+            yield DoctorFinding(
+                FindingWeight.WARNING if "fault_injection" in given else FindingWeight.NOTE,
+                f"node {node.node_id} runs with "
+                + " and ".join(f"--{name.replace('_', '-')}" for name in given),
+                *restart_with(node, dict.fromkeys(given, ())),
+                node.node_id,
+            )
+
+
+@CHECKS.add
+def autovacuum_off(
+    cluster: ClusterFacts, _facts: GatheredFacts, _limits: DoctorThresholds
+) -> Iterator[DoctorFinding]:
+    """Find a node that keeps no statistics for the planner."""
+    for node in cluster.nodes:
+        given = (node.flags or {}).get("set", [])
+        off = [f"autovacuum={word}" for word in ("off", "false", "no", "0")]
+        if (kept := [item for item in given if item.lower() not in off]) != given:
+            advice, command = restart_with(node, {"set": kept})
+            yield DoctorFinding(
+                FindingWeight.NOTE,
+                f"node {node.node_id} has autovacuum=off: plans go by old statistics",
+                advice,
+                command,
+                node.node_id,
+            )
+
+
+@CHECKS.add
+def settings_differ(
+    cluster: ClusterFacts, _facts: GatheredFacts, _limits: DoctorThresholds
+) -> Iterator[DoctorFinding]:
+    """Find a node whose ``--set``, ``--hba`` or their like is not that of most."""
+    told = [(node, node.flags) for node in cluster.nodes if node.flags is not None]
+    for name in _ALIKE if told else ():
+        # The order of rules decides; that of variables does not.
+        values = [
+            tuple(sorted(flags.get(name, ())) if name == "set" else flags.get(name, ()))
+            for _, flags in told
+        ]
+        usual = Counter(values).most_common(1)[0][0]
+        model = told[values.index(usual)][0]
+        for (node, _), own in zip(told, values, strict=True):
+            if own != usual:
+                yield DoctorFinding(
+                    FindingWeight.WARNING,
+                    f"--{name.replace('_', '-')} is {', '.join(own) or 'not given'} on node "
+                    f"{node.node_id}, but {', '.join(usual) or 'not given'} on node "
+                    f"{model.node_id}",
+                    *restart_with(node, {name: usual}),
+                    node.node_id,
+                )
+
+
+@CHECKS.add
+def read_only(
+    cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
+) -> Iterator[DoctorFinding]:
+    """Find a cluster or node whose clients may only read."""
+    for (node_id, name), value in cluster.settings.items():
+        if (name, value) == ("read_only", "on"):
+            whose = f"NODE {node_id}" if node_id else "CLUSTER"
+            yield DoctorFinding(
+                FindingWeight.NOTE if node_id else FindingWeight.WARNING,
+                f"read_only is on for {whose.lower() if node_id else 'the cluster'}: "
+                "writes get 25006",
+                "Unless that is meant, turn it off.",
+                sql_command(facts, f"ALTER {whose} RESET read_only"),
+                node_id,
+            )
+
+
+@CHECKS.add
+def join_token_without_secret(
+    cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
+) -> Iterator[DoctorFinding]:
+    """Find ``require_join_token`` in a cluster that can neither make nor check tokens."""
+    lacks_secret = any(
+        node.flags is not None and node.flag("join") and not node.flag("cluster_secret_file")
+        for node in cluster.nodes
+    )
+    if cluster.settings.get((0, "require_join_token")) == "on" and lacks_secret:
+        yield DoctorFinding(
+            FindingWeight.WARNING,
+            "require_join_token is on, but without a cluster secret it keeps nobody out",
+            "Restart all nodes with --cluster-secret-file, or turn it off.",
+            sql_command(facts, "ALTER CLUSTER RESET require_join_token"),
+        )

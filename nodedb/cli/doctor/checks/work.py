@@ -1,0 +1,197 @@
+"""What goes on in the databases: transactions, locks, slots, indexes, sequences, schedules."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from cluster.metadata.oracle import physical_ms
+from nodedb.backup.log.archiver import SLOT_PREFIX
+from nodedb.cli.doctor.facts import ClusterFacts
+from nodedb.cli.doctor.findings import CheckList, DoctorFinding, FindingWeight, time_words
+from nodedb.cli.doctor.remedies import identifier, literal, sql_command
+from nodedb.derived.feed.lsn import timestamp_of
+from sql.catalog.unicode_keys import PINNED_UNICODE_VERSION
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from nodedb.cli.doctor.facts import BlockedSession, ExaminedSlot, GatheredFacts
+    from nodedb.cli.doctor.findings import DoctorThresholds
+
+CHECKS: Final = CheckList[ClusterFacts]()
+_NEARLY_ALL: Final = 0.98
+
+
+def _session_words(pid: int, user: str | None, application: str | None, state: str | None) -> str:
+    return f"session {pid} ({', '.join(filter(None, (user, application, state)))})"
+
+
+def _blockers(cluster: ClusterFacts, limits: DoctorThresholds) -> dict[int, list[BlockedSession]]:
+    """Return the waits by who is at the head of their line, if one of them is long."""
+    heads: dict[int, list[BlockedSession]] = {}
+    for wait in cluster.waits:
+        if not wait.blocker_is_waiting:
+            heads.setdefault(wait.blocker_pid, []).append(wait)
+    return {
+        pid: waits
+        for pid, waits in heads.items()
+        if max(wait.wait_seconds or 0 for wait in waits) >= limits.lock_wait_seconds
+    }
+
+
+def _count_behind(cluster: ClusterFacts, pid: int) -> int:
+    line = {pid}
+    while more := {w.waiter_pid for w in cluster.waits if w.blocker_pid in line} - line:
+        line |= more
+    return len(line) - 1
+
+
+@CHECKS.add
+def blocker(
+    cluster: ClusterFacts, facts: GatheredFacts, limits: DoctorThresholds
+) -> Iterator[DoctorFinding]:
+    """Find a session for whose locks others have waited long."""
+    for pid, waits in _blockers(cluster, limits).items():
+        longest = max(waits, key=lambda wait: wait.wait_seconds or 0)
+        who = longest.blocker_user, longest.blocker_application, longest.blocker_state
+        yield DoctorFinding(
+            FindingWeight.WARNING,
+            f"{_session_words(pid, *who)} has held up {_count_behind(cluster, pid)} more for "
+            + time_words(longest.wait_seconds or 0)
+            + (f", on {longest.relation}" if longest.relation else ""),
+            "SHOW LOCK WAITS has the statements. Ending it rolls its transaction back.",
+            sql_command(facts, f"SELECT pg_terminate_backend({pid})"),
+        )
+
+
+@CHECKS.add
+def long_transaction(
+    cluster: ClusterFacts, facts: GatheredFacts, limits: DoctorThresholds
+) -> Iterator[DoctorFinding]:
+    """Find a transaction that has been open for long."""
+    blockers = _blockers(cluster, limits)
+    waiters = {wait.waiter_pid for wait in cluster.waits} if blockers else set()
+    for each in sorted(cluster.transactions, key=lambda each: -each.seconds):
+        if each.seconds >= limits.transaction_seconds and each.pid not in {*blockers, *waiters}:
+            who = _session_words(each.pid, each.usename, each.application_name, each.state)
+            yield DoctorFinding(
+                FindingWeight.NOTE if each.state == "active" else FindingWeight.WARNING,
+                f"{who} has had a transaction open in {each.datname} for "
+                + time_words(each.seconds),
+                "It keeps its locks, and old versions of rows. "
+                "idle_in_transaction_session_timeout ends the like by itself.",
+                sql_command(facts, f"SELECT pg_terminate_backend({each.pid})"),
+            )
+
+
+def _drop_slot(facts: GatheredFacts, slot: ExaminedSlot) -> str:
+    statement = f"SELECT pg_drop_replication_slot({literal(slot.slot_name)})"
+    return sql_command(facts, statement, database=slot.database)
+
+
+@CHECKS.add
+def slot_forgotten(
+    cluster: ClusterFacts, facts: GatheredFacts, limits: DoctorThresholds
+) -> Iterator[DoctorFinding]:
+    """Find a replication slot that nobody has read for long."""
+    is_archived = bool(cluster.settings.get((0, "backup_location")))
+    for slot in cluster.slots:
+        if is_archived and slot.slot_name.startswith(SLOT_PREFIX):
+            continue  # That is backup_stale; to drop it would leave a gap in the archived log.
+        high, _, low = slot.position.partition("/")
+        at_ms = physical_ms(timestamp_of(int(high, 16) << 32 | int(low, 16)))
+        seconds = facts.now.timestamp() - at_ms / 1000
+        if not slot.active and slot.wal_status != "lost" and seconds >= limits.slot_seconds:
+            yield DoctorFinding(
+                FindingWeight.WARNING,
+                f"nobody reads slot {slot.slot_name}, which is {time_words(seconds)} behind",
+                "Every write is kept once more for it. Start its subscriber, or drop it.",
+                _drop_slot(facts, slot),
+            )
+
+
+@CHECKS.add
+def slot_lost(
+    cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
+) -> Iterator[DoctorFinding]:
+    """Find a replication slot that has fallen too far behind."""
+    for slot in cluster.slots:
+        if slot.wal_status == "lost":
+            yield DoctorFinding(
+                FindingWeight.WARNING,
+                f"slot {slot.slot_name} is lost: it fell behind by max_slot_wal_keep_size",
+                "Drop it; its subscriber has to copy the tables again.",
+                _drop_slot(facts, slot),
+            )
+
+
+@CHECKS.add
+def index_invalid(
+    cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
+) -> Iterator[DoctorFinding]:
+    """Find an index whose build has failed."""
+    for database in cluster.databases:
+        for name in database.invalid_indexes:
+            yield DoctorFinding(
+                FindingWeight.WARNING,
+                f"index {name} in database {database.name} is invalid: no query uses it",
+                "Drop it, mend what made its build fail, and create it again.",
+                sql_command(facts, f"DROP INDEX {name}", database=database.name),
+            )
+
+
+@CHECKS.add
+def index_outdated(
+    cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
+) -> Iterator[DoctorFinding]:
+    """Find an index whose entries another version of a collation or of Unicode may have made."""
+    for database in cluster.databases:
+        for index in database.outdated_indexes:
+            action = "Build it again; writers of its table wait meanwhile."
+            if index.reason == "collation":
+                fault = "is in the order of another version of its collation: writes fail"
+            else:
+                fault = "may miss rows: an earlier release has classed characters otherwise"
+                if 0 < cluster.cluster_version < PINNED_UNICODE_VERSION:
+                    action = f"Raise the cluster version first. {action}"
+            yield DoctorFinding(
+                FindingWeight.WARNING,
+                f"index {index.name} in database {database.name} {fault}",
+                action,
+                sql_command(facts, f"REINDEX INDEX {index.name}", database=database.name),
+            )
+
+
+@CHECKS.add
+def sequence_runs_out(
+    cluster: ClusterFacts, facts: GatheredFacts, limits: DoctorThresholds
+) -> Iterator[DoctorFinding]:
+    """Find a sequence that has given most of its values."""
+    for database in cluster.databases:
+        for each in database.sequences:
+            if each.share >= limits.sequence_share:
+                bound = "MAXVALUE" if each.is_ascending else "MINVALUE"
+                statement = f"ALTER SEQUENCE {each.name} AS bigint NO {bound}"
+                yield DoctorFinding(
+                    FindingWeight.CRITICAL if each.share >= _NEARLY_ALL else FindingWeight.WARNING,
+                    f"sequence {each.name} ({each.data_type}) in database {database.name} has "
+                    f"given {each.share:.0%} of its values",
+                    "Make the columns that take them bigint, then the sequence.",
+                    sql_command(facts, statement, database=database.name),
+                )
+
+
+@CHECKS.add
+def schedule_fails(
+    cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
+) -> Iterator[DoctorFinding]:
+    """Find a schedule whose last run has failed."""
+    for database in cluster.databases:
+        for each in database.failing_schedules:
+            statement = f"SHOW SCHEDULE HISTORY {identifier(each.name)}"
+            yield DoctorFinding(
+                FindingWeight.WARNING,
+                f"the last run of schedule {each.name} in database {database.name} has failed",
+                "Its history has the error.",
+                sql_command(facts, statement, database=database.name),
+            )

@@ -1,0 +1,226 @@
+"""``nodedb import``: makes a new database from a dump or a live database of another system."""
+
+from __future__ import annotations
+
+import argparse
+import codecs
+import contextlib
+import getpass
+import signal
+import sys
+from typing import TYPE_CHECKING, Any, Final
+
+from nodedb.cli.address import SQL_URL_DEFAULT, BadUrl, add_url, parse_sql_url, url_of
+from nodedb.cli.visible import visible
+from nodedb.runtime.clock import SystemClock
+
+if TYPE_CHECKING:
+    from nodedb.cli.address import SqlTarget
+    from nodedb.cli.importer.staging import StagingDatabase
+
+JOBS_MAX: Final = 64
+_INCOMPLETE: Final = 3
+_INTERRUPTED: Final = 130
+_DESCRIPTION: Final = (
+    "Make a new database from a dump or a live database of PostgreSQL, MySQL, MariaDB or SQLite, "
+    "or from a dump of CockroachDB. It appears at once when it is whole, or not at all. What was "
+    "not taken as it was is listed with its line: 'changed' is there in another form; 'left out' "
+    "is a view, routine, trigger, index, default or grant; 'refused' is a row, table, constraint "
+    "or unknown statement, and stops the import."
+)
+_EPILOG: Final = (
+    "Exit status: 0 all was taken; 3 imported without what is listed; 1 nothing was imported; "
+    "2 bad arguments; 130 interrupted. A source's password may be in PGPASSWORD or MYSQL_PWD; "
+    "mysql:// takes ?socket=PATH and ?ssl-ca=FILE. PostgreSQL's archives need pg_restore, its "
+    "servers pg_dump; their lines are those of the script that these write. SQLite's dumps, and "
+    "archives that are compressed or piped, need room in TMPDIR."
+)
+
+
+def add_parser(commands: Any) -> None:
+    """Add ``import``."""
+    parser = commands.add_parser(
+        "import",
+        help="make a database from a dump or a server of another system",
+        description=_DESCRIPTION,
+        epilog=_EPILOG,
+    )
+    add = parser.add_argument
+    add(
+        "source",
+        metavar="SOURCE",
+        help="a dump (also gzip, bzip2, xz, zstd, lz4), an archive of pg_dump, a file of SQLite, "
+        "- for standard input, or postgresql://... or mysql://USER@HOST:PORT/DATABASE",
+    )
+    add_url(parser, what="postgresql://... of a node, or of several to load through all")
+    add("--database", metavar="NAME", help="the new database (default: as the source is named)")
+    add(
+        "--from",
+        dest="kind",
+        choices=("postgresql", "mysql", "sqlite", "cockroachdb"),
+        help="the dump's dialect (default: told from its beginning)",
+    )
+    add("--jobs", type=_jobs, default=4, metavar="N", help="connections that load (default: 4)")
+    add("--dry-run", action="store_true", help="do and list everything, then drop the result")
+    policy = parser.add_mutually_exclusive_group().add_argument
+    policy("--keep-going", action="store_true", help="go on without what is refused")
+    policy("--strict", action="store_true", help="stop at what would be left out, too")
+    add("--report", metavar="FILE", help="write the whole list, with refused rows, as JSON lines")
+    add(
+        "--type",
+        type=_type_choice,
+        action="append",
+        default=[],
+        metavar="WHAT=TYPE",
+        help="another type for TABLE.COLUMN or for a type of the source, as 'tinyint(1)=smallint'; "
+        "not for PostgreSQL",
+    )
+    add(
+        "--case-sensitive",
+        action="store_true",
+        help="varchar and text in place of citext, where the source ignores case",
+    )
+    add(
+        "--numeric-dates",
+        choices=("seconds", "milliseconds", "julian"),
+        help="what numbers in SQLite's date columns are (default: they stay numbers)",
+    )
+    add("--encoding", type=_encoding, metavar="NAME", help="the dump's, whatever it says itself")
+    add("--only-database", metavar="NAME", help="one of the databases in a dump of MySQL")
+    add("--no-owner", action="store_true", help="skip PostgreSQL's owners and grants")
+    add("--quiet", action="store_true", help="show no progress")
+
+
+def _jobs(text: str) -> int:
+    if not text.isdecimal() or not 1 <= int(text) <= JOBS_MAX:
+        raise argparse.ArgumentTypeError(f"expected a number from 1 to {JOBS_MAX}")
+    return int(text)
+
+
+def _type_choice(text: str) -> tuple[str, str]:
+    what, _, name = (part.strip() for part in text.lower().partition("="))
+    if not what or not name:
+        raise argparse.ArgumentTypeError("expected TABLE.COLUMN=TYPE or TYPE=TYPE")
+    return what, {"int": "integer", "int4": "integer", "int8": "bigint"}.get(name, name)
+
+
+def _encoding(text: str) -> str:
+    try:
+        b"a".decode(text, "ignore")
+    except LookupError:
+        raise argparse.ArgumentTypeError(f"{text!r} is not known") from None
+    return codecs.lookup(text).name
+
+
+def run(arguments: argparse.Namespace) -> int:
+    """Import, and say what came of it."""
+    # These need sqlglot and the drivers.
+    from nodedb.cli.importer import findings, progress, sources, staging  # noqa: PLC0415
+
+    name = arguments.database or arguments.only_database
+    name = name or sources.suggested_database(arguments.source)
+    if not 0 < len(name.encode()) < 64:
+        raise BadUrl("name the new database by --database, in at most 63 bytes")
+    target = _with_password(parse_sql_url(url_of(arguments, SQL_URL_DEFAULT)))
+    grade = findings.Grade.LEFT_OUT if arguments.strict else findings.Grade.REFUSED
+    stops_at = None if arguments.keep_going else grade
+    with contextlib.ExitStack() as stack:
+        report = None
+        if arguments.report:
+            report = stack.enter_context(open(arguments.report, "w", encoding="utf-8"))
+        found = findings.ImportFindings(None if arguments.dry_run else stops_at, report)
+        shown = progress.ImportProgress(is_quiet=arguments.quiet)
+        database = staging.StagingDatabase(target, name, found, shown)
+        started = SystemClock.monotonic()
+        if status := _import(arguments, database):
+            return status
+    for line in found.lines():
+        print(visible(line))
+    counts = {each: found.count(each) for each in findings.Grade}
+    would_stop = any(count and stops_at and each >= stops_at for each, count in counts.items())
+    outcome = f'Imported database "{name}"'
+    if arguments.dry_run:
+        outcome = "Dry run: " + (
+            "the import would stop" if would_stop else f'would import "{name}"'
+        )
+    print(
+        f"{outcome}: {_counted(database.table_count, 'table')}, "
+        f"{_counted(database.row_count, 'row')} "
+        f"in {SystemClock.monotonic() - started:.1f} s"
+        + "".join(f", {count:,} {each.label}" for each, count in counts.items() if count)
+    )
+    if would_stop:
+        return 1
+    return _INCOMPLETE if counts[findings.Grade.LEFT_OUT] + counts[findings.Grade.REFUSED] else 0
+
+
+def _counted(count: int, thing: str) -> str:
+    return f"{count:,} {thing}{'s' * (count != 1)}"
+
+
+def _with_password(target: SqlTarget) -> SqlTarget:
+    """Ask once for the password that all the connections need."""
+    from nodedb.cli.sql_client import ConnectionFailed, SqlClient  # noqa: PLC0415
+
+    if target.password is None and sys.stdin.isatty():
+        try:
+            SqlClient(target).close()
+        except ConnectionFailed as error:
+            if "asks for the password" not in str(error):
+                raise
+            return target._replace(password=getpass.getpass(f"Password for {target.user}: "))
+    return target
+
+
+def _import(arguments: argparse.Namespace, database: StagingDatabase) -> int:
+    from nodedb.cli.importer import choices, findings, sources  # noqa: PLC0415
+    from nodedb.cli.sql_client import ConnectionFailed, SqlFailed  # noqa: PLC0415
+
+    chosen = choices.ImportChoices(
+        kind=arguments.kind,
+        encoding=arguments.encoding,
+        only_database=arguments.only_database,
+        has_owners=not arguments.no_owner,
+        is_case_sensitive=arguments.case_sensitive,
+        numeric_dates=arguments.numeric_dates,
+        types=dict(arguments.type),
+    )
+    endings = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+    handlers = {number: signal.getsignal(number) for number in endings}
+    for number, handler in handlers.items():
+        if (number, handler) != (signal.SIGHUP, signal.SIG_IGN):  # as under nohup
+            signal.signal(number, signal.default_int_handler)
+    status, advice = 1, ""
+    try:
+        with database.opened(arguments.jobs), contextlib.closing(database.progress):
+            sources.read_source(arguments.source, database, chosen)
+            database.check()
+            if not arguments.dry_run:
+                # From here on "nothing was imported" might not be true.
+                for number in endings:
+                    signal.signal(number, signal.SIG_IGN)
+                database.publish()
+    except KeyboardInterrupt:
+        status, reason = _INTERRUPTED, "interrupted"
+    except findings.StoppedByFinding as error:
+        reason = str(error)
+        advice = " --dry-run lists all that is in the way."
+        if error.finding.grade is findings.Grade.REFUSED:
+            advice += " --keep-going imports without it."
+    except (findings.ImportStopped, ConnectionFailed) as error:
+        reason = str(error)
+    except SqlFailed as error:
+        reason = error.whole_message
+    except OSError as error:
+        reason = f"{error.filename}: {error.strerror}" if error.filename else str(error)
+    else:
+        for what in chosen.unused_types():
+            print(visible(f"nodedb: --type {what}: no column was found for it"), file=sys.stderr)
+        return 0
+    finally:
+        for number, handler in handlers.items():
+            signal.signal(number, handler)
+    if database.is_left_behind:
+        advice += f' Database "{database.name}" could not be dropped; the next import does it.'
+    print(visible(f"nodedb: {reason}\nnodedb: nothing was imported.{advice}"), file=sys.stderr)
+    return status

@@ -1,0 +1,9 @@
+"""The start of a worker's process."""
+
+from nodedb.derived.columns.message import MESSAGE_BYTES_MAX
+from nodedb.runtime.workers.process import ChildProcess
+
+
+def start_worker() -> ChildProcess:
+    """Start one. Raises OSError."""
+    return ChildProcess("nodedb.derived.columns.worker.serving", MESSAGE_BYTES_MAX)

@@ -1,0 +1,61 @@
+"""The node's conversation with one worker."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+
+from nodedb.derived.columns import message as m
+from sql.executor.columnar import NotByColumns
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable
+
+    from nodedb.runtime.waiter import Interrupts
+
+_Answer = TypeVar("_Answer", bound=m.ColumnsMessage)
+
+
+class WorkerProcess(Protocol):
+    """What is needed of ``nodedb.runtime.workers.process.ChildProcess``."""
+
+    def send(self, message: bytes) -> None:
+        """Begin to send a message; the last one must have been answered."""
+
+    def receive(self, interrupts: Interrupts) -> Awaitable[Any]:
+        """Return the bytes of its answer. Raises ProcessEnded, MessageTooLong."""
+
+    def kill(self) -> None:
+        """End it."""
+
+
+class WorkerDeclined(NotByColumns):
+    """The worker has not done what it was asked."""
+
+
+class WorkerLink:
+    """One statement's use of a worker. ``is_waiting``: a request has not been answered."""
+
+    def __init__(self, process: WorkerProcess, interrupts: Interrupts) -> None:
+        self._process = process
+        self._interrupts = interrupts
+        self.is_waiting = False
+
+    def send(self, request: m.WorkerRequest) -> None:
+        """Have it begin; the node may prepare the next request meanwhile."""
+        assert not self.is_waiting, request
+        self.is_waiting = True
+        self._process.send(m.encode(request))
+
+    async def answer(self, kind: type[_Answer]) -> _Answer:
+        """Return the answer to the last request. Raises WorkerDeclined."""
+        answer = m.decode_answer(await self._process.receive(self._interrupts))
+        self.is_waiting = False
+        if isinstance(answer, m.Declined):
+            raise WorkerDeclined(answer.reason)
+        assert isinstance(answer, kind), answer
+        return answer
+
+    async def ask(self, request: m.WorkerRequest, kind: type[_Answer]) -> _Answer:
+        """Send a request, and return its answer."""
+        self.send(request)
+        return await self.answer(kind)

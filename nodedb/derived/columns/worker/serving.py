@@ -1,0 +1,29 @@
+"""A worker's life: tied to its node's, it answers requests until it is killed."""
+
+from __future__ import annotations
+
+import gc
+import os
+from typing import Final
+
+from nodedb.derived.columns import message as m
+from nodedb.derived.columns.worker.engine import ColumnServer
+from nodedb.runtime.workers.child import LENGTH, become_child
+
+_NICENESS: Final = 5
+"""Where cores are short, the node's loop comes first."""
+
+
+def main() -> None:
+    """Serve the node."""
+    descriptor = become_child()
+    os.nice(_NICENESS)
+    gc.set_threshold(100_000)  # Rows are many, and make no cycles.
+    server: ColumnServer | None = None
+    with os.fdopen(descriptor, "rb") as reader, os.fdopen(descriptor, "wb", closefd=False) as out:
+        while header := reader.read(LENGTH.size):
+            request = m.decode_request(reader.read(LENGTH.unpack(header)[0]))
+            server = server or ColumnServer(request)
+            answer = m.encode(server.answer(request))
+            out.write(LENGTH.pack(len(answer)) + answer)
+            out.flush()

@@ -1,0 +1,140 @@
+"""What each process does for slots in the background, once the cluster has had one.
+
+It renews its sessions' holds. As a data group's leader it has the journal follow the slots, and
+gives up those that keep too much. As a replica it removes what is below the journal's floor.
+"""
+
+from __future__ import annotations
+
+import logging
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from msgspec.structs import replace
+
+from cluster.ids import METADATA_GROUP
+from cluster.metadata.slots import needed_above
+from nodedb.kv.group import DataGroup
+from nodedb.kv.log_commands import KeepChanges, encode_effects
+from nodedb.runtime.errors import StorageError
+from nodedb.txn.liveness.calls import in_background
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from cluster.metadata.command import ReplicationSlot
+    from cluster.metadata.state import ClusterState
+    from nodedb.derived.feed.holds import SlotHolds
+    from nodedb.derived.feed.source import JournalSource
+
+_LOGGER: Final = logging.getLogger("nodedb.slots")
+TICK_SECONDS: Final = 1.0
+COLLECT_PAUSE_SECONDS: Final = 0.001
+
+
+class SlotKeeper:
+    """``bytes_max()`` is what one group may keep, -1 for no limit."""
+
+    def __init__(
+        self, source: JournalSource, holds: SlotHolds, bytes_max: Callable[[], int]
+    ) -> None:
+        self._metadata = source.metadata
+        self._transactions = source.transactions
+        self._replicator = source.transactions.replicator
+        self._schedule = source.transactions.schedule
+        self._holds = holds
+        self._bytes_max = bytes_max
+        self._version = 0
+        self._busy: set[tuple[str, int]] = set()
+        """What is under way, and for which group."""
+        self._observe(self._metadata.cluster)
+        self._metadata.on_cluster_change.append(self._observe)
+
+    def _observe(self, cluster: ClusterState) -> None:
+        if cluster.slots_version != self._version:
+            self._schedule.soon(self._look if self._version else self._tick)
+            self._version = cluster.slots_version
+
+    def _tick(self) -> None:
+        self._schedule.later(TICK_SECONDS, self._tick)
+        for hold in list(self._holds.held.values()):
+            if not hold.is_renewing:
+                in_background(self._holds.renew(hold))
+        self._look()
+
+    def _look(self) -> None:
+        for group_id, replica in list(self._replicator.replicas.items()):
+            if replica.is_installing:
+                continue
+            group = replica.machine
+            if isinstance(group, DataGroup):
+                self._begin("collect", group_id, partial(self._collect, group))
+                if replica.core.is_leader:
+                    self._begin("lead", group_id, partial(self._lead, group))
+            elif group_id == METADATA_GROUP and replica.core.is_leader:
+                self._begin("lead", group_id, self._lead_metadata)
+
+    def _begin(self, kind: str, group_id: int, work: Callable[[], Awaitable[None]]) -> None:
+        async def run() -> None:
+            try:
+                await work()
+            except StorageError:
+                pass  # The engine is closed, or has failed: the node stops.
+            finally:
+                self._busy.discard((kind, group_id))
+
+        if (kind, group_id) not in self._busy:
+            self._busy.add((kind, group_id))
+            in_background(run())
+
+    def _is_open(self, group: DataGroup) -> bool:
+        replica = self._replicator.replicas.get(group.group_id)
+        return replica is not None and replica.machine is group and not replica.is_installing
+
+    async def _collect(self, group: DataGroup) -> None:
+        while self._is_open(group) and (byte_count := group.journal.collect()):
+            self._replicator.note_local_change(byte_count)
+            await self._transactions.pause(COLLECT_PAUSE_SECONDS)
+
+    async def _lead(self, group: DataGroup) -> None:
+        journal = group.journal
+        while self._is_open(group):
+            cluster = self._metadata.cluster
+            version, needed = cluster.slots_version, needed_above(cluster)
+            if version < journal.version or (needed is None and not journal.is_on):
+                return
+            if version == journal.version and not journal.has_entries(journal.floor, needed or 0):
+                break
+            effects = KeepChanges(version, needed)
+            await self._replicator.propose(group.group_id, encode_effects(effects), effects)
+            self._begin("collect", group.group_id, partial(self._collect, group))
+            if version == self._metadata.cluster.slots_version:
+                break
+        needed = needed_above(self._metadata.cluster)
+        if needed and self._is_open(group) and not journal.has_entries(0, needed):
+            await self._limit(journal.byte_count, needed)
+
+    async def _lead_metadata(self) -> None:
+        for name in list(self._metadata.cluster.slots):
+            await self._holds.change(name, lambda slot: slot)  # Drops what nobody sees any more.
+        past, needed = self._metadata.past, needed_above(self._metadata.cluster)
+        if needed and not past.has_any_up_to(needed):
+            await self._limit(past.byte_count, needed)
+
+    async def _limit(self, byte_count: int, needed: int) -> None:
+        """Give up the slots that are furthest behind, if what is kept for them is too much."""
+        if not 0 <= self._bytes_max() < byte_count:
+            return
+
+        def lost(slot: ReplicationSlot | None) -> ReplicationSlot | None:
+            if slot is None or slot.is_lost or slot.confirmed != needed:
+                return slot
+            _LOGGER.warning(
+                'invalidating slot "%s": %d bytes of changes exceed max_slot_wal_keep_size',
+                slot.name,
+                byte_count,
+            )
+            return replace(slot, is_lost=True)
+
+        for name in list(self._metadata.cluster.slots):
+            await self._holds.change(name, lost)

@@ -1,0 +1,114 @@
+"""What a transaction that gives a table another storage writes for the journal.
+
+By its rows alone a rewrite looks like inserts, and TRUNCATE like nothing. So while there are slots
+it adds writes under the old storage, which is dropped anyway: what has happened, and after a
+rewrite the changes that it has made to the rewritten rows (``nodedb.kv.journal``).
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from cluster.metadata.slots import needed_above
+from nodedb.kv.journal import (
+    AFTER_REWRITE_INDEX_ID,
+    BURIED_INDEX_ID,
+    REPLACED_INDEX_ID,
+    joined_rows,
+    section_of,
+)
+from nodedb.kv.keys import PREFIX, index_prefix, storage_prefix, vshard_of
+from nodedb.storage.long_values import chunk_keys
+from nodedb.txn.large_buffer import PAYLOAD
+from nodedb.txn.rows.long_writes import references_in
+from sql.catalog.descriptor import PRIMARY_INDEX_ID
+from sql.catalog.replacements import Rewritten, StorageReplacement, Truncated
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from nodedb.kv.metadata.state import MetadataState
+    from nodedb.txn.running import RunningTransactions
+    from nodedb.txn.transaction import Transaction
+    from sql.catalog.changes import CatalogOverlay
+    from sql.catalog.descriptor import AnyDescriptor, Table
+
+STEP_WRITES: Final = 1024
+decode_replacement: Final = msgspec.msgpack.Decoder(StorageReplacement).decode
+
+
+async def write_replacements(
+    manager: RunningTransactions,
+    metadata: MetadataState,
+    overlay: CatalogOverlay,
+    transaction: Transaction,
+) -> None:
+    """Add them to a transaction that is about to commit.
+
+    Without slots nothing is written, and the commit fails (40001) if there is one by then.
+    """
+    if needed_above(metadata.cluster) is None:
+        overlay.is_outdated = lambda: needed_above(metadata.cluster) is not None
+        return
+    for how in overlay.replacements:
+        if isinstance(how, Truncated):
+            key = index_prefix(how.old_storage_id, REPLACED_INDEX_ID)
+            _put(transaction, key, msgspec.msgpack.encode(how))
+            continue
+        told = msgspec.structs.replace(how, dropped=_dropped_under(how.old, overlay))
+        for _ in _write_rewritten(transaction, told):
+            await manager.give_way()
+            transaction.check_cancel()
+
+
+def _dropped_under(table: Table, overlay: CatalogOverlay) -> tuple[AnyDescriptor, ...]:
+    """Return the types of a table's columns, and what those need, as far as they are gone."""
+    found: dict[int, AnyDescriptor] = {}
+    oids = [column.type_oid for column in table.columns if not column.dropped]
+    while oids:
+        each = overlay.base.defining(oids.pop())
+        if each is not None and each.id not in found and overlay.snapshot.get(each.id) is None:
+            found[each.id] = each
+            oids += [each.parent_id, *(need.on for need in each.needed)]
+    return tuple(found.values())
+
+
+def _write_rewritten(transaction: Transaction, how: Rewritten) -> Iterator[None]:
+    old_id = how.old.storage_id
+    _put(transaction, index_prefix(old_id, REPLACED_INDEX_ID), msgspec.msgpack.encode(how))
+    rows = index_prefix(how.storage_id, PRIMARY_INDEX_ID)
+    start = index_prefix(old_id, AFTER_REWRITE_INDEX_ID) + storage_prefix(how.storage_id)
+    for position in range(how.write_count, len(transaction.undo)):
+        key = transaction.undo[position]
+        if key.startswith(rows):
+            old, new = _payload(transaction, key, how.command), transaction.writes[key][PAYLOAD]
+            entry = start + section_of(old, new) + key
+            if (old or new) and entry not in transaction.writes:
+                _put(transaction, entry, joined_rows(old, new))
+                yield from _keep_chunks(transaction, how, old)
+        if not position % STEP_WRITES:
+            yield
+
+
+def _keep_chunks(transaction: Transaction, how: Rewritten, row: bytes) -> Iterator[None]:
+    """Hand over the chunks of a rewritten row that were deleted before any group has had them."""
+    start = index_prefix(how.old.storage_id, BURIED_INDEX_ID)
+    for reference in references_in(row).values():
+        for number, key in enumerate(
+            chunk_keys(how.storage_id, reference.name, 0, reference.chunk_count)
+        ):
+            if not transaction.writes[key][PAYLOAD]:
+                _put(transaction, start + key, _payload(transaction, key, how.command))
+            if not number % STEP_WRITES:
+                yield
+
+
+def _payload(transaction: Transaction, key: bytes, command: int) -> bytes:
+    write = transaction.visible(key, command)
+    return b"" if write is None else write[PAYLOAD]
+
+
+def _put(transaction: Transaction, key: bytes, payload: bytes) -> None:
+    transaction.put(key, payload, vshard_of(key[PREFIX.size :]))

@@ -1,0 +1,232 @@
+"""One batch of a backfill: the missing index entries of some rows, as an ordinary transaction.
+
+Each row is locked FOR SHARE before its newest version is looked at, and stays locked until the
+batch is applied: an entry never comes back that a concurrent commit removes. A unique entry's key
+is locked like a writer locks it. A batch never waits: it ends in front of the row or key that
+somebody else has locked, and the build waits for that alone, holding nothing. So it can be in
+nobody's way for longer than a batch takes.
+
+Writers do their part meanwhile (``write_only``): rows that come, change or go after their lock was
+let go are none of the backfill's business, and an entry that is there already is right.
+
+Where other nodes lead the rows' groups a batch asks them: for the rows, for their locks, and
+for those of unique keys. There it does wait, for single statements of other nodes and for outcomes
+that are on their way, which are a matter of moments.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from msgspec.msgpack import Ext
+
+from nodedb.kv.keys import HEADER_BYTES, PREFIX, vshard_of
+from nodedb.kv.locks.table import ROW_SHARE_LOCK, ROW_UPDATE
+from nodedb.storage.long_values import MARK, HasLongValues
+from nodedb.txn.rows.row_batches import BatchWriter
+from nodedb.txn.table_codec import codec_of, index_values
+from nodedb.txn.violations import entry_violation
+from sql.errors import UniqueViolation
+
+if TYPE_CHECKING:
+    from nodedb.derived.index_build.index_order import OrderedRows
+    from nodedb.kv.group_reads import Item
+    from nodedb.txn.manager import TransactionManager
+    from nodedb.txn.rows.store import StatementStore
+    from nodedb.txn.table_codec import IndexCodec, TableCodec, Values
+    from nodedb.txn.transaction import Transaction
+    from sql.catalog.descriptor import Table
+    from sql.executor.store import TableAccess
+
+TOKEN_ENTRIES_MAX: Final = 7000
+"""A batch of an inverted index ends with the row that brings it to so many entries.
+
+Below ``nodedb.txn.transaction.LARGE_KEYS``: a small buffer is the quicker one.
+"""
+
+
+class Contended(NamedTuple):
+    """A lock that somebody else holds."""
+
+    key: bytes
+    mode: int
+
+
+class BackfillBatch(NamedTuple):
+    """What a batch did: rows looked at, the key to go on from (None: at the end), what it met."""
+
+    row_count: int
+    position: bytes | None
+    contended: Contended | None = None
+
+
+async def fill_batch(
+    store: StatementStore,
+    transaction: Transaction,
+    access: TableAccess,
+    index_id: int,
+    position: bytes,
+    limit: int,
+) -> BackfillBatch:
+    """Buffer the missing entries of up to ``limit`` rows from a key on.
+
+    Raises UniqueViolation (23505) when two rows have the same key, and whatever the index's
+    expressions raise.
+    """
+    start, end = codec_of(access.table).rows.whole()
+    scan = store.scan_keys([(max(start, position), end)], limit=limit)
+    items = await scan.next_batch()
+    batch = await _fill_items(store, transaction, access, index_id, items)
+    if batch.position is not None or scan.is_done:
+        return batch
+    return batch._replace(position=items[-1][0] + b"\0")
+
+
+async def fill_rows(
+    manager: TransactionManager,
+    transaction: Transaction,
+    access: TableAccess,
+    index_id: int,
+    keys: list[bytes],
+) -> BackfillBatch:
+    """Do the same for the rows with these keys, which are in the first data group.
+
+    The position is one of the keys, or None.
+    """
+    codec, group, mark = codec_of(access.table), manager.group, len(transaction.held)
+    index = codec.index_by_id[index_id]
+    values = group.read_values(keys, group.last_timestamp)
+    if values is not None and manager.locks.claim_all(transaction, keys, ROW_SHARE_LOCK):
+        with suppress(HasLongValues):
+            rows = codec.batch_decoder(frozenset(index.positions))(values, HEADER_BYTES)
+            writer = BatchWriter(manager, transaction, codec, {})
+            if index.columns is not None and writer.enter(index, rows):
+                return BackfillBatch(len(keys), None)
+        manager.locks.release_since(transaction, mark)
+    items = [(key, payload) for key in keys if (payload := group.newest(key)) is not None]
+    store = manager.statement_store(transaction)
+    return await _fill_items(store, transaction, access, index_id, items)
+
+
+def fill_as_read(
+    manager: TransactionManager,
+    transaction: Transaction,
+    access: TableAccess,
+    index_id: int,
+    rows: OrderedRows,
+) -> bool:
+    """Buffer the entries of rows that are as they were read; False: it takes ``fill_rows``.
+
+    The rows are locked all the same: a commit that is not applied yet has its own.
+    """
+    codec, mark = codec_of(access.table), len(transaction.held)
+    if not manager.locks.claim_all(transaction, rows.keys, ROW_SHARE_LOCK):
+        return False
+    writer = BatchWriter(manager, transaction, codec, {})
+    if writer.put_entries(codec.index_by_id[index_id], rows.entries):
+        return True
+    manager.locks.release_since(transaction, mark)
+    return False
+
+
+async def _fill_items(
+    store: StatementStore,
+    transaction: Transaction,
+    access: TableAccess,
+    index_id: int,
+    items: list[Item],
+) -> BackfillBatch:
+    """Go row by row, up to the first that somebody stands in the way of: that is the position."""
+    codec = codec_of(access.table)
+    index = codec.index_by_id[index_id]
+    makers = dict(access.makers)
+    rows = [codec.decode_unfetched(payload) for _, payload in items]
+    places = [
+        (key, codec.vshard(key, codec.clustering_of(row)))
+        for (key, _), row in zip(items, rows, strict=True)
+    ]
+    count = await store.lock_free(places, ROW_SHARE_LOCK)
+    found: list[_Entry] = []
+    tokens: dict[bytes, tuple[bytes, int]] = {}
+    for number, (key, payload) in enumerate(items[:count]):
+        newest = store.newest_payload(key)
+        if newest is None:
+            continue  # It has gone since it was read.
+        row = rows[number] if newest == payload else codec.decode_unfetched(newest)
+        if MARK in newest and Ext in map(
+            type, row if index.columns is None else index.columns(row)
+        ):
+            fetched = await store.fetch_newest(codec, row)
+            assert fetched is not None, "it is locked"
+            row = fetched
+        values = index_values(index, makers, row)
+        if index.tokens is not None:
+            place = index.tokens.pointer(*places[number]), places[number][1]
+            tokens.update(dict.fromkeys(index.tokens.keys(values, key), place))
+            if len(tokens) >= TOKEN_ENTRIES_MAX and number + 1 < count:
+                _put_tokens(transaction, tokens)
+                return BackfillBatch(number + 1, items[number + 1][0])
+        elif values is not None:
+            clustering = codec.clustering_of(row)
+            found.append(_Entry(number, values, clustering, *index.entry_key(values, clustering)))
+    _put_tokens(transaction, tokens)
+    unique = [(entry.key, vshard_of(entry.key[PREFIX.size :])) for entry in found if entry.is_alone]
+    free_count = await store.lock_free(unique, ROW_UPDATE)
+    taken = unique[free_count][0] if free_count < len(unique) else None
+    for entry in found:
+        if entry.key == taken:
+            return BackfillBatch(entry.row, items[entry.row][0], Contended(entry.key, ROW_UPDATE))
+        _put_entry(codec, index, store, transaction, entry)
+    if count < len(items):
+        return BackfillBatch(count, items[count][0], Contended(items[count][0], ROW_SHARE_LOCK))
+    return BackfillBatch(count, None)
+
+
+def _put_tokens(transaction: Transaction, tokens: dict[bytes, tuple[bytes, int]]) -> None:
+    """Buffer entries with their pointers and vshards; in order, the engine takes them quicker."""
+    if tokens:
+        keys = sorted(tokens)
+        pointers, vshards = zip(*map(tokens.__getitem__, keys), strict=True)
+        transaction.put_all(keys, pointers, vshards, are_new=not transaction.writes)
+
+
+class _Entry(NamedTuple):
+    """An entry for the batch's ``row``; ``is_alone``: no other row may have its key."""
+
+    row: int
+    values: Values
+    clustering: Values
+    key: bytes
+    is_alone: bool
+
+
+def _put_entry(
+    codec: TableCodec,
+    index: IndexCodec,
+    store: StatementStore,
+    transaction: Transaction,
+    entry: _Entry,
+) -> None:
+    """Buffer an entry, unless another row has its key (23505)."""
+    pointer = codec.encode_clustering(entry.clustering)
+    present = store.newest_payload(entry.key)
+    if present == pointer:
+        return
+    if present is not None:
+        raise entry_violation(codec, index, entry.values)
+    vshard = codec.entry_vshard(entry.key if entry.is_alone else None, entry.clustering)
+    transaction.put(entry.key, pointer, vshard)
+
+
+def is_duplicated(error: UniqueViolation, table: Table, schema_name: str) -> UniqueViolation:
+    """Say it as index creation does: existing rows collide."""
+    said = UniqueViolation(
+        f'could not create unique index "{error.constraint}"',
+        detail=error.detail.replace(" already exists.", " is duplicated."),
+        schema=schema_name,
+        table=table.name,
+        constraint=error.constraint,
+    )
+    said.key, said.detail_without_key = error.key, "Duplicate keys exist."
+    return said

@@ -1,0 +1,495 @@
+"""One index built online: its steps carried out, as short transactions.
+
+``nodedb.derived.index_build.steps`` decides what to do next from what is there; this does it. The
+build holds SHARE UPDATE EXCLUSIVE on the table from its beginning to its end, so the table is not
+altered or dropped meanwhile, while rows are read and written. Every step is one entry of the log
+that the next start of the node can go on from; the backfill's batches carry their own position.
+
+A build runs for a client's statement, which ``follow``s it and interrupts it when the client loses
+patience, or for nobody after a restart. What fails it is undone by the build itself: nobody needs
+to be there for that. Only once that failed too (a full disk) is it left to a later attempt.
+
+An index on columns of a large table in one data group is filled in its own order, a stretch of the
+table at a time (``nodedb.derived.index_build.index_order``); the position then moves when a stretch
+is done. Others are filled in the order of the rows. A batch makes its entries on one node, one
+after the other, wherever its rows are.
+"""
+
+from __future__ import annotations
+
+from contextlib import closing
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import msgspec
+
+from nodedb.derived.index_build import progress as phases
+from nodedb.derived.index_build.backfill import (
+    BackfillBatch,
+    fill_as_read,
+    fill_batch,
+    fill_rows,
+    is_duplicated,
+)
+from nodedb.derived.index_build.index_order import OrderedRows, OrderedStretch
+from nodedb.derived.index_build.lockers import pause_for, wait_for_lockers
+from nodedb.derived.index_build.progress import BuildCounters
+from nodedb.derived.index_build.records import (
+    RECORDS,
+    BuildRecord,
+    ClearRecord,
+    build_key,
+    clear_key,
+    read_build,
+    write_record,
+)
+from nodedb.derived.index_build.steps import BuildStep, Observed, next_step
+from nodedb.kv.locks.table import SHARE_UPDATE_EXCLUSIVE
+from nodedb.kv.metadata.claims import object_resource
+from nodedb.runtime.errors import LeaderChanged, SurelyNotCommitted
+from nodedb.runtime.waiter import Interrupts, Waiter
+from nodedb.txn.table_codec import codec_of
+from nodedb.txn.table_locks import Taken
+from nodedb.txn.transaction import Transaction
+from sql.catalog.changes import Author, CatalogOverlay
+from sql.catalog.descriptor import Index, Schema, Table
+from sql.errors import DiskFull, SqlError, StatementCompletionUnknown, UniqueViolation
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Hashable
+
+    from nodedb.kv.locks.table import LockRequest
+    from nodedb.kv.metadata.state import MetadataState
+    from nodedb.runtime.fibers import BackgroundRoutines
+    from nodedb.runtime.schedule import Schedule
+    from nodedb.txn.manager import TransactionManager
+    from sql.catalog.descriptor import IndexState
+    from sql.executor.store import TableAccess
+
+BATCH_ROWS: Final = 512
+"""Rows of one batch: a few milliseconds, in which they stay locked against change."""
+UNORDERED_ROWS: Final = 4096
+"""The first so many rows are taken as they come: their entries are on a few pages."""
+AGAIN_SECONDS: Final = 0.1
+"""After a build has lost a leader."""
+_LEADER_LOST: Final = SurelyNotCommitted, StatementCompletionUnknown
+
+
+class BuildServices(NamedTuple):
+    """What a build needs of its node.
+
+    ``access_of`` compiles a table's index expressions; ``now`` is a SQL timestamp.
+    """
+
+    transactions: TransactionManager
+    metadata: MetadataState
+    schedule: Schedule
+    access_of: Callable[[Table], TableAccess]
+    now: Callable[[], int]
+    routines: Callable[[int, Interrupts], BackgroundRoutines] | None = None
+
+
+class Stopped(Exception):
+    """The node stops, or leads no more: the build stays as it is for who leads the data next."""
+
+
+def goes_on_elsewhere() -> StatementCompletionUnknown:
+    """Return what the client is told whose build another node, or the next start, goes on with."""
+    return StatementCompletionUnknown(
+        "could not determine whether the index was built",
+        detail="The node that was building it no longer leads; the next one goes on with it.",
+        hint="Look for the index before creating it again.",
+    )
+
+
+class CleanupFailed(Exception):
+    """A failed build could not be undone either; it is to be tried again later."""
+
+
+class BuildLockOwner:
+    """Holds the table's lock for a build: longer than any of its transactions."""
+
+    def __init__(self, process_id: int) -> None:
+        self.started = 0
+        self.is_expendable = True
+        self.held: list[Hashable] = []
+        self.waiting: LockRequest | None = None
+        self.deadlock_name = str(process_id)
+
+
+class IndexBuild:
+    """One build, begun or resumed. ``run`` is its coroutine, run once."""
+
+    def __init__(
+        self,
+        services: BuildServices,
+        index_oid: int,
+        record: BuildRecord,
+        process_id: int,
+        *,
+        lock_timeout_ms: int = 0,
+        failure: SqlError | None = None,
+    ) -> None:
+        self.index_oid = index_oid
+        self.table_id = record.table_id
+        self.record = record
+        self.owner = BuildLockOwner(process_id)
+        self.interrupts = Interrupts()
+        self.failure = failure
+        self.progress = BuildCounters(process_id, record.table_id, index_oid, record.command)
+        self.progress.row_count = record.row_count
+        self._services = services
+        self._manager = services.transactions
+        self._life = services.transactions.life
+        self._process_id = process_id
+        self._lock_timeout_ms = lock_timeout_ms
+        self.routines = services.routines and services.routines(process_id, self.interrupts)
+        self._has_waited = False
+        self.is_unattended = False
+        self._access: TableAccess | None = None
+        self._followers: list[Waiter[None]] = []
+
+    # For whoever asked for it
+
+    async def take_lock(self, *, waits: bool = True) -> bool:
+        """Lock the table for the whole build; False if it is not free, and not waited for."""
+        manager, mode = self._manager, SHARE_UPDATE_EXCLUSIVE
+        # It only carries the life and the interrupts: nothing runs in it.
+        asker = Transaction(0, self._process_id, self.interrupts, 0)
+        asker.life = self._life
+        taken = await manager.table_locks.take(
+            asker, self.table_id, mode, owner=self.owner, waits=waits
+        )
+        return taken is not Taken.NOT
+
+    def follow(self) -> Waiter[None]:
+        """Return what completes when the build has ended, with its error if it failed."""
+        waiter: Waiter[None] = Waiter()
+        self._followers.append(waiter)
+        return waiter
+
+    def interrupt(self, error: BaseException) -> None:
+        """End the build at its next safe point with this error."""
+        self.interrupts.interrupt(error)
+
+    def finish(self, error: BaseException | None) -> None:
+        """Release the table and tell those who follow how it ended."""
+        self._manager.locks.forget(self.owner)
+        self._manager.table_locks.release_all(self.owner)
+        if self.routines is not None:
+            self.routines.close()
+        followers, self._followers = self._followers, []
+        for waiter in followers:
+            if error is None:
+                waiter.set_result(None)
+            else:
+                waiter.set_error(error)
+
+    # The steps
+
+    async def run(self) -> None:
+        """Take step after step until nothing is left to do.
+
+        Raises the SqlError that ended the build, once it is undone; CleanupFailed; Stopped.
+        """
+        self.is_unattended = not self._followers
+        is_done = is_disturbed = False
+        while not is_done:
+            try:
+                if is_disturbed:
+                    is_disturbed = False
+                    await pause_for(self._services.schedule, self.interrupts, AGAIN_SECONDS)
+                step = next_step(await self._observe())
+                is_done = step is BuildStep.DONE
+                if not is_done:
+                    await self._take(step)
+            except SqlError as error:
+                self._check_life()
+                # A group has changed its leader: the table's lock stands, and the record tells.
+                is_disturbed = self._manager.has_lives and isinstance(error, _LEADER_LOST)
+                if not is_disturbed:
+                    self._on_failure(error)
+        if self.failure is not None:
+            raise self.failure
+
+    def _check_life(self) -> None:
+        """Raise Stopped if the table's lock has gone with the life that had it."""
+        if self._manager.has_lives and self._manager.life != self._life:
+            raise Stopped
+
+    def _on_failure(self, error: SqlError) -> None:
+        """Remember why the build failed, and go on, uninterrupted, with undoing it.
+
+        Raises CleanupFailed when there is nothing to undo or that is what failed, and, where nobody
+        waits for an answer, when the disk is full: then the build itself may go on later. Stopped
+        when another node leads the data, which goes on with it.
+        """
+        if isinstance(error, LeaderChanged):
+            raise Stopped from error
+        has_room_later = isinstance(error, DiskFull) and self.is_unattended
+        if self.failure is not None or self._state() == "public" or has_room_later:
+            raise CleanupFailed(str(error)) from error
+        self.failure = error
+        self.interrupts = Interrupts()
+
+    async def _observe(self) -> Observed:
+        await self._manager.settle(*RECORDS)
+        record = read_build(self._manager.group, self.index_oid)
+        return Observed(
+            state=self._state(),
+            is_recorded=record is not None,
+            is_filled=record is not None and record.is_filled,
+            has_waited=self._has_waited,
+            has_failed=self.failure is not None,
+            keeps_invalid=self.record.keeps_invalid,
+        )
+
+    def _find(self) -> tuple[Table, Index] | None:
+        """Return the table and the index as they are now, None if one is gone."""
+        table = self._services.metadata.catalog.table(self.table_id)
+        if table is None:
+            return None
+        index = next((i for i in table.indexes if i.id == self.index_oid), None)
+        return None if index is None else (table, index)
+
+    def _state(self) -> IndexState | None:
+        found = self._find()
+        return None if found is None else found[1].state
+
+    async def _take(self, step: BuildStep) -> None:
+        match step:
+            case BuildStep.WAIT_FOR_WRITERS:
+                await self._wait_for_writers()
+            case BuildStep.ADVANCE:
+                await self._change_state("write_only")
+                self._has_waited = False
+            case BuildStep.BACKFILL:
+                self.progress.begin_phase(phases.SCANNING_TABLE)
+                await self._backfill()
+            case BuildStep.PUBLISH:
+                await self._change_state("public")
+            case BuildStep.REMOVE:
+                await self._change_catalog(_without, clears=True)
+            case BuildStep.FORGET:
+                transaction = self._begin()
+                write_record(transaction, build_key(self.index_oid), None)
+                await self._manager.commit(transaction)
+            case BuildStep.DONE:
+                raise AssertionError(step)
+
+    async def _wait_for_writers(self) -> None:
+        is_first = self._state() == "delete_only"
+        self.progress.begin_phase(
+            phases.WAITING_FOR_WRITERS if is_first else phases.WAITING_FOR_VALIDATION
+        )
+        await wait_for_lockers(
+            self._manager,
+            self._services.metadata.catalog.schema_version,
+            self.interrupts,
+            self.progress,
+            self._lock_timeout_ms,
+        )
+        self._has_waited = True
+
+    # Transactions
+
+    def _begin(self) -> Transaction:
+        self._check_life()
+        transaction = self._manager.begin(self._process_id, self.interrupts)
+        transaction.is_expendable = True
+        return transaction
+
+    async def _lock(self, transaction: Transaction, resource: Hashable, mode: int) -> None:
+        if not self._manager.locks.try_acquire(transaction, resource, mode):
+            await self._manager.wait_for_lock(transaction, resource, mode)
+
+    async def _change_state(self, state: IndexState) -> None:
+        await self._change_catalog(
+            lambda table, index: msgspec.structs.replace(
+                table,
+                indexes=tuple(
+                    msgspec.structs.replace(i, state=state) if i is index else i
+                    for i in table.indexes
+                ),
+            )
+        )
+
+    async def _change_catalog(
+        self, change: Callable[[Table, Index], Table], *, clears: bool = False
+    ) -> None:
+        """Commit a new descriptor of the table, made from the newest; nothing when it is gone.
+
+        ``clears``: and the record that the index's entries must go.
+        """
+        transaction = self._begin()
+        try:
+            await self._manager.table_locks.take(
+                transaction, object_resource(self.table_id), SHARE_UPDATE_EXCLUSIVE
+            )
+            found = self._find()
+            if found is None:
+                await self._manager.commit(transaction)
+                return
+            table, index = found
+            if clears:
+                key = clear_key(table.storage_id, index.index_id)
+                write_record(transaction, key, ClearRecord(table_id=table.id))
+            overlay = CatalogOverlay(self._services.metadata.catalog)
+            overlay.put(change(table, index))
+            overlay.statements.append(self.record.command)
+            record = self.record
+            author = Author(record.user, record.process_id, record.client, self._services.now())
+            changes = overlay.changes(author)
+            assert changes is not None
+            await self._manager.commit(
+                transaction, lambda: changes.encode(self._manager.recent_timestamp())
+            )
+        except BaseException:
+            self._manager.rollback(transaction)
+            raise
+
+    async def _backfill(self) -> None:
+        """Make the missing entries, batch by batch, from where the record stands."""
+        record = read_build(self._manager.group, self.index_oid)
+        assert record is not None, self.index_oid
+        holding: Transaction | None = None
+        while not record.is_filled and self._state() == "write_only":
+            if holding is None and (stretch := self._stretch(record)) is not None:
+                with closing(stretch):
+                    record = await self._fill_stretch(stretch, record)
+                continue
+            transaction = holding or self._begin()
+            try:
+                batch = await self._fill(transaction, record.position)
+                record = _following(record, batch)
+                if transaction.writes or record.is_filled:
+                    write_record(transaction, build_key(self.index_oid), record)
+                    await self._manager.commit(transaction)
+                else:
+                    # Nothing to write: everybody else gets the turn that a commit would take.
+                    await self._manager.commit(transaction)
+                    await pause_for(self._services.schedule, self.interrupts, 0)
+                self.progress.row_count = record.row_count
+                self.interrupts.check()
+                holding = None
+                if batch.contended is not None:
+                    holding = transaction = self._begin()
+                    await self._lock(transaction, *batch.contended)
+            except BaseException:
+                self._manager.rollback(transaction)
+                raise
+        if holding is not None:
+            self._manager.rollback(holding)
+
+    def _stretch(self, record: BuildRecord) -> OrderedStretch | None:
+        """Return the next rows to take in the index's order; None: they go in their own."""
+        if record.row_count < UNORDERED_ROWS or self._manager.router is not None:
+            return None
+        access, index_id = self._target()
+        codec = codec_of(access.table)
+        index = codec.index_by_id[index_id]
+        if index.tokens is not None:
+            return None  # A row's entries lie all over the index.
+        if index.columns is None:
+            return None  # An expression would be computed twice, and of rows that are gone.
+        manager = self._manager
+        return OrderedStretch(manager.group, codec, index, record.position, manager.memory)
+
+    async def _fill_stretch(self, stretch: OrderedStretch, record: BuildRecord) -> BuildRecord:
+        """Make the entries of a stretch, then record that; returns the record."""
+        has_more = True
+        while has_more:
+            transaction = self._begin()
+            try:
+                store = self._manager.statement_store(transaction)
+                has_more = await stretch.read_some(store, 2 * BATCH_ROWS)
+            except BaseException:
+                self._manager.rollback(transaction)
+                raise
+            await self._manager.commit(transaction)
+            await self._give_way()
+        for rows in stretch.batches(2 * BATCH_ROWS):
+            if rows is None:
+                await self._give_way()
+            elif not (stretch.are_entries_right() and await self._fill_as_read(rows)):
+                await self._fill_keys(rows.keys)
+        record = _following(record, BackfillBatch(stretch.row_count, stretch.position))
+        transaction = self._begin()
+        write_record(transaction, build_key(self.index_oid), record)
+        await self._manager.commit(transaction)
+        self.progress.row_count = record.row_count
+        return record
+
+    async def _fill_as_read(self, rows: OrderedRows) -> bool:
+        """Lock rows in this very step, and write the entries that were read; False: none is."""
+        manager, transaction = self._manager, self._begin()
+        try:
+            is_filled = fill_as_read(manager, transaction, *self._target(), rows)
+            await manager.commit(transaction)
+        except BaseException:
+            manager.rollback(transaction)
+            raise
+        if is_filled:
+            self.progress.row_count += len(rows.keys)
+        self.interrupts.check()
+        return is_filled
+
+    async def _fill_keys(self, keys: list[bytes]) -> None:
+        """Make the entries of some rows: in one batch, and one more after each wait."""
+        contended = None
+        while True:
+            transaction = self._begin()
+            try:
+                if contended is not None:
+                    await self._lock(transaction, *contended)
+                batch = await self._fill(transaction, keys)
+                await self._manager.commit(transaction)
+            except BaseException:
+                self._manager.rollback(transaction)
+                raise
+            self.progress.row_count += batch.row_count
+            self.interrupts.check()
+            if batch.position is None:
+                return
+            keys, contended = keys[keys.index(batch.position) :], batch.contended
+
+    async def _give_way(self) -> None:
+        await self._manager.give_way()
+        self.interrupts.check()
+
+    def _target(self) -> tuple[TableAccess, int]:
+        """Return the table as it is now, and the index's id in it."""
+        found = self._find()
+        assert found is not None, "the table is locked"
+        table, index = found
+        if self._access is None or self._access.table is not table:
+            self._access = self._services.access_of(table)
+        return self._access, index.index_id
+
+    async def _fill(self, transaction: Transaction, rows: bytes | list[bytes]) -> BackfillBatch:
+        """Buffer the entries of the next rows from a key on, or of those with some keys."""
+        manager = self._manager
+        await manager.catch_up(self.interrupts)
+        self._check_life()
+        access, index_id = self._target()
+        try:
+            if isinstance(rows, list):
+                return await fill_rows(manager, transaction, access, index_id, rows)
+            store = manager.statement_store(transaction)
+            return await fill_batch(store, transaction, access, index_id, rows, BATCH_ROWS)
+        except UniqueViolation as error:
+            schema = self._services.metadata.catalog.get(access.table.schema_id)
+            assert isinstance(schema, Schema)
+            raise is_duplicated(error, access.table, schema.name) from error
+
+
+def _following(record: BuildRecord, batch: BackfillBatch) -> BuildRecord:
+    return msgspec.structs.replace(
+        record,
+        position=batch.position or b"",
+        row_count=record.row_count + batch.row_count,
+        is_filled=batch.position is None,
+    )
+
+
+def _without(table: Table, index: Index) -> Table:
+    return msgspec.structs.replace(table, indexes=tuple(i for i in table.indexes if i is not index))

@@ -1,0 +1,124 @@
+"""Waiting for the transactions that may still use an older definition of a table.
+
+Whoever writes a table holds its lock in a mode that conflicts with SHARE, from before the statement
+is planned against the newest definition until the transaction ends. So once everybody who held one
+when a definition was published has ended, nobody uses an older one. New writers are not held up:
+nothing is queued for (PostgreSQL's ``WaitForLockers``).
+
+Who waits here is in no queue, so the lock table does not see a cycle through it. It is looked for
+here instead, and ends the wait: never that of a writer.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from nodedb.kv.locks.table import SHARE
+from nodedb.runtime.waiter import Waiter
+from nodedb.txn.global_locks.ddl_requests import WhoWrites
+from nodedb.txn.liveness.calls import started
+from nodedb.txn.transaction import Transaction
+from sql.errors import DeadlockDetected, LockNotAvailable
+
+if TYPE_CHECKING:
+    from nodedb.derived.index_build.progress import BuildCounters
+    from nodedb.kv.locks.table import LockTable
+    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.waiter import Interrupts
+    from nodedb.txn.manager import TransactionManager
+
+PAUSE_SECONDS_MIN: Final = 0.001
+PAUSE_SECONDS_MAX: Final = 0.05
+Writer = tuple[int, int]
+"""(process id of the session, id of its transaction)."""
+
+
+def writers_here(locks: LockTable, table_id: int) -> list[Writer]:
+    """Return the transactions of this process that hold a table against SHARE."""
+    holders = locks.holders(table_id, SHARE)
+    return [(each.process_id, each.id) for each in holders if isinstance(each, Transaction)]
+
+
+async def wait_for_lockers(
+    manager: TransactionManager,
+    schema_version: int,
+    interrupts: Interrupts,
+    progress: BuildCounters,
+    timeout_ms: int = 0,
+) -> None:
+    """Wait until all have ended who may write the progress's table as before ``schema_version``.
+
+    Raises what interrupts it, DeadlockDetected (40P01) when one of them waits for this build, and
+    LockNotAvailable (55P03) after ``timeout_ms`` (0: never).
+    """
+    question = WhoWrites(progress.table_id, schema_version)
+    writers = await _writers(manager, question, interrupts)
+    waiting = [writer for writer in writers if writer[0] != progress.process_id]
+    progress.lockers_total = len(waiting)
+    pause = PAUSE_SECONDS_MIN
+    waited = 0.0
+    while waiting:
+        progress.lockers_done = progress.lockers_total - len(waiting)
+        progress.current_locker = waiting[0][0]
+        behind = await _waiting_for(manager, progress.process_id, waiting, interrupts)
+        if timeout_ms and waited * 1000 >= timeout_ms:
+            raise LockNotAvailable("canceling statement due to lock timeout")
+        if not behind:
+            await pause_for(manager.schedule, interrupts, pause)
+            waited += pause
+            pause = min(pause * 2, PAUSE_SECONDS_MAX)
+        writers = await _writers(manager, question, interrupts)
+        waiting = [writer for writer in waiting if writer in writers]
+        # Only now is it sure that the session waited within this very transaction.
+        for process_id, _ in waiting:
+            if process_id in behind:
+                raise _deadlock(builder=progress.process_id, writer=process_id)
+    progress.lockers_done = progress.lockers_total
+    progress.current_locker = 0
+
+
+async def _writers(
+    manager: TransactionManager, question: WhoWrites, interrupts: Interrupts
+) -> list[Writer]:
+    if not manager.has_lives:
+        return writers_here(manager.locks, question.table_id)
+    answers = await manager.table_locks.ask_everybody(question, list[Writer], interrupts)
+    return [writer for answer in answers for writer in answer]
+
+
+async def _waiting_for(
+    manager: TransactionManager, builder: int, writers: list[Writer], interrupts: Interrupts
+) -> set[int]:
+    """Return those of the writers' sessions that wait for the builder, or behind others who do."""
+    sessions = {process_id for process_id, _ in writers}
+    if manager.has_lives:
+        return sessions & await interrupts.wait(started(manager.lock_waits.who_waits_for(builder)))
+    return {each for each in sessions if manager.locks.waits_for(str(each), str(builder))}
+
+
+def _deadlock(*, builder: int, writer: int) -> DeadlockDetected:
+    return DeadlockDetected(
+        "deadlock detected",
+        detail=f"Process {builder} waits for process {writer} to end its "
+        f"transaction; blocked by process {writer}.\n"
+        f"Process {writer} waits for process {builder}.",
+        hint="See server log for query details.",
+    )
+
+
+async def pause_for(schedule: Schedule, interrupts: Interrupts, seconds: float) -> None:
+    """Let others run for a while, 0 for one turn of the loop; raises what interrupts it."""
+    waiter: Waiter[None] = Waiter()
+
+    def wake() -> None:
+        waiter.set_result(None)
+
+    if not seconds:
+        schedule.soon(wake)
+        await interrupts.wait(waiter)
+        return
+    timer = schedule.later(seconds, wake)
+    try:
+        await interrupts.wait(waiter)
+    finally:
+        timer.cancel()

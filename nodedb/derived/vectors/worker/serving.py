@@ -1,0 +1,38 @@
+"""A graph's process: it answers its node, and links vectors while there is nothing to answer."""
+
+from __future__ import annotations
+
+import gc
+import os
+import select
+from typing import Final
+
+from nodedb.derived.vectors import message as m
+from nodedb.runtime.workers.child import LENGTH, become_child
+
+_NICENESS: Final = 5
+"""Where cores are short, the node's loop comes first."""
+_TRAINING_SECONDS: Final = 0.05
+
+
+def main() -> None:
+    """Serve the node."""
+    descriptor = become_child()
+    os.nice(_NICENESS)
+    gc.set_threshold(100_000)  # Keys are many, and make no cycles.
+    # The libraries read these when they are loaded. Their threads are not to spin for work.
+    os.environ.update(OMP_WAIT_POLICY="passive", OPENBLAS_NUM_THREADS="1")
+    from nodedb.derived.vectors.worker.vector_set import VectorServer  # noqa: PLC0415
+
+    server = VectorServer()
+    with os.fdopen(descriptor, "rb") as reader, os.fdopen(descriptor, "wb", closefd=False) as out:
+        while header := reader.read(LENGTH.size):
+            request = m.decode_request(reader.read(LENGTH.unpack(header)[0]))
+            answer = m.encode(server.answer(request))
+            out.write(LENGTH.pack(len(answer)) + answer)
+            out.flush()
+            # The node sends nothing before it has the answer, so the reader holds nothing.
+            while server.has_work():
+                pause = 0.0 if server.link_some() else _TRAINING_SECONDS
+                if select.select([descriptor], [], [], pause)[0]:
+                    break

@@ -1,0 +1,1 @@
+"""What a data group's leader answers to the coordinators of transactions."""

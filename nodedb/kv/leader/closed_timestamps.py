@@ -1,0 +1,51 @@
+"""What keeps a data group's leader from closing a timestamp: commits that are on their way.
+
+See ``cluster.follower_read.closing``. Each bound is a timestamp that a commit is above, or will be
+(PROTOCOL rule 44).
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+from nodedb.kv.log_commands import (
+    Completing,
+    FinishPrepared,
+    LongWrites,
+    OneGroupCommit,
+    Outcome,
+    RowWrites,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator
+
+    from nodedb.kv.group import DataGroup
+
+_NUMBERED: Final = (RowWrites, LongWrites, FinishPrepared, OneGroupCommit, Outcome)
+
+
+def commit_bounds(group: DataGroup, in_flight: Iterable[Any]) -> Iterator[int]:
+    """Yield the bounds of what is prepared, and of proposals in flight.
+
+    0 while rows wait for a catalog change that may be decided already: between the two halves of
+    such a transaction no timestamp is closed, so nobody reads there.
+    """
+    if group.prepared:
+        yield 0
+    for intent in group.records.intents.values():
+        yield intent.bound
+    for value in in_flight:
+        effects = value.effects if isinstance(value, Completing) else value
+        if isinstance(effects, _NUMBERED) and effects.commit_timestamp:
+            yield effects.commit_timestamp - 1
+
+
+def is_settled(group: DataGroup, in_flight: Iterable[Any], timestamp: int) -> bool:
+    """Tell whether all that may be committed at or below a timestamp is applied at the leader.
+
+    The oracle has handed the timestamp out, or a higher one, so nothing new comes below it.
+    """
+    if 0 < group.amid_timestamp <= timestamp or 0 < group.staged.timestamp <= timestamp:
+        return False
+    return all(bound >= timestamp for bound in commit_bounds(group, in_flight))

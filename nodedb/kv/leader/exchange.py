@@ -1,0 +1,200 @@
+"""Requests and answers on one connection between two processes: one frame for each turn. No I/O.
+
+A frame is MessagePack of ``[last cut, newest, requests, answers]``. The first names the sender's
+routing; the second is a timestamp at or above all commits that the answers show (PROTOCOL rule 48).
+A request is ``[number, group, life, request]``, an answer ``[number, answer]``, with nil where the
+request has failed and nobody knows what it did.
+
+A request is delivered at most once, and its asker is called back exactly once: with the answer,
+with None when it may have been carried out, or with ``NOT_SERVED`` when it surely was not. No
+request has a timer: the owner calls ``expire`` a few times a second.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections import deque
+from collections.abc import Callable
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from cluster.transport.config import FRAME_BYTES_MAX
+from nodedb.kv import request as r
+from nodedb.kv.request import OnAnswer
+
+if TYPE_CHECKING:
+    from cluster.transport.api import Duplex
+    from nodedb.kv.leader.served_group import NewestTimestamp
+
+_LOGGER: Final = logging.getLogger("nodedb.groups")
+ANSWER_SECONDS: Final = 8.0
+"""Longer than a leader lets a request wait."""
+WAITING_MAX: Final = 50_000
+"""Requests that wait for the answers of one peer."""
+
+Answering = Callable[[int, r.Request, int, int, OnAnswer], None]
+"""Carries out (group, request, life, last cut), and replies once: now or later."""
+_Asked = tuple[int, int, int, r.Request]
+_Answered = tuple[int, r.Answer | None]
+_encode: Final = msgspec.msgpack.Encoder().encode
+_decode: Final = msgspec.msgpack.Decoder(tuple[int, int, list[_Asked], list[_Answered]]).decode
+
+
+class Exchange:
+    """One end. Implements ``cluster.transport.api.DuplexOwner``.
+
+    ``on_due(exchange)`` asks for a ``flush``.
+    """
+
+    frame_bytes_max = FRAME_BYTES_MAX
+
+    def __init__(
+        self,
+        duplex: Duplex,
+        newest: NewestTimestamp,
+        answer: Answering,
+        on_due: Callable[[Exchange], None],
+    ) -> None:
+        self.node_id = 0
+        """Whom the owner takes the peer for."""
+        self.is_lost = False
+        self._duplex = duplex
+        self._newest = newest
+        self._answer = answer
+        self._on_due = on_due
+        self._is_due = False
+        self._number = 0
+        self._requests: list[_Asked] = []
+        self._answers: list[_Answered] = []
+        self._waiting: dict[int, tuple[int, OnAnswer]] = {}
+        self._ages: deque[tuple[float, int]] = deque()
+        """(when, the last number that had been given by then), the oldest first."""
+
+    @property
+    def is_idle(self) -> bool:
+        """Tell whether nothing waits for the peer."""
+        return not self._waiting
+
+    # Out
+
+    def ask(self, group_id: int, request: r.Request, life: int, on_answer: OnAnswer) -> None:
+        """Have a request leave with the next frame."""
+        if len(self._waiting) >= WAITING_MAX:
+            on_answer(r.Refused(r.NOT_SERVED, detail="too many requests wait for its leader"))
+            return
+        number = self._number = self._number + 1
+        self._waiting[number] = group_id, on_answer
+        self._requests.append((number, group_id, life, request))
+        if not self._is_due:
+            self._is_due = True
+            self._on_due(self)
+
+    def flush(self, last_cut: int) -> None:
+        """Send what has gathered."""
+        self._is_due = False
+        requests, answers = self._requests, self._answers
+        self._requests, self._answers = [], []
+        if requests or answers:
+            self._send(last_cut, requests, answers)
+
+    def _send(self, last_cut: int, requests: list[_Asked], answers: list[_Answered]) -> None:
+        """Send one frame; or, where that cannot be made, one for each, so that one fails alone."""
+        try:
+            payload = _encode((last_cut, self._newest.value, requests, answers))
+        except (MemoryError, OverflowError, TypeError):
+            _LOGGER.exception("a frame for node %d could not be encoded", self.node_id)
+            payload = b""
+        if 0 < len(payload) <= self.frame_bytes_max:
+            self._duplex.send_duplex(payload)
+        elif len(requests) + len(answers) > 1:
+            del payload
+            for answered in answers:
+                self._send(last_cut, [], [answered])
+            for asked in requests:
+                self._send(last_cut, [asked], [])
+        elif answers:
+            self._duplex.send_duplex(_encode((last_cut, 0, [], [(answers[0][0], None)])))
+        else:
+            detail = f"A request to another node has at most {self.frame_bytes_max} bytes."
+            self._deliver([(requests[0][0], r.Refused(r.TOO_LONG, detail=detail))])
+
+    # In
+
+    def on_frame(self, payload: bytes) -> None:
+        """Hand answers to those who wait, and carry out requests."""
+        if not payload:
+            self._deliver([(number, None) for number in self._waiting])
+            return
+        try:
+            last_cut, newest, requests, answers = _decode(payload)
+        except msgspec.MsgspecError as error:
+            self._duplex.violate(f"a frame of requests cannot be read: {error}")
+            return
+        if answers:
+            if newest > self._newest.value:
+                self._newest.observe(newest)
+            self._deliver(answers)
+        carry_out, reply = self._answer, self._reply
+        for number, group_id, life, request in requests:
+            try:
+                carry_out(group_id, request, life, last_cut, partial(reply, number))
+            except Exception as error:  # noqa: BLE001  the others of the frame must not suffer
+                note_failure(error)
+                reply(number, None)
+
+    def _reply(self, number: int, answer: r.Answer | None) -> None:
+        self._answers.append((number, answer))
+        if not self._is_due:
+            self._is_due = True
+            self._on_due(self)
+
+    def _deliver(self, answers: list[_Answered]) -> None:
+        take = self._waiting.pop
+        for number, answer in answers:
+            waiting = take(number, None)
+            if waiting is None:
+                continue  # It was given up.
+            try:
+                waiting[1](answer)
+            except Exception:  # The others of the frame must not suffer.
+                _LOGGER.exception("an answer of node %d could not be taken", self.node_id)
+
+    # Giving up
+
+    def expire(self, now: float, is_led_elsewhere: Callable[[int, int], bool]) -> None:
+        """Give up requests that are too old, and those whose (group, node) is no longer right.
+
+        The latter have the time between two calls: a leader that hands over still answers.
+        """
+        ages = self._ages
+        if not self._waiting:
+            ages.clear()
+            return
+        seen_before, too_old = ages[-1][1] if ages else 0, 0
+        while ages and now - ages[0][0] >= ANSWER_SECONDS:
+            too_old = ages.popleft()[1]
+        ages.append((now, self._number))
+        self._deliver(
+            [
+                (number, None)
+                for number, (group_id, _) in self._waiting.items()
+                if number <= too_old
+                or (number <= seen_before and is_led_elsewhere(group_id, self.node_id))
+            ]
+        )
+
+    def on_lost(self, reason: str, *, was_connected: bool) -> None:
+        """Take the connection's end."""
+        self.is_lost = True
+        last_sent = self._number - len(self._requests) if was_connected else 0
+        self._requests = []
+        unsent = r.Refused(r.NOT_SERVED, detail=reason)
+        self._deliver([(n, None if n <= last_sent else unsent) for n in self._waiting])
+
+
+def note_failure(error: BaseException | None) -> None:
+    """Log why a request has no answer, unless that is another one's silence."""
+    if not isinstance(error, r.Unanswered):
+        _LOGGER.error("a request for a data group failed", exc_info=error)

@@ -1,0 +1,218 @@
+"""Requests to the groups' leaders where every process coordinates: who is asked, and who answers.
+
+A group that is led here is asked by a plain call; another one over the ``Exchange`` with its
+leader, whose frame leaves after the turn. A leader first tries its ``at_once`` handlers;
+only what those decline gets a coroutine.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, Protocol
+
+from cluster.ids import METADATA_GROUP
+from cluster.transport.api import PeerUnavailable
+from nodedb.kv import request as r
+from nodedb.kv.leader.exchange import Exchange, note_failure
+from nodedb.kv.replication.batching import Gathering
+from nodedb.runtime.waiter import Runner, Waiter
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from cluster.transport.api import Duplex
+    from nodedb.kv.leader.local_leader import LocalLeader
+    from nodedb.kv.leader.served_group import NewestTimestamp
+    from nodedb.kv.request import OnAnswer
+    from nodedb.runtime.schedule import Schedule
+
+EXPIRE_SECONDS: Final = 0.25
+"""How often requests are looked at while some wait."""
+FRAME_TURNS: Final = 1
+NO_REPLICA: Final = r.Refused(r.NOT_SERVED, detail="this node has no replica of it yet")
+
+
+class Asker(Protocol):
+    """Has the life in which this process coordinates."""
+
+    life: int
+
+
+class Reply(Waiter[r.Answer]):
+    """The answer to a request, for a coroutine; it raises Unanswered."""
+
+    __slots__ = ()
+
+    def take(self, answer: r.Answer | None) -> None:
+        """Complete with what has come."""
+        if answer is None:
+            self.set_error(r.Unanswered("the group's leader does not answer"))
+        else:
+            self.set_result(answer)
+
+
+def begin_answer(work: Awaitable[r.Answer]) -> Waiter[r.Answer]:
+    """Run a coroutine as far as it gets; the waiter has what comes of it."""
+    waiter: Waiter[r.Answer] = Waiter()
+
+    async def run() -> None:
+        waiter.set_result(await work)
+
+    def ended(error: BaseException | None) -> None:
+        if error is not None and not waiter.set_error(error):
+            raise error  # Of somebody who went on with the answer.
+
+    Runner(run(), ended).step()
+    return waiter
+
+
+class GroupRequests:
+    """Both ends, in one process. A subclass knows the cluster: the two methods at the end.
+
+    ``leader_of(group)`` is the node that is taken to lead it, 0 for none.
+    """
+
+    def __init__(
+        self,
+        node_id: int,
+        asker: Asker,
+        leaders: dict[int, LocalLeader],
+        leader_of: Callable[[int], int],
+        schedule: Schedule,
+        now: Callable[[], float],
+    ) -> None:
+        self.before_flush: list[Callable[[], None]] = []
+        """Called just before a turn's frames leave: what they send leaves with those."""
+        self._node_id = node_id
+        self._asker = asker
+        self._leaders = leaders
+        self._leader_of = leader_of
+        self._schedule = schedule
+        self._now = now
+        self._handlers: dict[type, Callable[[Any, int], r.Answer | Waiter[r.Answer]]] = {}
+        self._by_node: dict[int, Exchange] = {}
+        self._watched: dict[Exchange, None] = {}
+        """Those that may have requests waiting; a timer runs while there are some."""
+        self._due: list[Exchange] = []
+        self._is_closing = False
+        self._gathering = Gathering(schedule, now, self._flush, FRAME_TURNS)
+
+    def serve(self, kind: type, handler: Callable[[Any, int], r.Answer | Waiter[r.Answer]]) -> None:
+        """Have ``handler(request, life)`` answer a kind of request to the metadata group."""
+        self._handlers[kind] = handler
+
+    def make_exchange(self, newest: NewestTimestamp, duplex: Duplex) -> Exchange:
+        """Return this end of a connection."""
+        return Exchange(duplex, newest, self._answer, self._on_due)
+
+    # Asking
+
+    def ask(self, group_id: int, request: r.Request) -> Awaitable[r.Answer]:
+        """Have a group's leader answer. Awaiting it raises Unanswered."""
+        reply = Reply()
+        self.send(group_id, request, reply.take)
+        if isinstance(request, (r.Release, r.Unlock)):
+            # Ahead of the answer to ROLLBACK: who hears of that may ask for the rows with NOWAIT.
+            exchange = self._by_node.get(self._leader_of(group_id))
+            if exchange is not None and not exchange.is_lost:
+                exchange.flush(self._last_cut())
+        return reply
+
+    def send(self, group_id: int, request: r.Request, on_answer: OnAnswer) -> None:
+        """Ask once. ``on_answer`` gets None if no answer came, and may be called at once."""
+        node_id = self._leader_of(group_id)
+        exchange = self._by_node.get(node_id)
+        if exchange is None or exchange.is_lost:
+            if node_id == self._node_id:
+                self._answer(group_id, request, self._asker.life, self._last_cut(), on_answer)
+                return
+            try:
+                exchange = self._watch(node_id)
+            except PeerUnavailable as error:
+                on_answer(r.Refused(r.NOT_SERVED, detail=str(error)))
+                return
+        exchange.ask(group_id, request, self._asker.life, on_answer)
+
+    def _watch(self, node_id: int) -> Exchange:
+        exchange = self._by_node[node_id] = self._exchange_with(node_id)
+        exchange.node_id = node_id
+        if not self._watched:
+            self._schedule.later(EXPIRE_SECONDS, self._expire)
+        self._watched[exchange] = None
+        return exchange
+
+    def _expire(self) -> None:
+        for exchange in list(self._watched):
+            exchange.expire(self._now(), self._is_led_elsewhere)
+        self._by_node.clear()  # Addresses change, and better connections are made.
+        self._watched = {exchange: None for exchange in self._watched if not exchange.is_idle}
+        if self._watched:
+            self._schedule.later(EXPIRE_SECONDS, self._expire)
+
+    def _is_led_elsewhere(self, group_id: int, node_id: int) -> bool:
+        return self._leader_of(group_id) not in (0, node_id)
+
+    # The turn's frames
+
+    def flush_soon(self) -> None:
+        """Have ``before_flush`` called, and the frames sent, after this turn."""
+        self._gathering.begin()
+
+    def _on_due(self, exchange: Exchange) -> None:
+        self._due.append(exchange)
+        if len(self._due) == 1 and not self._is_closing:
+            self._gathering.begin()
+
+    def _flush(self) -> None:
+        self._is_closing = True
+        try:
+            for callback in self.before_flush:
+                callback()
+        finally:
+            self._is_closing = False
+            due, self._due = self._due, []
+            last_cut = self._last_cut()
+            for exchange in due:
+                exchange.flush(last_cut)
+
+    # Answering
+
+    def _answer(
+        self, group_id: int, request: r.Request, life: int, last_cut: int, reply: OnAnswer
+    ) -> None:
+        leader = self._leaders.get(group_id)
+        if leader is None:
+            handler = self._handlers.get(type(request)) if group_id == METADATA_GROUP else None
+            _hand_on(NO_REPLICA if handler is None else handler(request, life), reply)
+            return
+        at_once = leader.at_once.get(type(request))
+        is_behind = last_cut < leader.fences.last_cut
+        if at_once is None or is_behind or not at_once(request, life, reply):
+            _hand_on(begin_answer(_answer_later(leader, request, life, last_cut)), reply)
+
+    # The cluster
+
+    def _exchange_with(self, node_id: int) -> Exchange:
+        """Return the exchange of a connection, made or being made. Raises PeerUnavailable."""
+        raise NotImplementedError
+
+    def _last_cut(self) -> int:
+        """Return the timestamp of the newest move that this process routes by."""
+        raise NotImplementedError
+
+
+async def _answer_later(
+    leader: LocalLeader, request: r.Request, life: int, last_cut: int
+) -> r.Answer:
+    return leader.for_routing(last_cut, request, await leader.answer_coordinator(request, life))
+
+
+def _hand_on(answer: r.Answer | Waiter[r.Answer], reply: OnAnswer) -> None:
+    if not isinstance(answer, Waiter):
+        reply(answer)
+    elif not answer.done:
+        answer.on_done(partial(_hand_on, answer, reply))
+    else:
+        if answer.value is None:
+            note_failure(answer.error)
+        reply(answer.value)

@@ -1,0 +1,178 @@
+"""Transactions that are on their way to an outcome in one group, as its leader remembers them.
+
+From the turn in which it is validated until its outcome is applied, a transaction *marks* the keys
+that it is about to write, and, if what it has read must still hold at its timestamp, *holds* that.
+Its commit timestamp will be above ``bound``. So (PROTOCOL, by rule):
+
+* a reader at a timestamp above the bound waits for the mark (rules 0, 7): the transaction may
+  commit below what it wants to see;
+* whoever wants to write what is held waits, or fails, whatever its isolation level (rules 1, 9);
+* nothing is closed at or above the lowest bound (rule 44).
+
+A long transaction marks *spans* in place of keys: in each index from its first key to its last.
+
+Memory only; a new leader makes it of the intents in its group (``nodedb.kv.outcomes``).
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from nodedb.kv.recent_writes import ReadSet
+from nodedb.runtime.waiter import Waiter
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterator
+
+    from nodedb.kv.log_commands import Write
+    from nodedb.kv.recent_writes import Range
+
+
+NOT_PREPARED: Final = -1
+
+
+class Pending(msgspec.Struct, eq=False):
+    """One transaction; ``since`` is when it was last heard of, on the leader's monotonic clock."""
+
+    transaction_id: int
+    bound: int
+    keys: Sequence[bytes]
+    holds: ReadSet | None
+    since: float
+    spans: ReadSet | None = None
+    primary: int = NOT_PREPARED
+    """The group whose log has the decision, once the transaction is prepared."""
+    followers: list[Waiter[None]] = []
+    _sorted: list[bytes] | None = None
+
+    @property
+    def is_prepared(self) -> bool:
+        """Tell whether it waits for a decision; otherwise its entry is on its way."""
+        return self.primary != NOT_PREPARED
+
+    def writes_in(self, start: bytes, end: bytes) -> bool:
+        """Tell whether it may write a key of [start, end)."""
+        if self.spans is not None:
+            return any(first < end and start < last for first, last in self.spans.ranges)
+        if self._sorted is None:
+            self._sorted = sorted(self.keys)
+        at = bisect_left(self._sorted, start)
+        return at < len(self._sorted) and self._sorted[at] < end
+
+    def settled(self) -> Waiter[None]:
+        """Return a waiter that is done when the outcome is applied, or the leader changes."""
+        follower: Waiter[None] = Waiter()
+        self.followers.append(follower)
+        return follower
+
+    def settle(self) -> None:
+        """Wake whoever waits."""
+        followers, self.followers = self.followers, []
+        for follower in followers:
+            follower.set_result(None)
+
+
+class PendingTable:
+    """The pending transactions of a group. A key is marked by at most one (invariant 3)."""
+
+    def __init__(self) -> None:
+        self._all: dict[int, Pending] = {}
+        self.get = self._all.get
+        """Returns a transaction's entry."""
+        self._marks: dict[bytes, Pending] = {}
+        self._long: dict[int, Pending] = {}
+        self.holding: dict[int, Pending] = {}
+
+    def __len__(self) -> int:
+        """Return how many there are."""
+        return len(self._all)
+
+    def __iter__(self) -> Iterator[Pending]:
+        """Iterate over them, a copy, in the order in which they came."""
+        return iter(list(self._all.values()))
+
+    def add(self, pending: Pending) -> None:
+        """Mark its keys and hold its reads."""
+        marks, keys = self._marks, pending.keys
+        for key in keys:
+            assert key not in marks, "two transactions are about to write one key"
+            marks[key] = pending
+        if pending.spans is not None:
+            self._long[pending.transaction_id] = pending
+        self._all[pending.transaction_id] = pending
+        if pending.holds:
+            self.holding[pending.transaction_id] = pending
+
+    def remove(self, transaction_id: int) -> None:
+        """Free what a transaction has marked and held, and wake who waits for it."""
+        pending = self._all.pop(transaction_id, None)
+        if pending is None:
+            return
+        for key in pending.keys:
+            del self._marks[key]
+        self._long.pop(transaction_id, None)
+        self.holding.pop(transaction_id, None)
+        if pending.followers:
+            pending.settle()
+
+    def replace(self, prepared: Sequence[Pending]) -> None:
+        """Forget everything but these: the leader has changed. Then wake who waits for the rest."""
+        everybody = list(self._all.values())
+        self._all.clear()
+        self._marks.clear()
+        self._long.clear()
+        self.holding.clear()
+        for pending in prepared:
+            self.add(pending)
+        for pending in everybody:
+            pending.settle()
+
+    def meets(self, transaction_id: int, writes: Sequence[Write]) -> bool:
+        """Tell whether a transaction is here already, or another one may write what it writes."""
+        marks = self._marks
+        for _, key, _ in writes:
+            if key in marks:
+                return True
+        return transaction_id in self._all or bool(self._long)
+
+    def writer_of(self, keys: Collection[bytes], above: int = -1) -> Pending | None:
+        """Return who may write one of the keys and commit at ``above`` or below; -1: at all."""
+        if self._marks:
+            for key in keys:
+                pending = self._marks.get(key)
+                if pending is not None and (above < 0 or pending.bound < above):
+                    return pending
+        if self._long:
+            for pending in self._long.values():
+                assert pending.spans is not None
+                if (above < 0 or pending.bound < above) and pending.spans.find(keys) is not None:
+                    return pending
+        return None
+
+    def writer_in(self, start: bytes, end: bytes, above: int = -1) -> Pending | None:
+        """Return the same for a key in [start, end)."""
+        for pending in self._all.values():
+            if (above < 0 or pending.bound < above) and pending.writes_in(start, end):
+                return pending
+        return None
+
+    def holder_in(self, spans: Collection[Range]) -> Pending | None:
+        """Return a transaction that relies on what some key of these ranges was."""
+        for pending in self.holding.values():
+            assert pending.holds is not None
+            if any(pending.holds.overlaps(start, end) for start, end in spans):
+                return pending
+        return None
+
+    def holder_of(self, keys: Collection[bytes], but: int) -> Pending | None:
+        """Return a transaction other than ``but`` that relies on what one of the keys was."""
+        for transaction_id, pending in self.holding.items():
+            if transaction_id != but:
+                assert pending.holds is not None
+                if pending.holds.find(keys) is not None:
+                    return pending
+        return None

@@ -1,0 +1,69 @@
+"""Which leaders do not answer at all, as opposed to keeping a request waiting for a reason.
+
+A peer at which a request lasts is sent probes that need no work. If none is answered for
+``SILENT_SECONDS``, and the failure detector misses it too, nobody waits for it any more: a group
+that can elect another leader has by then.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from nodedb.runtime.schedule import Schedule
+
+STEP_SECONDS: Final = 0.25
+"""Time is counted in steps, so that this process blames nobody for having stood still itself."""
+SILENT_SECONDS: Final = 3.75
+UNASKED_SECONDS: Final = 10.0
+"""A peer that nobody has asked about for so long is forgotten."""
+
+
+@dataclass(slots=True)
+class _Doubt:
+    seconds: float = 0.0
+    asked_at: float = 0.0
+
+
+class SilentPeers:
+    """``probe(node)`` asks once, and calls ``heard`` if the peer answers."""
+
+    def __init__(
+        self, schedule: Schedule, probe: Callable[[int], None], is_missed: Callable[[int], bool]
+    ) -> None:
+        self._is_missed = is_missed
+        self._schedule = schedule
+        self._probe = probe
+        self._doubts: dict[int, _Doubt] = {}
+
+    def doubt(self, node_id: int) -> None:
+        """Find out whether a peer is there."""
+        if node_id not in self._doubts:
+            doubt = self._doubts[node_id] = _Doubt()
+            self._schedule.later(STEP_SECONDS, partial(self._step, node_id, doubt))
+
+    def heard(self, node_id: int) -> None:
+        """Note that it is."""
+        self._doubts.pop(node_id, None)
+
+    def is_silent(self, node_id: int) -> bool:
+        """Tell whether waiting for a peer is over."""
+        doubt = self._doubts.get(node_id)
+        if doubt is None:
+            return False
+        doubt.asked_at = doubt.seconds
+        return doubt.seconds >= SILENT_SECONDS and self._is_missed(node_id)
+
+    def _step(self, node_id: int, doubt: _Doubt) -> None:
+        if self._doubts.get(node_id) is not doubt:
+            return
+        doubt.seconds += STEP_SECONDS
+        if doubt.seconds > doubt.asked_at + UNASKED_SECONDS:
+            del self._doubts[node_id]
+            return
+        self._schedule.later(STEP_SECONDS, partial(self._step, node_id, doubt))
+        self._probe(node_id)  # The last one may have been lost.

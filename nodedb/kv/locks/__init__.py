@@ -1,0 +1,1 @@
+"""The lock table of one process: modes, queues and local deadlocks."""

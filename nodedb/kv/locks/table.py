@@ -1,0 +1,744 @@
+"""The lock table: who may change what, until its transaction ends.
+
+Memory of the leader, volatile by design.
+
+One table serves rows (resource: the row's key as ``bytes``), tables (table id as ``int``), advisory
+locks (``tuple``) and what DDL changes (``CatalogResource``). Modes are in
+``nodedb.kv.locks.modes``, one resource's holders and waiters in ``nodedb.kv.locks.queue``.
+
+Fair queues: a request waits behind earlier waiters it conflicts with, unless its session already
+holds a lock on the resource (an upgrade goes first, or it would wait for those who wait for
+itself). A request for a row joins the queue only if a holder is in its way. An uncontended row lock
+is one dictionary entry, because bulk writes take millions, and these are released a batch at a time
+(``nodedb.kv.locks.sole``).
+Deadlocks are looked for when somebody starts to wait: the waits-for graph is local, so the search
+is exact and immediate. If a request of the cycle only stands behind the next one in a queue, it
+goes to the front; otherwise the youngest of the cycle is the victim. Where every process
+coordinates, a table has only a part of the graph, and ``nodedb.txn.deadlocks`` does that.
+
+A session has two owners, its transaction and itself (session-level advisory locks). They carry the
+same ``deadlock_name``, never conflict with each other, and are one node of the waits-for graph:
+what one holds the other may wait behind.
+
+Losing this table costs aborts, never correctness: commit validates.
+"""
+
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from itertools import repeat
+from sys import getsizeof
+from typing import Final
+
+from nodedb.kv.locks.cycles import find_cycle, queued_behind
+from nodedb.kv.locks.modes import (
+    ACCESS_EXCLUSIVE,
+    ACCESS_SHARE,
+    ADVISORY_EXCLUSIVE,
+    ADVISORY_SHARE,
+    CONFLICTS,
+    EXCLUSIVE,
+    MODE_NAMES,
+    ROW_EXCLUSIVE,
+    ROW_KEY_SHARE,
+    ROW_MODES,
+    ROW_NO_KEY_UPDATE,
+    ROW_SHARE,
+    ROW_SHARE_LOCK,
+    ROW_UPDATE,
+    SHARE,
+    SHARE_ROW_EXCLUSIVE,
+    SHARE_UPDATE_EXCLUSIVE,
+)
+from nodedb.kv.locks.queue import (
+    CatalogResource,
+    LockNames,
+    LockOwner,
+    LockRequest,
+    NoNames,
+    QueuedLock,
+)
+from nodedb.kv.locks.sole import NO_ROW, RowBatch, RowBatches, SoleRowLock, alone
+from nodedb.kv.locks.waits import deadlock_error
+from nodedb.runtime.waiter import Waiter
+from sql.errors import QueryCanceled
+
+# Whoever uses the table finds here what its methods take and give.
+__all__ = [
+    "ACCESS_EXCLUSIVE",
+    "ACCESS_SHARE",
+    "ADVISORY_EXCLUSIVE",
+    "ADVISORY_SHARE",
+    "BULK_KEYS",
+    "CONFLICTS",
+    "EXCLUSIVE",
+    "MODE_NAMES",
+    "ROW_EXCLUSIVE",
+    "ROW_KEY_SHARE",
+    "ROW_MODES",
+    "ROW_NO_KEY_UPDATE",
+    "ROW_SHARE",
+    "ROW_SHARE_LOCK",
+    "ROW_UPDATE",
+    "SHARE",
+    "SHARE_ROW_EXCLUSIVE",
+    "SHARE_UPDATE_EXCLUSIVE",
+    "CatalogResource",
+    "LockNames",
+    "LockOwner",
+    "LockRequest",
+    "LockTable",
+    "QueuedLock",
+    "rows_in",
+]
+
+BULK_KEYS: Final = 1024
+"""An owner that holds so many takes further rows in batches."""
+_SPARSE_BYTES: Final = 400
+"""A dictionary of so many bytes for each key is mostly empty."""
+
+
+class _Strengthened:
+    """An entry of ``LockOwner.held``: a lock got another mode, and ``before`` had these.
+
+    It stands for no resource of its own: releasing everything passes over it.
+    """
+
+    __slots__ = ("before", "lock")
+
+    def __init__(self, lock: QueuedLock, before: int) -> None:
+        self.lock = lock
+        self.before = before
+
+
+class _Lasting:
+    """An entry of ``LockOwner.held``: no rollback to a savepoint takes this mode of a lock.
+
+    Like ``_Strengthened`` it stands for no resource of its own.
+    """
+
+    __slots__ = ("mode", "resource")
+
+    def __init__(self, resource: Hashable, mode: int) -> None:
+        self.resource = resource
+        self.mode = mode
+
+
+def rows_in(held: Iterable[Hashable]) -> list[bytes]:
+    """Return the rows among entries of ``LockOwner.held``, strengthened ones included."""
+    resources = [e.lock.resource if isinstance(e, _Strengthened) else e for e in held]
+    return [resource for resource in resources if isinstance(resource, bytes)]
+
+
+def _strike_out(held: list[Hashable], lock: QueuedLock) -> None:
+    """Remove a lock's entries of ``LockOwner.held``, from the newest back to its first."""
+    for at in reversed(range(len(held))):
+        entry = held[at]
+        if isinstance(entry, _Strengthened) and entry.lock is lock:
+            del held[at]
+        elif entry == lock.resource:
+            del held[at]
+            return
+
+
+class LockTable:
+    """All locks of one node's groups."""
+
+    def __init__(self) -> None:
+        self._locks: dict[Hashable, LockOwner | SoleRowLock | QueuedLock] = {}
+        self._batches = RowBatches()
+        """Looked at for a row that has no entry."""
+        self._row_lock = NO_ROW
+        """The newest one."""
+        self._queued: dict[Hashable, QueuedLock] = {}
+        self._waiting: dict[str, LockRequest] = {}
+        self._spent: dict[LockOwner, int] = {}
+        """How many entries of a session's ``held`` may stand for advisory locks that are gone."""
+        self._next_ticket = 1
+        self.names: LockNames = NoNames()
+        self.deadlocks: dict[int, int] = {}
+        """How many there were so far, by the victim's database."""
+        self.on_wait: Callable[[], None] | None = None
+        """Told that somebody has begun to wait, in place of a search for cycles in this table."""
+        self.run_later: Callable[[Iterator[None]], object] = list
+        """Is given the steps in which released batches are freed."""
+
+    @property
+    def waiter_count(self) -> int:
+        """How many wait for a lock."""
+        return len(self._waiting)
+
+    def try_acquire(self, owner: LockOwner, resource: Hashable, mode: int) -> bool:
+        """Take the lock if nobody stands in the way; the hot path of every write."""
+        locks = self._locks
+        current = locks.get(resource)
+        if current is None and (
+            not self._batches.held or (current := self._batches.find(resource)) is None
+        ):
+            if mode == ROW_UPDATE:
+                locks[resource] = owner
+            elif mode < ROW_UPDATE:
+                row_lock = self._row_lock
+                if row_lock.owner is not owner or row_lock.mode != mode:
+                    row_lock = self._row_lock = SoleRowLock(owner, mode)
+                locks[resource] = row_lock
+            else:
+                lock = locks[resource] = QueuedLock(resource)
+                lock.holders[owner] = lock.modes = mode
+            owner.held.append(resource)
+            return True
+        if current is owner:
+            return True
+        if isinstance(current, QueuedLock):
+            lock = current
+        elif isinstance(current, SoleRowLock) and current.includes(owner, mode):
+            return True
+        else:
+            lock = self._inflate(resource, current)
+        held = lock.holders.get(owner, 0)
+        if held & mode:
+            return True
+        if not (held or lock.queue or lock.modes & CONFLICTS[mode]):
+            # A table that others use too: every transaction comes here for each of its own.
+            lock.holders[owner] = mode
+            lock.modes |= mode
+            owner.held.append(resource)
+            return True
+        if (lock.queue or lock.modes & CONFLICTS[mode]) and not lock.is_free(owner, mode):
+            return False
+        self._grant(lock, owner, mode)
+        return True
+
+    def is_free(self, resource: Hashable, mode: int) -> bool:
+        """Tell whether anybody could take the lock now; it may be, though told otherwise.
+
+        For a read that is over in this very turn, and needs no lock if this one would be granted.
+        """
+        current = self._locks.get(resource)
+        if current is None:
+            return not self._batches.held or self._batches.find(resource) is None
+        if isinstance(current, SoleRowLock):
+            return not current.mode & CONFLICTS[mode]
+        return (
+            isinstance(current, QueuedLock)
+            and not current.modes & CONFLICTS[mode]
+            and not current.queue
+        )
+
+    def claim(self, owner: LockOwner, key: bytes) -> bool:
+        """Take an exclusive row lock, as ``try_acquire``.
+
+        The shortest way for keys nobody has locked.
+        """
+        locks = self._locks
+        if key not in locks and not self._batches.held:
+            locks[key] = owner
+            owner.held.append(key)
+            return True
+        return locks.get(key) is owner or self.try_acquire(owner, key, ROW_UPDATE)
+
+    def claim_all(self, owner: LockOwner, keys: Sequence[bytes], mode: int = ROW_UPDATE) -> bool:
+        """Take row locks on keys that nobody has locked, the owner included.
+
+        False, and none is taken, when one is locked or comes twice.
+        """
+        locks = self._locks
+        if self._batches.has_any(keys) or not locks.keys().isdisjoint(keys):
+            return False
+        if len(owner.held) >= BULK_KEYS:
+            batch = RowBatch(owner, mode, keys)
+            if not self._batches.add(batch):
+                return False
+            owner.held.append(batch)
+        elif len(set(keys)) < len(keys):
+            return False
+        else:
+            locks.update(
+                zip(keys, repeat(owner if mode == ROW_UPDATE else SoleRowLock(owner, mode)))
+            )
+            owner.held += keys
+        return True
+
+    def holds(self, owner: LockOwner, resource: Hashable, mode: int) -> bool:
+        """Tell whether the owner holds a table in a mode."""
+        current = self._locks.get(resource)
+        return isinstance(current, QueuedLock) and bool(current.holders.get(owner, 0) & mode)
+
+    def holds_all(self, owner: LockOwner, keys: Sequence[bytes], mode: int) -> bool:
+        """Tell whether the owner has rows alone, in this mode or the strongest."""
+        batch = self._batches.find(keys[0])
+        is_batch = batch is not None and batch.keys == tuple(keys)
+        return all(
+            entry is owner or (isinstance(entry, SoleRowLock) and entry.includes(owner, mode))
+            for entry in ((batch,) if is_batch else set(map(self._entry, keys)))
+        )
+
+    def _entry(self, resource: Hashable) -> LockOwner | SoleRowLock | QueuedLock | None:
+        """Return what stands for a resource, None if nobody has it."""
+        current = self._locks.get(resource)
+        if current is None:
+            return self._batches.find(resource) if self._batches.held else None
+        return current
+
+    def modes_of(self, owner: LockOwner, resource: Hashable) -> int:
+        """Return the modes (bits) in which the owner holds a resource."""
+        current = self._entry(resource)
+        if isinstance(current, QueuedLock):
+            return current.holders.get(owner, 0)
+        if isinstance(current, SoleRowLock):
+            return current.mode if current.owner is owner else 0
+        return ROW_UPDATE if current is owner else 0
+
+    def holders(self, resource: Hashable, mode: int) -> list[LockOwner]:
+        """Return who holds a resource in a mode that conflicts with this one."""
+        current = self._entry(resource)
+        if current is None:
+            return []
+        if not isinstance(current, QueuedLock):
+            holder, held = alone(current)
+            return [holder] if held & CONFLICTS[mode] else []
+        return [holder for holder, held in current.holders.items() if held & CONFLICTS[mode]]
+
+    def is_taken(self, keys: Iterable[bytes], mode: int, owner: LockOwner | None) -> bool:
+        """Tell whether anybody but ``owner`` has a row locked in a mode that conflicts."""
+        find = self._entry if self._batches.held else self._locks.get
+        conflicting = CONFLICTS[mode]
+        for key in keys:
+            current = find(key)
+            if current is None or current is owner:
+                continue
+            if not isinstance(current, QueuedLock):
+                holder, held = alone(current)
+                if holder is not owner and held & conflicting:
+                    return True
+                continue
+            if any(held & conflicting for each, held in current.holders.items() if each != owner):
+                return True
+        return False
+
+    def waits_for(self, name: str, target: str) -> bool:
+        """Tell whether a session waits for another one, directly or behind others."""
+        visited = {name}
+        pending = [name]
+        while pending:
+            request = self._waiting.get(pending.pop())
+            if request is None:
+                continue
+            for blocker in request.lock.blockers(request.owner, request.mode, request):
+                if blocker.deadlock_name == target:
+                    return True
+                if blocker.deadlock_name not in visited:
+                    visited.add(blocker.deadlock_name)
+                    pending.append(blocker.deadlock_name)
+        return False
+
+    def enqueue(
+        self,
+        owner: LockOwner,
+        resource: Hashable,
+        mode: int,
+        *,
+        purpose: str = "locking",
+        now_us: int = 0,
+    ) -> Waiter[None]:
+        """Queue for a lock that ``try_acquire`` refused; the waiter completes when it is granted.
+
+        Raises DeadlockDetected (40P01) at once when this owner is the youngest of a cycle it has
+        just closed; when another is, that one's waiter gets the error. Cancelling: complete the
+        waiter with an error, then ``forget``.
+        """
+        earlier = self._waiting.get(owner.deadlock_name)
+        if earlier is not None:
+            # A session waits for one lock at a time: this is what it has left behind, when its
+            # gateway lost the connection to this node and came back.
+            assert earlier.owner is not owner
+            self._leave(earlier)
+            earlier.waiter.set_error(QueryCanceled("canceling statement due to lost connection"))
+            self._grant_waiters(earlier.lock)
+        current = self._entry(resource)
+        assert current is not None, resource
+        lock = current if isinstance(current, QueuedLock) else self._inflate(resource, current)
+        is_upgrade = lock.is_held_by(owner.deadlock_name)
+        request = LockRequest(owner, lock, mode, self._next_ticket, is_upgrade=is_upgrade)
+        request.purpose, request.since_us = purpose, now_us
+        self._next_ticket += 1
+        if is_upgrade:
+            lock.queue.insert(0, request)
+        else:
+            lock.queue.append(request)
+        lock.waiting_modes |= mode
+        owner.waiting = request
+        self._waiting[owner.deadlock_name] = request
+        self._queued[resource] = lock
+        if self.on_wait is not None:
+            self.on_wait()
+        elif self._somebody_waits_for(owner):
+            self._break_deadlocks(owner)
+            error, request.waiter.error = request.waiter.error, None
+            if error is not None:
+                raise error
+        return request.waiter
+
+    def forget(self, owner: LockOwner) -> None:
+        """Leave the queue after a timeout, a cancellation or a deadlock.
+
+        Nothing when granted meanwhile.
+        """
+        request = owner.waiting
+        if request is None:
+            return
+        self._leave(request)
+        self._grant_waiters(request.lock)
+
+    def impose(self, owner: LockOwner, resource: Hashable, mode: int) -> None:
+        """Record a lock that the book has granted, whoever waits here. Not for rows."""
+        if not self.holds(owner, resource, mode):
+            self._grant(self._queued_lock(resource), owner, mode)
+
+    def impose_to_end(self, owner: LockOwner, resource: Hashable, mode: int) -> None:
+        """Do as ``impose``, for a lock that ``release_since`` must leave to its owner."""
+        self.impose(owner, resource, mode)
+        owner.held.append(_Lasting(resource, mode))
+
+    def keep_place(
+        self, owner: LockOwner, resource: Hashable, mode: int, *, is_first: bool
+    ) -> LockRequest:
+        """Stand in a table's queue, in the way of later ones, without being granted anything."""
+        lock = self._queued[resource] = self._queued_lock(resource)
+        place = LockRequest(owner, lock, mode, 0, is_upgrade=False)
+        place.waiter.set_result(None)
+        lock.queue.insert(0 if is_first else len(lock.queue), place)
+        lock.waiting_modes |= mode
+        return place
+
+    def take_place(self, place: LockRequest, *, overtakes: bool = False) -> Waiter[None]:
+        """Wait from a kept place, before all others that are kept; may be done at once.
+
+        A request that ``overtakes`` goes before those who wait, too.
+        """
+        owner, lock = place.owner, place.lock
+        earlier = self._waiting.get(owner.deadlock_name)
+        if earlier is not None:  # See ``enqueue``.
+            self.forget(earlier.owner)
+            earlier.waiter.set_error(QueryCanceled("canceling statement due to lost connection"))
+        first_kept = next(at for at, each in enumerate(lock.queue) if not each.ticket)
+        place.is_upgrade = overtakes or lock.is_held_by(owner.deadlock_name)
+        lock.queue.remove(place)
+        lock.queue.insert(0 if place.is_upgrade else first_kept, place)
+        place.waiter, place.ticket = Waiter(), self._next_ticket
+        self._next_ticket += 1
+        owner.waiting = self._waiting[owner.deadlock_name] = place
+        self._grant_waiters(lock)
+        # Not ``owner.waiting``, which mypyc takes for what it was set to (ADR 0063).
+        if place.owner.waiting is place and self.on_wait is not None:
+            self.on_wait()
+        return place.waiter
+
+    def leave_place(self, place: LockRequest) -> None:
+        """Give a kept place up."""
+        lock = place.lock
+        lock.queue.remove(place)
+        if not lock.queue:
+            lock.waiting_modes = 0
+            del self._queued[lock.resource]
+        self._grant_waiters(lock)
+
+    def _queued_lock(self, resource: Hashable) -> QueuedLock:
+        lock = self._locks.setdefault(resource, QueuedLock(resource))
+        assert isinstance(lock, QueuedLock), resource
+        return lock
+
+    def release_all(self, owner: LockOwner) -> None:
+        """Release everything the owner holds and wake whoever can go on."""
+        if owner.held:
+            if self._spent:
+                self._spent.pop(owner, None)
+            held, owner.held = owner.held, []
+            self._release(owner, held)
+
+    def _release(self, owner: LockOwner, held: list[Hashable]) -> None:
+        locks = self._locks
+        is_bulk = len(held) > BULK_KEYS
+        if is_bulk:
+            held = self._release_plain(owner, held)
+        batches: list[RowBatch] = []
+        contended: list[QueuedLock] = []
+        for resource in held:
+            current = locks.get(resource)
+            if current is owner:
+                del locks[resource]
+            elif current.__class__ is SoleRowLock:
+                if current.owner is owner:
+                    del locks[resource]
+                    self._row_lock = NO_ROW  # It would keep its owner alive.
+            elif (
+                current is not None
+                and isinstance(current, QueuedLock)
+                and current.holders.pop(owner, 0)
+            ):
+                if current.queue:
+                    contended.append(current)
+                elif not current.holders:
+                    del locks[resource]
+            elif resource.__class__ is RowBatch:
+                batches.append(resource)
+                self._batches.remove(resource)
+                held += resource.release()
+        if batches:
+            self.run_later(self._batches.sweep(batches))
+        if is_bulk:
+            self._shrink()
+        for lock in contended:
+            self._grant_waiters(lock)
+
+    def _shrink(self) -> None:
+        if getsizeof(self._locks) > _SPARSE_BYTES * (len(self._locks) + BULK_KEYS):
+            self._locks = dict(self._locks)  # An emptied dictionary stays as large as it was.
+
+    def _release_plain(self, owner: LockOwner, held: list[Hashable]) -> list[Hashable]:
+        """Release stretches of uncontended row locks without a step per lock; return the rest."""
+        locks = self._locks
+        rest: list[Hashable] = []
+        for start in range(0, len(held), BULK_KEYS):
+            part = held[start : start + BULK_KEYS]
+            found = list(map(locks.pop, part, repeat(None)))
+            first = found[0]
+            is_ours = first is owner or (isinstance(first, SoleRowLock) and first.owner is owner)
+            if is_ours and found.count(first) == len(part):
+                self._row_lock = NO_ROW
+            else:
+                locks.update((k, v) for k, v in zip(part, found, strict=True) if v is not None)
+                rest += part
+        return rest
+
+    def release_since(self, owner: LockOwner, mark: int) -> None:
+        """Release what was taken after ``held`` had ``mark`` entries (ROLLBACK TO SAVEPOINT).
+
+        A lock taken before and strengthened since gets its old strength back.
+        """
+        released = owner.held[mark:]
+        del owner.held[mark:]
+        weakened: list[QueuedLock] = []
+        lasting: list[_Lasting] = []
+        for entry in reversed(released):
+            if entry.__class__ is _Strengthened:
+                assert isinstance(entry, _Strengthened)
+                entry.lock.holders[owner] = entry.before
+                weakened.append(entry.lock)
+            elif entry.__class__ is _Lasting:
+                assert isinstance(entry, _Lasting)
+                lasting.append(entry)
+        for kept in lasting:  # Taken anew before any waiter is looked at.
+            if kept.resource in released:
+                released.remove(kept.resource)
+                lock = self._queued_lock(kept.resource)
+                del lock.holders[owner]
+                weakened.append(lock)
+            self.impose_to_end(owner, kept.resource, kept.mode)
+        self._release(owner, released)
+        for lock in weakened:
+            if lock.queue:
+                self._grant_waiters(lock)
+
+    def release_rows(self, owner: LockOwner, keys: Sequence[bytes]) -> None:
+        """Release rows altogether, whenever they were locked."""
+        gone, mark = set(keys), max(len(owner.held) - len(keys), 0)
+        if gone == set(owner.held[mark:]):
+            self.release_since(owner, mark)
+            return
+        owner.held[:] = [
+            entry
+            for entry in owner.held
+            if entry not in gone
+            and not (isinstance(entry, _Strengthened) and entry.lock.resource in gone)
+        ]
+        self._release(owner, list(keys))
+
+    def break_up(self, owner: LockOwner, batch: RowBatch) -> None:
+        """Have an owner hold the rows of a batch one by one, so that each can be released."""
+        locks, mode = self._locks, batch.mode
+        entry = owner if mode == ROW_UPDATE else SoleRowLock(owner, mode)
+        locks.update([(key, entry) for key in batch.keys if key not in locks])
+        self._batches.remove(batch)
+        at = owner.held.index(batch)
+        owner.held[at : at + 1] = batch.keys
+        self.run_later(self._batches.sweep([batch]))
+
+    def weaken_row(self, owner: LockOwner, key: bytes, mode: int) -> None:
+        """Leave an owner a row in one mode, which is no stronger than one that it has."""
+        current = self._locks[key]
+        lock = current if isinstance(current, QueuedLock) else self._inflate(key, current)
+        lock.holders[owner] = mode
+        lock.modes |= mode
+        self._grant_waiters(lock)
+
+    def release(self, owner: LockOwner, resource: Hashable, mode: int) -> bool:
+        """Release one mode on one resource; False if it was not held.
+
+        Releasing a session's advisory lock takes amortized constant time. For any other lock the
+        time grows with what the owner has taken since.
+        """
+        current = self._locks.get(resource)
+        if isinstance(current, SoleRowLock):
+            current = self._inflate(resource, current)
+        if not isinstance(current, QueuedLock) or not current.holders.get(owner, 0) & mode:
+            return False
+        current.holders[owner] &= ~mode
+        if not current.holders[owner]:
+            del current.holders[owner]
+        if isinstance(resource, tuple):
+            self._note_spent(owner)
+        elif owner not in current.holders:
+            _strike_out(owner.held, current)
+        self._grant_waiters(current)
+        return True
+
+    def _note_spent(self, session: LockOwner) -> None:
+        """Leave a released lock's entry in ``held``, until half of the entries are such.
+
+        A session has no savepoints, so the positions of its entries mean nothing.
+        """
+        spent = self._spent.pop(session, 0) + 1
+        if 2 * spent < len(session.held):
+            self._spent[session] = spent
+            return
+        session.held[:] = [r for r in dict.fromkeys(session.held) if self.modes_of(session, r)]
+        self._shrink()
+
+    def blocking_owners(self, owner: LockOwner) -> list[LockOwner]:
+        """Return whom this owner waits for right now."""
+        request = owner.waiting
+        return [] if request is None else list(request.lock.blockers(owner, request.mode, request))
+
+    def entries(self) -> Iterator[tuple[Hashable, LockOwner, int, bool]]:
+        """Yield (resource, owner, mode bits, granted) of all that is held or waited for."""
+        for resource, current in self._locks.items():
+            if not isinstance(current, QueuedLock):
+                yield resource, *alone(current), True
+                continue
+            for holder, mode in current.holders.items():
+                yield resource, holder, mode, True
+            for request in current.queue:
+                yield resource, request.owner, request.mode, False
+        for batch in self._batches.held:
+            yield from ((key, *alone(batch), True) for key in batch.keys if key not in self._locks)
+
+    def waiting(self) -> list[LockRequest]:
+        """Return the requests that are queued, in the order in which they began to wait."""
+        return sorted(self._waiting.values(), key=_ticket)
+
+    def contended(self) -> list[QueuedLock]:
+        """Return the locks that somebody waits for."""
+        return list(self._queued.values())
+
+    def request_of(self, name: str) -> LockRequest | None:
+        """Return what a session waits for, None if it does not wait."""
+        return self._waiting.get(name)
+
+    def __len__(self) -> int:
+        """Return the number of resources that somebody holds or waits for."""
+        return len(self._locks) + self._batches.count()
+
+    def _inflate(self, resource: Hashable, compact: LockOwner | SoleRowLock) -> QueuedLock:
+        """Turn the compact form of a row lock that somebody has alone into a Lock."""
+        lock = QueuedLock(resource)
+        holder, mode = alone(compact)
+        lock.holders[holder] = lock.modes = mode
+        self._locks[resource] = lock
+        if isinstance(compact, RowBatch):
+            compact.singled.append(resource)
+        return lock
+
+    def _grant(self, lock: QueuedLock, owner: LockOwner, mode: int) -> None:
+        held = lock.holders.get(owner, 0)
+        owner.held.append(_Strengthened(lock, held) if held else lock.resource)
+        lock.holders[owner] = held | mode
+        lock.modes |= mode
+
+    def _leave(self, request: LockRequest) -> None:
+        """Take a request out of its queue, granted or given up."""
+        lock = request.lock
+        lock.queue.remove(request)
+        if not lock.queue:
+            lock.waiting_modes = 0
+            del self._queued[lock.resource]
+        request.owner.waiting = None
+        del self._waiting[request.owner.deadlock_name]
+
+    def _grant_waiters(self, lock: QueuedLock) -> None:
+        """Grant from the front while nothing earlier conflicts.
+
+        Resume after the queue is consistent.
+        """
+        granted: list[LockRequest] = []
+        in_line = lock.waiting_modes
+        refused = 0
+        for request in list(lock.queue):
+            if not in_line & ~refused and not request.is_upgrade:
+                break  # Whatever the others want: somebody before them stands in their way.
+            if request.waiter.done:
+                continue
+            if next(lock.blockers(request.owner, request.mode, request), None) is not None:
+                if not request.is_upgrade:
+                    refused |= CONFLICTS[request.mode]
+                continue
+            self._leave(request)
+            self._grant(lock, request.owner, request.mode)
+            granted.append(request)
+        if not lock.holders and not lock.queue:
+            self._locks.pop(lock.resource, None)
+        for request in granted:
+            request.waiter.set_result(None)
+
+    # Deadlocks
+
+    def _somebody_waits_for(self, owner: LockOwner) -> bool:
+        """Tell whether the session holds anything that others queue for.
+
+        Without that there is no cycle.
+        """
+        name = owner.deadlock_name
+        for lock in self._queued.values():  # noqa: SIM110  see ``is_held_by``
+            if lock.is_held_by(name):
+                return True
+        return False
+
+    def _break_deadlocks(self, owner: LockOwner) -> None:
+        """End every cycle through ``owner``: by reordering a queue, else by failing its youngest.
+
+        A request that goes to the front may close other cycles, which all lead through it.
+        """
+        suspects = [owner]
+        while suspects:
+            start = suspects[-1].waiting
+            cycle = None if start is None else find_cycle(self._waiting, start)
+            if cycle is None:
+                suspects.pop()
+            elif (request := queued_behind(cycle)) is not None:
+                suspects.append(request.owner)
+                self._move_to_front(request)
+            else:
+                self._fail_youngest(cycle)
+
+    def _move_to_front(self, request: LockRequest) -> None:
+        lock = request.lock
+        lock.queue.remove(request)
+        lock.queue.insert(0, request)
+        request.is_upgrade = True
+        self._grant_waiters(lock)
+
+    def _fail_youngest(self, cycle: list[LockRequest]) -> None:
+        request = max(cycle, key=_age)
+        database_id = self.names.database_id(request.owner)
+        error = deadlock_error(cycle, request, self.names)
+        self.deadlocks[database_id] = self.deadlocks.get(database_id, 0) + 1
+        # First the error, then the place in the queue: leaving it may let others run at once.
+        self._leave(request)
+        request.waiter.set_error(error)
+        self._grant_waiters(request.lock)
+
+
+def _ticket(request: LockRequest) -> int:
+    return request.ticket
+
+
+def _age(request: LockRequest) -> tuple[bool, int]:
+    return request.owner.is_expendable, request.owner.started

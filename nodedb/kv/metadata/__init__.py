@@ -1,0 +1,1 @@
+"""The metadata group's state on this node: the catalog, its history and its audit."""

@@ -1,0 +1,1 @@
+"""The path of a write from its proposal through the Raft log into the state machine."""

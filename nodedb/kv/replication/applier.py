@@ -1,0 +1,469 @@
+"""Committed entries take effect: in the order of the log, and then in the engine's file.
+
+The engine commits what was applied every ``COMMIT_INTERVAL_SECONDS`` or ``COMMIT_BYTES``; then the
+log below the commit before that one is compacted and recycled (rules 57, 61), as far as no other
+replica is likely to need it. What was applied in part is never committed: the engine is abandoned,
+and the next start applies it again from the log. Long entries are another matter
+(``_begin_slices``): the engine commits amid them, their index with the last one.
+
+Commit and recycling wait for the disk in jobs (``nodedb.storage.disk_jobs``). When the next commit
+is due before they are over, the applier *is behind*: slices and flushes wait, and readers do not.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+from msgspec.structs import astuple
+
+from nodedb.kv.fault_points import PassPlace, Place
+from nodedb.kv.replication.engine_commits import EngineCommits
+from nodedb.kv.replication.proposal_outcomes import surely_not_applied
+from nodedb.kv.replication.replay import REPLAY_BYTES
+from nodedb.kv.replication.replica import (
+    CONF_CHANGE,
+    CONFIGURATION_KEY,
+    Replica,
+)
+from nodedb.runtime.errors import StorageError
+from nodedb.storage.writeback import Writeback
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Sequence
+
+    from nodedb.kv.replication.log_retention import LogRoom
+    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.waiter import Waiter
+    from nodedb.storage.engine import Engine
+    from nodedb.storage.wal import Wal
+
+COMMIT_INTERVAL_SECONDS: Final = 2.0
+"""Rarer commits cost less, for hot pages are written once each, but take longer."""
+BUSY_INTERVAL_SECONDS: Final = 0.5
+"""With peers, who wait for heartbeats meanwhile, once ``LogRoom.busy_bytes`` are applied."""
+WRITEBACK_SHARE: Final = 0.5
+"""With peers a commit's pages are written over this part of the time in which they changed."""
+WRITEBACK_BYTES: Final = 16 * 1024
+"""Fewer changes are too few pages to be in a flush's way."""
+DISK_RETRY_SECONDS: Final = 0.2
+FILL_STEPS: Final = 4
+FILL_SECONDS: Final = 0.1
+BULK_BYTES: Final = 16 * 1024
+"""An entry of so many is part of large work."""
+BULK_SHARE: Final = 4
+"""Amid that the engine commits so many times as often: each page is written once all the same."""
+HELD_SECONDS_MAX: Final = 0.3
+BEHIND_FACTOR: Final = 4
+"""With so many times the bytes of a commit the loop waits for the disk: collection goes on."""
+
+
+class _Sliced:
+    """A long entry, who waits for it, and up to which index its group is committed."""
+
+    def __init__(
+        self, slices: Iterator[int], replica: Replica, index: int, waiter: Waiter[int] | None
+    ) -> None:
+        self.slices = slices
+        self.replica = replica
+        self.index = index
+        self.waiter = waiter
+        self.upto = index
+
+
+class Applier:
+    """Applies the committed entries of all groups of a node, and wakes those who proposed them."""
+
+    def __init__(
+        self,
+        wal: Wal,
+        engine: Engine,
+        schedule: Schedule,
+        *,
+        replicas: dict[int, Replica],
+        log_room: LogRoom,
+        has_peers: bool,
+        pass_place: PassPlace,
+        on_failure: Callable[[StorageError, Sequence[Waiter[int]]], None],
+        on_slices_end: Callable[[], None],
+    ) -> None:
+        """``on_failure`` stops the node, and gets those whose entries' fate is unknown by that.
+
+        ``on_slices_end`` is called when a long entry is applied, which happens outside of a flush.
+        """
+        self._wal = wal
+        self._engine = engine
+        self._schedule = schedule
+        self._replicas = replicas
+        self._log_room = log_room
+        self._has_peers = has_peers
+        self._pass = pass_place
+        self._fail = on_failure
+        self._on_slices_end = on_slices_end
+        self.committed: deque[tuple[Replica, int]] = deque()
+        """What is to be applied, up to which index."""
+        self._sliced: dict[int, _Sliced] = {}
+        """The entries that are amid their slices, by group; the first one gets the turns."""
+        self.are_groups_apart = False
+        """Whether a long entry holds up its own group only."""
+        self._uncommitted_bytes = 0
+        self._commit_is_scheduled = False
+        self.is_behind = False
+        self._are_slices_held = False
+        self._held_since: float | None = None
+        self.is_stopped = False
+        self._is_saved = True
+        self.commit_count = 0
+        self.commits = EngineCommits()
+
+    def note_unsaved(self, byte_count: int = 0) -> None:
+        """Note what the start of a replica has changed in the engine, for the next commit."""
+        self._is_saved = False
+        self._uncommitted_bytes += byte_count
+
+    def is_amid_entry(self, group_id: int) -> bool:
+        """Tell whether one of the group's entries is being applied in slices."""
+        return group_id in self._sliced
+
+    def forget(self, replica: Replica) -> None:
+        """Apply nothing of what waits for a replica."""
+        self.committed = deque(item for item in self.committed if item[0] is not replica)
+
+    def finish_slices(self) -> None:
+        """Apply the rest of long entries at once, as far as there is room."""
+        while self._sliced and not self.is_stopped and self._log_room.can_apply():
+            self._go_on()
+
+    def stop(self) -> list[Waiter[int]]:
+        """Apply no more slices and commit no more; return who waits for an entry amid them."""
+        self.is_stopped = True
+        return [each.waiter for each in self._sliced.values() if each.waiter is not None]
+
+    # Applying
+
+    def apply_committed(self, done: list[tuple[Waiter[int], int]]) -> None:
+        """Apply what is committed, in order, unless it stands behind a long entry; then wake.
+
+        ``done`` are those who wait for what was applied just before.
+        """
+        self._is_saved = False
+        self._pass(Place.APPLY_BEGIN)
+        overwritten: list[Waiter[int]] = []
+        queue, sliced, before = self.committed, self._sliced, self._uncommitted_bytes
+        try:
+            while queue and (not sliced or self.are_groups_apart):
+                replica, upto = queue.popleft()
+                if replica.group_id not in sliced:
+                    self._apply_replica(replica, upto, done, overwritten)
+                if sliced and (long := sliced.get(replica.group_id)) is not None:
+                    long.upto = max(long.upto, upto)
+        except Exception as error:
+            if self._fail_apply(error, [*(waiter for waiter, _ in done), *overwritten]):
+                return
+            raise
+        self._pass(Place.APPLY_END)
+        self._commit_soon(is_bulk=self._uncommitted_bytes - before >= BULK_BYTES * (len(done) or 1))
+        for waiter, index in done:
+            waiter.set_result(index)
+        surely_not_applied(overwritten)
+
+    def is_due(self) -> bool:
+        """Tell whether ``apply_committed`` has something to do."""
+        return bool(self.committed) and (not self._sliced or self.are_groups_apart)
+
+    def _apply_replica(
+        self,
+        replica: Replica,
+        upto: int,
+        done: list[tuple[Waiter[int], int]],
+        overwritten: list[Waiter[int]],
+    ) -> None:
+        """Apply one group's entries up to an index, or to the first that comes in slices."""
+        group_id, machine, proposed = replica.group_id, replica.machine, replica.proposed
+        term_at = self._wal.term_at
+        core = replica.core
+        own_term = core.term if core.is_leader else 0  # A leader replaces none of its entries.
+        term: int | None = 0
+        index = replica.applied_index
+        while index < upto:
+            index += 1
+            if proposed and proposed[0].at == index:
+                _, proposed_term, value, waiter, byte_count = astuple(proposed[0])
+                if proposed_term == own_term or proposed_term == term_at(group_id, index):
+                    slices = machine.apply(value, index)
+                    if slices is not None:
+                        self._begin_slices(slices, replica, index)
+                        return
+                    proposed.popleft()
+                    replica.applied_index = index
+                    self._uncommitted_bytes += byte_count
+                    done.append((waiter, index))
+                    self._pass(Place.APPLY_ENTRY)
+                    term = proposed_term
+                    continue
+                # Rule 23: another leader's committed entry stands where ours was.
+                overwritten.append(proposed.popleft().waiter)
+            limit = min(upto, proposed[0].at - 1) if proposed else upto
+            for at, _, payload in self._wal.entries(group_id, index, limit + 1, REPLAY_BYTES):
+                if self._apply_foreign(replica, at, payload):
+                    return
+            index, term = replica.applied_index, 0
+        applied = replica.applied_index
+        term = term or term_at(group_id, applied)
+        assert term is not None, (group_id, applied)
+        self._engine.set_applied(group_id, applied, term)
+        core.on_applied(applied)
+        if replica.aside:
+            self.settle_aside(replica, done, overwritten)
+
+    def settle_aside(
+        self,
+        replica: Replica,
+        done: list[tuple[Waiter[int], int]],
+        overwritten: list[Waiter[int]],
+    ) -> None:
+        """Find what became of proposals from earlier times as the leader (rule 23)."""
+        applied, term_at = replica.applied_index, self._wal.term_at
+        for entry in replica.aside:
+            if entry.at <= applied:
+                if term_at(replica.group_id, entry.at) == entry.term:
+                    done.append((entry.waiter, entry.at))
+                else:
+                    overwritten.append(entry.waiter)
+        replica.aside = [entry for entry in replica.aside if entry.at > applied]
+
+    def _apply_foreign(self, replica: Replica, index: int, payload: bytes) -> bool:
+        """Apply an entry as it stands in the log; True when it goes on in slices."""
+        if payload and payload[0] != CONF_CHANGE:
+            slices = replica.machine.apply(replica.machine.decode(payload), index)
+            if slices is not None:
+                self._begin_slices(slices, replica, index)
+                return True
+        replica.applied_index = index
+        self._uncommitted_bytes += len(payload) + 1
+        if payload and payload[0] == CONF_CHANGE:
+            replica.core.on_applied(index)
+            encoded = msgspec.msgpack.encode(replica.core.applied_configuration)
+            replica.meta.put(CONFIGURATION_KEY, encoded)
+        elif payload:
+            self._pass(Place.APPLY_ENTRY)
+        return False
+
+    def _fail_apply(self, error: Exception, lost: list[Waiter[int]]) -> bool:
+        """Stop after an entry was applied in part; True for a failure of the engine.
+
+        It stays so: nothing may be served, or committed, on top of that. ``lost`` are those whose
+        entries were settled in the same turn and who were not told.
+        """
+        self._engine.abandon()
+        if isinstance(error, StorageError):
+            self._fail(error, lost)
+            return True
+        self._fail(StorageError(f"an entry of the log could not be applied: {error!r}"), lost)
+        return False
+
+    # Long entries: a slice in each turn of the loop. Whatever is committed meanwhile waits behind
+    # them, because entries take effect in the log's order; with ``are_groups_apart`` only that of
+    # their own group. The engine may commit between slices: after a crash the entry is applied once
+    # more, over what is there of it.
+
+    def _begin_slices(self, slices: Iterator[int], replica: Replica, index: int) -> None:
+        """Have an entry applied in the turns to come."""
+        before = self._wal.term_at(replica.group_id, index - 1)
+        if index > 1 and before is not None:
+            self._engine.set_applied(replica.group_id, index - 1, before)
+        waiter = None
+        if replica.proposed and replica.proposed[0].at == index:
+            # Its value goes slice by slice, and is no longer in flight for anybody else.
+            waiter = replica.proposed.popleft().waiter
+        if not self._sliced:
+            self._schedule.soon(self._go_on)
+        self._sliced[replica.group_id] = _Sliced(slices, replica, index, waiter)
+
+    def _go_on(self) -> None:
+        """Apply one more slice; after the last one all that waited behind it."""
+        if not self._sliced or self.is_stopped:
+            return
+        if self.is_behind:
+            self._are_slices_held = True
+            return
+        sliced = next(iter(self._sliced.values()))
+        if not self._log_room.can_apply():
+            self._schedule.later(DISK_RETRY_SECONDS, self._go_on)
+            return
+        self._is_saved = False
+        try:
+            byte_count = next(sliced.slices, None)
+        except Exception as error:
+            if self._fail_apply(error, [] if sliced.waiter is None else [sliced.waiter]):
+                return
+            raise
+        if byte_count is not None:
+            self._uncommitted_bytes += byte_count
+            self._pass(Place.APPLY_ENTRY)
+            self._commit_soon(is_bulk=True)
+            self._schedule.soon(self._go_on)
+            return
+        replica, index, waiter = sliced.replica, sliced.index, sliced.waiter
+        del self._sliced[replica.group_id]
+        if self._sliced:
+            self._schedule.soon(self._go_on)
+        self.committed.appendleft((replica, sliced.upto))
+        replica.applied_index = index
+        term = self._wal.term_at(replica.group_id, index)
+        assert term is not None, (replica.group_id, index)
+        self._engine.set_applied(replica.group_id, index, term)
+        replica.core.on_applied(index)
+        self.apply_committed([] if waiter is None else [(waiter, index)])
+        self._on_slices_end()
+
+    @property
+    def has_room(self) -> bool:
+        """Tell whether the engine can take a slice now."""
+        return not self.is_behind and self._log_room.can_apply()
+
+    def change_locally(self, steps: Iterator[int]) -> bool:
+        """Take a step of work on rows that no entry asks for; False when there is none left."""
+        try:
+            byte_count = next(steps, None)
+        except Exception as error:
+            if self._fail_apply(error, []):
+                return False
+            raise
+        self.note_local_change(byte_count or 0)
+        self._pass(Place.APPLY_ENTRY)
+        return byte_count is not None
+
+    # The engine's commits
+
+    def _commit_soon(self, *, is_bulk: bool) -> None:
+        count, room = self._uncommitted_bytes, self._log_room
+        if is_bulk:
+            count *= BULK_SHARE
+        if count >= room.commit_bytes and room.is_commit_due(count):
+            if count >= BEHIND_FACTOR * room.commit_bytes:
+                self._finish_jobs()
+            self._commit_when_idle()
+        elif not self._commit_is_scheduled:
+            self._commit_is_scheduled = True
+            self._wait_for_commit(COMMIT_INTERVAL_SECONDS)
+
+    def _wait_for_commit(self, seconds_left: float) -> None:
+        seconds = BUSY_INTERVAL_SECONDS if self._has_peers else seconds_left
+        self._schedule.later(seconds, partial(self._on_commit_timer, seconds_left - seconds))
+
+    def note_local_change(self, byte_count: int) -> None:
+        """Note that the engine was changed without an entry (garbage collected).
+
+        Have it committed like the rest.
+        """
+        self._is_saved = False
+        self._uncommitted_bytes += byte_count
+        self._commit_soon(is_bulk=True)
+
+    def _on_commit_timer(self, seconds_left: float) -> None:
+        is_busy = self._uncommitted_bytes >= self._log_room.busy_bytes
+        if seconds_left > 0 and not is_busy and not self.is_stopped:
+            self._wait_for_commit(seconds_left)
+            return
+        self._commit_is_scheduled = False
+        if self._uncommitted_bytes and not self.is_stopped:
+            self.commits.timed_count += 1
+            is_paced = self._has_peers and self._uncommitted_bytes >= WRITEBACK_BYTES
+            seconds = WRITEBACK_SHARE * (COMMIT_INTERVAL_SECONDS - seconds_left)
+            self._commit_when_idle(Writeback(seconds) if is_paced else None)
+            self._fill_log(FILL_STEPS)
+
+    def _fill_log(self, step_count: int) -> None:
+        """Get a new segment ready for short flushes, in turns of their own."""
+        if not step_count or self.is_stopped or self._sliced:
+            return
+        if self._is_disk_busy():
+            self._schedule.later(FILL_SECONDS, partial(self._fill_log, step_count))
+            return
+        try:
+            self._wal.jobs.begin(partial(self._fill_some, step_count))
+        except StorageError as error:
+            self._fail(error, ())
+
+    def _fill_some(self, step_count: int) -> None:
+        if self._wal.fill_spare():
+            self._schedule.later(FILL_SECONDS, partial(self._fill_log, step_count - 1))
+
+    def _is_disk_busy(self) -> bool:
+        return self._engine.jobs.is_waiting or self._wal.jobs.is_waiting
+
+    def _finish_jobs(self) -> None:
+        self._wal.jobs.finish()
+        self._engine.jobs.finish()
+
+    def _commit_when_idle(self, writeback: Writeback | None = None) -> None:
+        if self._is_disk_busy():
+            self.is_behind = True
+            self._engine.jobs.hurry()
+        else:
+            self._commit(writeback, in_jobs=True)
+
+    def watch_jobs(self, now: float) -> None:
+        """Stand still for a disk that holds up the log for long, so that peers take over."""
+        if not (self._wal.jobs.is_waiting or self.is_behind):
+            return
+        if self._held_since is None:
+            self._held_since = now
+        elif now - self._held_since > HELD_SECONDS_MAX:
+            self._finish_jobs()
+
+    def on_job_end(self) -> None:
+        """Go on with what has waited for the disk."""
+        self._held_since = None
+        if not self._engine.jobs.is_waiting:
+            self.commits.end()
+        if self.is_behind:
+            self._commit_when_idle()
+        if self._are_slices_held and not self.is_behind:
+            self._are_slices_held = False
+            self._schedule.soon(self._go_on)
+
+    def commit(self) -> None:
+        """Commit the engine with each group's applied index, then let go of log nobody needs."""
+        self._finish_jobs()
+        self._commit(None, in_jobs=False)
+
+    def _commit(self, writeback: Writeback | None, *, in_jobs: bool) -> None:
+        if self.is_stopped:
+            return
+        self.is_behind = False
+        try:
+            self._pass(Place.COMMIT_BEGIN)
+            self.commits.begin(self._uncommitted_bytes, self._replicas.values(), writeback)
+            if in_jobs:
+                self._engine.begin_commit(writeback)
+            else:
+                self._engine.commit()
+            self._uncommitted_bytes = 0
+            self.commit_count += 1
+            self._pass(Place.COMMIT_END)
+            self._log_room.compact(self._replicas.values())
+            self._pass(Place.RECYCLE_BEGIN)
+            if self._engine.jobs.is_waiting:  # Never where room is short: the log may borrow then.
+                self._wal.jobs.begin(self._log_room.recycle)
+            else:
+                self.commits.end()
+                self._log_room.recycle()
+            self._log_room.limit_flushes()
+        except StorageError as error:
+            self._fail(error, ())
+        except Exception as error:
+            self._engine.abandon()
+            self._fail(StorageError(f"the engine could not be committed: {error!r}"), ())
+            raise
+
+    def save(self) -> None:
+        """Put the machines' small state beside their rows; the engine calls it before a commit."""
+        if not self._is_saved:
+            for replica in self._replicas.values():
+                replica.machine.save()
+            self._is_saved = True
+            self._pass(Place.COMMIT_SAVED)

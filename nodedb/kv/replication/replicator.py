@@ -1,0 +1,700 @@
+"""The path of every write: log entry, durable, committed by its group, applied, acknowledged.
+
+All groups of a node share one log and one flush per turn of the loop. ``propose`` queues an entry;
+at the end of the turn what was proposed, and what the peers' messages appended, is flushed
+together, and only then do the groups' cores (``cluster.multiraft``) say what may be sent, what is
+committed and applied, and who may be told (PROTOCOL rules 21, 62). On a node that is a group's only
+voter durable means committed, so all of it happens in the turn. Amid large work a flush is a
+job (``nodedb.storage.disk_jobs``): readers go on, and its turn ends when the disk has answered.
+
+A waiter belongs to (term, index): it gives the index once that very entry is applied here. It fails
+with 40001 when another entry was applied in its place, with 40003 when nobody can tell (rule 23),
+with 53100 when the disk was full and surely nothing was written. Any other failure of the log or
+the engine stops the node: ``on_fatal``.
+
+What is committed takes effect in ``nodedb.kv.replication.applier``.
+"""
+
+from __future__ import annotations
+
+import logging
+from random import Random
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+from cluster.errors import NotLeader, TransferInProgress
+from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
+from cluster.multiraft.core import MultiRaft
+from cluster.raft.config import RaftConfig
+from cluster.raft.core import RaftCore
+from cluster.raft.message import Configuration
+from cluster.raft.state import LEADER
+from nodedb.kv.fault_points import PassPlace, pass_none
+from nodedb.kv.replication.applier import DISK_RETRY_SECONDS, Applier
+from nodedb.kv.replication.batching import Gathering
+from nodedb.kv.replication.log_retention import LONG_ENTRY_BYTES, LogRoom
+from nodedb.kv.replication.outside import Nobody, Outside
+from nodedb.kv.replication.proposal import Proposal, Proposed
+from nodedb.kv.replication.proposal_outcomes import (
+    leave_unknown,
+    refuse,
+    surely_not_applied,
+    too_long,
+)
+from nodedb.kv.replication.removal import remove_replica, settle_removal
+from nodedb.kv.replication.replay import replay
+from nodedb.kv.replication.replica import (
+    CONFIGURATION_KEY,
+    Replica,
+    ReplicaLog,
+    StateMachine,
+    meta_space,
+    stored_configuration,
+)
+from nodedb.runtime.errors import StorageError, StorageFull
+from nodedb.runtime.waiter import Waiter
+from nodedb.storage.snapshot_install import settle_log
+from nodedb.storage.wal_format import ENTRY_BYTES_MAX
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from cluster.multiraft.message import Beat
+    from cluster.raft.message import ConfChange, EntryId, Message
+    from nodedb.kv.replication.engine_commits import EngineCommits
+    from nodedb.runtime.schedule import Schedule
+    from nodedb.storage.engine import Engine
+    from nodedb.storage.wal import Wal
+
+_LOGGER: Final = logging.getLogger("nodedb.replicator")
+LOG_TURNS: Final = 4
+"""Entries that are shared wait for so many turns: more than frames, so peers work meanwhile."""
+REPLICATED_ENTRY_BYTES_MAX: Final = 48 * 1024 * 1024
+"""An entry that goes to peers must fit into a frame of the transport, with room to spare."""
+JOB_BYTES: Final = 256 * 1024
+"""A shorter flush takes less than handing it to a thread, unless the disk is busy."""
+
+
+def _no_time() -> float:
+    """Return the time of a node without peers, to which it means nothing."""
+    return 0.0
+
+
+class Replicator:
+    """Orders, persists, replicates and applies the entries of all groups of a node."""
+
+    core_type: type[RaftCore] = RaftCore
+
+    def __init__(
+        self,
+        wal: Wal,
+        engine: Engine,
+        schedule: Schedule,
+        on_fatal: Callable[[StorageError], None],
+        pass_place: PassPlace = pass_none,
+        *,
+        node_id: int = 1,
+        config: RaftConfig | None = None,
+        now: Callable[[], float] = _no_time,
+        seed: int = 0,
+        outside: Outside | None = None,
+    ) -> None:
+        """``now`` is a fresh boot-time clock in seconds (PROTOCOL rule 37).
+
+        ``seed`` chooses the election timeouts: all groups of a node draw the same ones, so that one
+        node tends to win them all after its predecessor. ``pass_place`` is for crash tests: called
+        at places of ``nodedb.kv.fault_points``.
+        """
+        self.node_id = node_id
+        self.config = config or RaftConfig()
+        self.now = now
+        self._seed = seed
+        self._outside: Outside = outside or Nobody()
+        self._has_peers = outside is not None
+        self._pass = pass_place
+        self._wal = wal
+        self._engine = engine
+        self._schedule = schedule
+        self._on_fatal = on_fatal
+        self.raft = MultiRaft(node_id, self.config, now())
+        self.replicas: dict[int, Replica] = {}
+        self._pending: list[Proposal] = []
+        self._bundles: list[list[Proposal]] = []
+        """Those of them that were proposed together."""
+        self._gathering = Gathering(schedule, now, self._flush_gathered, LOG_TURNS)
+        self._has_several_groups = False
+        self._closers: list[Callable[[], None]] = []
+        self._is_turn_due = False
+        self._is_retry_due = False
+        self._is_turn_open = False
+        """Its flush has become a job."""
+        self._was_flush_long = False
+        self.job_bytes = JOB_BYTES
+        self._stopped = False
+        self._reads: dict[int, Waiter[bool]] = {}
+        self._read_number = 0
+        self.log_room = LogRoom(wal, engine)
+        self.applier = Applier(
+            wal,
+            engine,
+            schedule,
+            replicas=self.replicas,
+            log_room=self.log_room,
+            has_peers=self._has_peers,
+            pass_place=pass_place,
+            on_failure=self._fail,
+            on_slices_end=self._tell_peers_side,
+        )
+        self.flush_count = 0
+        self.entry_count = 0
+        self.flushed_bytes = 0
+        engine.before_commit(self.save)
+        wal.jobs.on_end = engine.jobs.on_end = self._on_job_end
+
+    # Groups
+
+    def start_group(
+        self,
+        group_id: int,
+        machine: StateMachine,
+        configuration: Configuration | None = None,
+    ) -> None:
+        """Start this node's replica of a group from what the engine and the log have of it.
+
+        ``configuration`` is that of a replica that is new here; the default is this node alone. A
+        group's only voter applies its whole log at once, another what it knows to be committed.
+        """
+        floor = settle_removal(self._wal, self._engine, group_id)
+        settle_log(self._wal, self._engine, group_id)
+        stored = stored_configuration(self._engine, group_id)
+        if stored is None:
+            stored = configuration or Configuration((self.node_id,), ())
+            encoded = msgspec.msgpack.encode(stored)
+            meta_space(self._engine, group_id).put(CONFIGURATION_KEY, encoded)
+            self.applier.note_unsaved()
+        applied_index, _ = self._engine.applied(group_id)
+        if stored.voters == (self.node_id,):
+            try:
+                applied_index, byte_count = replay(
+                    self._wal, self._engine, group_id, machine, self._pass
+                )
+            except BaseException:
+                self._engine.abandon()
+                raise
+            self.applier.note_unsaved(byte_count)
+        log = ReplicaLog(self._wal, group_id)
+        core = self.core_type(
+            config=self.config,
+            group_id=group_id,
+            node_id=self.node_id,
+            log=log,
+            configuration=stored_configuration(self._engine, group_id) or stored,
+            applied_index=applied_index,
+            random=Random(self._seed),
+            now=self.now(),
+            floor=floor,
+        )
+        meta = meta_space(self._engine, group_id)
+        self.replicas[group_id] = Replica(group_id, machine, core, log, meta)
+        self.raft.add(core)
+        if group_id > FIRST_DATA_GROUP:
+            # Strong reads ask the leaders now, so a follower may apply rows a little later.
+            self._has_several_groups = True
+            # Peers learn of the groups' commits in any order, so nothing relies on one. Timestamps
+            # and leases must not wait for the rows of a long transaction.
+            self.applier.are_groups_apart = self._has_peers
+            for replica in self.replicas.values():
+                replica.core.tells_commit_sparingly = replica.group_id != METADATA_GROUP
+        self.applier.note_unsaved()
+
+    def remove_group(self, group_id: int, floor: EntryId) -> bool:
+        """Remove a replica that is no member as of a committed entry; False: not just now."""
+        replica = self.replicas[group_id]
+        assert replica.core.last_promised() <= floor, (group_id, floor)
+        is_busy = replica.core.is_leader or replica.is_installing or self.is_amid_entry(group_id)
+        if is_busy or self._stopped or self._bundles or replica.core.has_output:
+            return False
+        del self.replicas[group_id]
+        self.raft.remove(group_id)
+        self.applier.forget(replica)
+        try:
+            remove_replica(self._wal, self._engine, group_id, floor)
+        except StorageError as error:
+            self._fail(error)
+        self._take_turn()
+        leave_unknown(replica.take_proposed(), "this node has left its group meanwhile")
+        for _, waiter in replica.reads:
+            waiter.set_result(False)
+        return True
+
+    def reconfigure(self, config: RaftConfig) -> None:
+        """Go on with other timeouts: each replica's next deadline is made of them."""
+        self.config = config
+        self.raft.reconfigure(config)
+
+    def applied_index(self, group_id: int) -> int:
+        """Return the index of the last applied entry."""
+        return self.replicas[group_id].applied_index
+
+    def term(self, group_id: int) -> int:
+        """Return the group's current term."""
+        return self.replicas[group_id].core.term
+
+    # Proposals
+
+    def ensure_room(self, byte_count: int) -> int:
+        """Refuse (53100) a statement for which there is no space; return how much is left."""
+        return self.log_room.ensure(byte_count, self.node_id)
+
+    def propose(self, group_id: int, payload: bytes, value: Any) -> Waiter[int]:
+        """Queue an entry for this turn's flush; the waiter gives its index once it is applied.
+
+        ``value`` is what ``payload`` encodes. The waiter fails as the module says. Raises
+        ConfigurationLimitExceeded (53400) for what does not fit into one entry of the log.
+        """
+        self.check_size(payload)
+        waiter: Waiter[int] = Waiter()
+        if not self._is_turn_due:
+            self._is_turn_due = True
+            self._schedule.soon(self.flush)
+        self._pending.append(Proposal(group_id, payload, value, waiter))
+        return waiter
+
+    def propose_gathered(self, group_id: int, payload: bytes, value: Any) -> Waiter[int]:
+        """Do as ``propose`` for a flush a few turns later, which others are about to share."""
+        self.check_size(payload)
+        waiter: Waiter[int] = Waiter()
+        self._pending.append(Proposal(group_id, payload, value, waiter))
+        self._gathering.join()
+        return waiter
+
+    def propose_together(self, entries: Sequence[tuple[int, bytes, Any]]) -> list[Waiter[int]]:
+        """Queue entries of several groups for one batch of the log: all get in, or none does."""
+        for _, payload, _ in entries:
+            self.check_size(payload)
+        waiters = [self.propose(*entry) for entry in entries]
+        if len(entries) > 1:
+            self._bundles.append(self._pending[-len(entries) :])
+        return waiters
+
+    def before_flush(self, close: Callable[[], None]) -> None:
+        """Have something called once, at the last moment at which it can propose for a flush."""
+        self._closers.append(close)
+        self._gathering.begin()
+
+    def check_size(self, payload: bytes) -> None:
+        """Raise ConfigurationLimitExceeded (53400) for what does not fit into one entry.
+
+        And DiskFull (53100) for what there is no room to apply.
+        """
+        limit = REPLICATED_ENTRY_BYTES_MAX if self._has_peers else ENTRY_BYTES_MAX
+        if len(payload) > limit:
+            raise too_long(len(payload), limit)
+        if len(payload) > LONG_ENTRY_BYTES:
+            self.log_room.check_entry(payload)
+
+    def in_flight(self, group_id: int) -> list[Any]:
+        """Return what is proposed and not yet in effect, in order, without what is amid slices."""
+        replica = self.replicas[group_id]
+        values = [proposed.value for proposed in replica.proposed]
+        values += [p.value for p in self._pending if p.group_id == group_id]
+        return values
+
+    # Peers. Nothing of this is called on a node by itself.
+
+    def receive(self, messages: list[Message]) -> None:
+        """Take a peer's messages; their effects are flushed at the end of this turn."""
+        if self._stopped:
+            return
+        now = self.now()
+        try:
+            for message in messages:
+                self.raft.step(message, now)
+        except Exception as error:  # noqa: BLE001  the end of the node, not of the peer's connection
+            self._stop_for(error, "a message could not be taken")
+        if self._has_several_groups and self._wal.needs_flush:
+            self._gathering.begin()  # Other leaders' entries may be about to come.
+        else:
+            self._take_turn()
+
+    def receive_beat(self, beat: Beat) -> None:
+        """Take a peer's sign of life."""
+        if self._stopped:
+            return
+        self.raft.on_beat(beat, self.now())
+        if self.raft.has_work:
+            self._take_turn()
+
+    def tick(self) -> None:
+        """Let time pass for the groups' cores."""
+        if self._stopped:
+            return
+        self.applier.watch_jobs(self.now())
+        raft = self.raft
+        try:
+            beats = raft.tick(self.now())
+        except Exception as error:  # noqa: BLE001  the end of the node
+            self._stop_for(error, "time could not pass")
+            return
+        for node_id, beat in beats:
+            self._outside.send_beat(node_id, beat)
+        if raft.has_work or self._wal.needs_flush:
+            self.flush()
+        else:
+            if raft.has_awake:
+                self._note_roles()
+            self._outside.on_turn()
+
+    def read_index(self, group_id: int) -> Waiter[bool]:
+        """Have a quorum confirm that this node leads; False if it does not.
+
+        Done once everything that was acknowledged before is applied here.
+        """
+        waiter: Waiter[bool] = Waiter()
+        core = self.raft.touch(group_id) if group_id in self.replicas else None
+        if core is None or not core.is_leader or self._stopped:
+            waiter.set_result(False)
+            return waiter
+        self._read_number += 1
+        self._reads[self._read_number] = waiter
+        core.read_index(self._read_number, self.now())
+        self._take_turn()
+        return waiter
+
+    def propose_conf_change(self, group_id: int, change: ConfChange) -> None:
+        """Begin a change of a group's members. Raises NotLeader, ConfChangeInFlight."""
+        self.raft.touch(group_id).propose_conf_change(change)
+        self._take_turn()
+
+    def transfer_leadership(self, group_id: int, target: int) -> None:
+        """Ask a peer to take over a group that this node leads."""
+        self.raft.touch(group_id).transfer_leadership(target, self.now())
+        self._take_turn()
+
+    def on_peer_unreachable(self, node_id: int) -> None:
+        """Note that messages to a peer were lost."""
+        for group_id, replica in self.replicas.items():
+            if replica.core.is_leader:
+                self.raft.touch(group_id).on_peer_unreachable(node_id)
+        self._take_turn()
+
+    def on_node_suspected(self, node_id: int) -> None:
+        """Wake the quiescent groups that a node leads which is said to be gone."""
+        self.raft.on_node_lost(node_id, self.now())
+        if self.raft.has_work:
+            self._take_turn()
+
+    def on_snapshot_result(self, group_id: int, node_id: int, index: int, *, ok: bool) -> None:
+        """Note the end of ``Outside.send_snapshot``."""
+        self.raft.touch(group_id).on_snapshot_result(node_id, index, ok=ok)
+        self._take_turn()
+
+    def is_amid_entry(self, group_id: int) -> bool:
+        """Tell whether one of the group's entries is being applied in slices."""
+        return self.applier.is_amid_entry(group_id)
+
+    def begin_install(self, group_id: int) -> None:
+        """Stop applying to a group whose state is about to be replaced by a snapshot.
+
+        Not amid an entry, nor while another snapshot is being installed.
+        """
+        assert not self.is_amid_entry(group_id)
+        replica = self.replicas[group_id]
+        assert not replica.is_installing
+        replica.is_installing = True
+        self.applier.forget(replica)
+
+    def cancel_install(self, group_id: int) -> None:
+        """Go on with the state there is: the snapshot could not be loaded."""
+        replica = self.replicas[group_id]
+        replica.is_installing = False
+        self.raft.touch(group_id)
+        self._take_turn()
+
+    def finish_install(self, group_id: int, index: int, term: int) -> None:
+        """Go on with a group whose state the engine has replaced, durably, by a snapshot's.
+
+        A log that holds the snapshot's last entry stays: what is behind it may have been
+        acknowledged while the snapshot was on its way (Raft paper, figure 13, step 6). Any other is
+        reset, and what this node had proposed to the group and not seen applied has an unknown
+        fate.
+        """
+        replica = self.replicas[group_id]
+        replica.is_installing = False
+        replica.applied_index = index
+        configuration = stored_configuration(self._engine, group_id)
+        assert configuration is not None, "a snapshot carries the configuration"
+        core = self.raft.touch(group_id)
+        lost: list[Waiter[int]] = []
+        done: list[tuple[Waiter[int], int]] = []
+        overwritten: list[Waiter[int]] = []
+        try:
+            if self._wal.term_at(group_id, index) == term:
+                core.on_snapshot_matched(index, self.now())
+                replica.set_aside(0, index)
+                self.applier.settle_aside(replica, done, overwritten)
+            else:
+                self._wal.reset(group_id, index, term)
+                lost = replica.take_proposed()
+                core.on_snapshot_installed(index, term, configuration, self.now())
+        except Exception as error:  # noqa: BLE001  the end of the node
+            self._stop_for(error, "the log could not follow a snapshot")
+        self._take_turn()
+        for waiter, applied_index in done:
+            waiter.set_result(applied_index)
+        surely_not_applied(overwritten)
+        leave_unknown(lost, "a snapshot has replaced the log that it was in")
+
+    def _take_turn(self) -> None:
+        if not self._is_turn_due:
+            self._is_turn_due = True
+            self._schedule.soon(self.flush)
+
+    # A turn
+
+    def _flush_gathered(self) -> None:
+        self._close_entries()
+        self.flush()
+
+    def _close_entries(self) -> None:
+        self._is_turn_due = True  # It is this one.
+        while self._closers:
+            try:
+                self._closers.pop()()
+            except Exception as error:  # noqa: BLE001  the end of the node
+                self._stop_for(error, "the entries of a turn could not be made")
+
+    def flush(self) -> None:
+        """Make everything appended durable, send, apply in order, and wake those who wait."""
+        # A turn that only applies goes first: what follows from that shares the next flush.
+        if self._closers and (self._pending or self._wal.needs_flush):
+            self._close_entries()
+        self._is_turn_due = False
+        proposals = self._pending
+        if self._stopped or not (proposals or self.raft.has_work or self._wal.needs_flush):
+            return
+        if self._is_turn_open or self._wal.jobs.is_waiting or self.applier.is_behind:
+            return  # Until ``_on_job_end``.
+        if proposals:
+            self._pending = []
+        self._write(proposals, may_wait=True)
+
+    def _write(self, proposals: list[Proposal], *, may_wait: bool) -> None:
+        wal = self._wal
+        full: StorageFull | None = None
+        refused: list[Waiter[int]] = []
+        try:
+            mark = wal.mark()
+            try:
+                refused = self._append(proposals)
+                byte_count = wal.pending_bytes
+                if may_wait and wal.needs_flush and self._is_flush_slow(byte_count):
+                    wal.begin_flush()
+                else:
+                    wal.flush()
+            except StorageFull as error:
+                wal.discard(mark)
+                full = error
+                byte_count = 0
+        except StorageError as error:
+            self._fail(error, [p.waiter for p in proposals])
+            return
+        except Exception as error:
+            # What became of the entries is unknown, so nothing may follow them.
+            failure = StorageError(f"the log could not be written: {error!r}")
+            self._fail(failure, [p.waiter for p in proposals])
+            raise
+        if full is not None:
+            self._take_back(proposals, full)
+            return
+        if byte_count:
+            self.flushed_bytes += byte_count
+            self.flush_count += 1
+            self.entry_count += len(proposals)
+        self._is_turn_open = wal.jobs.is_waiting
+        if not self._is_turn_open:
+            self._finish_turn()
+        if refused:
+            surely_not_applied(refused)
+
+    def _is_flush_slow(self, byte_count: int) -> bool:
+        """Tell whether the disk has much to write; what follows a long flush usually decides it."""
+        was_long, self._was_flush_long = self._was_flush_long, byte_count >= self.job_bytes
+        return was_long or self._was_flush_long or self._engine.jobs.is_pressing
+
+    def _on_job_end(self, error: Exception | None) -> None:
+        if self._stopped:
+            return
+        if error is not None:
+            self._stop_for(error, "the disk could not be written")
+            return
+        if self._is_turn_open and not self._wal.jobs.is_waiting:
+            self._is_turn_open = False
+            # What peers have appended since must be durable too, and must not put it off again.
+            self._write([], may_wait=False)
+        self.applier.on_job_end()
+        self._take_turn()
+
+    def _append(self, proposals: list[Proposal]) -> list[Waiter[int]]:
+        """Put proposals into the log; returns who proposed to a group that takes none here."""
+        refused: list[Waiter[int]] = []
+        if self._bundles:
+            bundles, self._bundles = self._bundles, []
+            for bundle in bundles:
+                for proposal in bundle:
+                    core = self.replicas[proposal.group_id].core
+                    if not core.is_leader or core.transferring_to:
+                        refused += [each.waiter for each in bundle]
+                        break
+            if refused:
+                proposals = [each for each in proposals if each.waiter not in refused]
+        propose = self.raft.propose
+        for proposal in proposals:
+            group_id, payload, waiter = proposal.group_id, proposal.payload, proposal.waiter
+            try:
+                term, index = propose(group_id, payload)
+            except (NotLeader, TransferInProgress):
+                refused.append(waiter)
+                continue
+            replica = self.replicas[group_id]
+            if replica.proposed and replica.proposed[-1].at >= index:
+                # From an earlier time as the leader; others have truncated the log since.
+                replica.set_aside(index)
+            replica.proposed.append(Proposed(index, term, proposal.value, waiter, len(payload)))
+        return refused
+
+    def _take_back(self, proposals: list[Proposal], error: StorageFull) -> None:
+        """Refuse proposals that the disk has no room for; nothing of them is in the log.
+
+        What peers' messages appended stays pending, unanswered, until there is room.
+        """
+        refused = {id(proposal.waiter) for proposal in proposals}
+        for replica in self.replicas.values():
+            proposed = replica.proposed
+            if proposed and id(proposed[-1].waiter) in refused:
+                while proposed and id(proposed[-1].waiter) in refused:
+                    proposed.pop()
+                replica.core.on_proposals_discarded()
+        if not self._wal.needs_flush:
+            self._finish_turn()
+        else:
+            if not self._is_retry_due:
+                self._is_retry_due = True
+                self._schedule.later(DISK_RETRY_SECONDS, self._retry)
+            self._tell_peers_side()
+        refuse([proposal.waiter for proposal in proposals], error)
+
+    def _retry(self) -> None:
+        self._is_retry_due = False
+        self._take_turn()
+
+    def _finish_turn(self) -> None:
+        """Carry out what the cores make of a turn whose log is durable."""
+        replicas, applier = self.replicas, self.applier
+        try:
+            turn = self.raft.after_flush(self.now())
+        except Exception as error:  # noqa: BLE001  the end of the node
+            self._stop_for(error, "the groups could not go on")
+            return
+        for node_id, messages in turn.outbox.items():
+            self._outside.send(node_id, messages)
+        for group_id, node_id in turn.snapshots:
+            self._outside.send_snapshot(group_id, node_id)
+        for group_id, context, index in turn.read_states:
+            waiter = self._reads.pop(context)
+            if index < 0:
+                waiter.set_result(False)
+            else:
+                replicas[group_id].reads.append((index, waiter))
+        if turn.committed:
+            # Rows before the catalog: a definition never shows before rows that came with it.
+            turn.committed.sort(reverse=True)  # The metadata group's id is 0.
+            for group_id, index in turn.committed:
+                if not replicas[group_id].is_installing:
+                    applier.committed.append((replicas[group_id], index))
+        if applier.is_due():
+            applier.apply_committed([])
+        self._tell_peers_side()
+
+    def _tell_peers_side(self) -> None:
+        if self._has_peers and not self._stopped:
+            self._note_roles()
+            self._outside.on_turn()
+
+    def _note_roles(self) -> None:
+        for replica in self.replicas.values():
+            if replica.reads or replica.was_leader is not (replica.core.role is LEADER):
+                replica.note_role(self._schedule)
+
+    # The engine's commits
+
+    @property
+    def commit_count(self) -> int:
+        """How often the engine was committed."""
+        return self.applier.commit_count
+
+    @property
+    def engine_commits(self) -> EngineCommits:
+        """What else is known of that."""
+        return self.applier.commits
+
+    @property
+    def log_files(self) -> tuple[str, int]:
+        """The log's folder, and the size of a segment."""
+        return self._wal.files
+
+    def note_local_change(self, byte_count: int) -> None:
+        """Have a change of the engine without an entry (garbage collected) committed too."""
+        self.applier.note_local_change(byte_count)
+
+    def commit(self) -> None:
+        """Commit the engine with each group's applied index, then let go of log nobody needs."""
+        self.applier.commit()
+
+    def save(self) -> None:
+        """Put the machines' small state beside their rows; the engine calls it before a commit."""
+        self.applier.save()
+
+    # The end
+
+    def _stop_for(self, error: Exception, trouble: str) -> None:
+        """Stop the node: the cores or the log behind them have failed, their state is in doubt."""
+        if isinstance(error, StorageError):
+            self._fail(error)
+        else:
+            _LOGGER.error("%s", trouble, exc_info=error)
+            self._fail(StorageError(f"{trouble}: {error!r}"))
+
+    def _fail(self, error: StorageError, more: Sequence[Waiter[int]] = ()) -> None:
+        if self._stopped:
+            return
+        self._stopped = True
+        amid_slices = self.applier.stop()
+        self._on_fatal(error)
+        lost = [waiter for replica in self.replicas.values() for waiter in replica.take_proposed()]
+        reads = list(self._reads.values())
+        self._reads.clear()
+        for replica in self.replicas.values():
+            reads += [waiter for _, waiter in replica.reads]
+            replica.reads.clear()
+        # Completed twice is ignored: some are in both.
+        leave_unknown([*lost, *amid_slices, *more], f"it may be in the write-ahead log: {error}")
+        for read in reads:
+            read.set_result(False)
+
+    def close(self) -> None:
+        """Flush, apply and commit what is pending; the log and engine are closed by their owner.
+
+        After a failure of the log nothing more is flushed, but closing the engine still commits
+        what it has applied.
+        """
+        if not self._stopped:
+            self._wal.jobs.stop_waiting()
+            self._engine.jobs.stop_waiting()
+            self._on_job_end(None)
+            self._flush_gathered()
+            self.applier.finish_slices()
+            self.commit()
+        self._stopped = True
+        self.applier.stop()

@@ -1,0 +1,197 @@
+"""Decoded rows of tables and indexes that are read from end to end again and again.
+
+Finding and decoding rows takes most of a scan's time. The first scan of a key range is only noted,
+the second one keeps the rows that it makes, and later ones take them from here. The first write to
+the range forgets all of it, so what is kept is always the newest committed state: a reader whose
+snapshot is older than a batch reads the engine (``KeptBatch.newest``). Writers pay for one look at
+an empty dictionary where nothing is scanned.
+
+Searches keep the rows that they fetch in the same way, one by one (``KeptScan.by_pointer``).
+
+A scan takes the place of others only if those were not used since it was itself used last: tables
+that do not fit together do not drive each other out in turn.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from nodedb.kv.disposal import emptying
+from nodedb.kv.keys import PREFIX
+from nodedb.kv.posting_cache import KeptPostings
+from sql.executor.node import row_bytes
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Iterator, Sequence
+
+    from nodedb.runtime.memory import NodeMemory
+
+KEPT_BYTES_MAX: Final = 256 << 20
+KEPT_SHARE: Final = 16
+"""At most one part in so many of the node's memory is for kept rows."""
+_RANGES_MAX: Final = 256
+_BATCHES_FREED: Final = 8
+_ROWS_FREED: Final = 8192
+_POINTER_BYTES: Final = 100
+_KINDS_MAX: Final = 8
+_IDLE_LOOKS: Final = 16
+"""The node looks every second at first, later once a minute."""
+_PREFIX_BYTES: Final = PREFIX.size
+
+
+def kept_bytes_max(memory: NodeMemory) -> int:
+    """Return how much a node may keep."""
+    return min(KEPT_BYTES_MAX, memory.limit_bytes // KEPT_SHARE)
+
+
+class KeptBatch(NamedTuple):
+    """Rows from one key to another: ``following`` is where the next ones begin, None at the end.
+
+    ``newest`` is the latest commit timestamp among them.
+    """
+
+    rows: Sequence[Any]
+    following: bytes | None
+    newest: int
+
+
+class KeptScan:
+    """What is kept of one key range in one form; ``batches`` are found by their first key."""
+
+    __slots__ = (
+        "_kept", "batches", "by_pointer", "byte_count", "is_growing", "last_use", "newest",
+        "previous_use",
+    )  # fmt: skip
+
+    def __init__(self, kept: KeptRows, use: int) -> None:
+        self._kept = kept
+        self.batches: dict[bytes, KeptBatch] = {}
+        self.by_pointer: dict[bytes, Any] = {}
+        self.newest = 0
+        """For ``by_pointer``: no row of the range was committed later."""
+        self.byte_count = 0
+        self.is_growing = False
+        """Whether the scan under way may add batches."""
+        self.last_use = self.previous_use = use
+
+    def add(self, start: bytes, batch: KeptBatch) -> None:
+        """Keep rows if there is room."""
+        is_one = batch.rows[0] is batch.rows[-1]
+        size = len(batch.rows) * (8 if is_one else row_bytes(batch.rows))
+        if self._grow(size):
+            self.batches[start] = batch
+
+    def add_fetched(self, pointers: list[bytes], rows: list[Any]) -> None:
+        """Keep the newest versions of single rows if there is room."""
+        new_count = len(set(pointers).difference(self.by_pointer))
+        if self._grow(new_count * (row_bytes(rows) + _POINTER_BYTES)):
+            self.by_pointer.update(zip(pointers, rows, strict=True))
+
+    def _grow(self, size: int) -> bool:
+        if self.is_growing and self._kept.make_room(size, self.previous_use):
+            self.byte_count += size
+            self._kept.byte_count += size
+        else:
+            self.is_growing = False
+        return self.is_growing
+
+
+class KeptRows:
+    """All that one data group keeps. ``ranges`` has the scans by the prefix of their keys."""
+
+    def __init__(self) -> None:
+        self.ranges: dict[bytes, dict[object, KeptScan]] = {}
+        self.byte_count = 0
+        self.postings = KeptPostings()
+        """As much again may be kept of inverted indexes."""
+        self._searches_at_looks = deque([0], maxlen=_IDLE_LOOKS)
+        self.run_later: Callable[[Iterator[None]], object] = list
+        """Is given the steps in which many forgotten rows are freed."""
+        self._bytes_max = 0
+        self._uses = 0
+        self._uses_at_looks = deque([0], maxlen=_IDLE_LOOKS)
+
+    def open(self, prefix: bytes, form: object, memory: NodeMemory) -> KeptScan | None:
+        """Return what is kept of a range for another scan of it, None for the first one.
+
+        ``form`` tells how the rows were made: those of another one do not suit.
+        """
+        self._uses += 1
+        self._bytes_max = kept_bytes_max(memory)
+        scans = self.ranges.get(prefix)
+        if scans is None:
+            if len(self.ranges) >= _RANGES_MAX:
+                self.forget(next(iter(self.ranges)))
+            scans = self.ranges[prefix] = {}
+        scan = scans.get(form)
+        if scan is None:
+            if len(scans) >= _KINDS_MAX:
+                self._drop(scans.pop(next(iter(scans))))
+            scans[form] = KeptScan(self, self._uses)
+            return None
+        scan.previous_use, scan.last_use = scan.last_use, self._uses
+        scan.is_growing = not memory.is_short
+        return scan
+
+    def forget_written(self, keys: Iterable[bytes]) -> None:
+        """Forget the ranges in which these keys are."""
+        for key in keys:
+            if key[:_PREFIX_BYTES] in self.ranges:
+                self.forget(key[:_PREFIX_BYTES])
+
+    def forget(self, prefix: bytes) -> None:
+        """Forget a range. Scans under way read on in the engine."""
+        for scan in self.ranges.pop(prefix, {}).values():
+            self._drop(scan)
+
+    def forget_storage(self, prefix: bytes) -> None:
+        """Forget all ranges with a prefix: a table's, or one index's."""
+        self.postings.forget_storage(prefix)
+        for found in [each for each in self.ranges if each.startswith(prefix)]:
+            self.forget(found)
+
+    def clear(self) -> None:
+        """Forget everything: somebody needs the memory, or the rows are others."""
+        self.forget_storage(b"")
+
+    def forget_idle(self) -> None:
+        """Forget what nobody has begun to read in the time of ``_IDLE_LOOKS`` calls."""
+        before = self._uses_at_looks[0]
+        if len(self._uses_at_looks) == _IDLE_LOOKS:
+            for prefix, scans in list(self.ranges.items()):
+                if all(scan.last_use <= before for scan in scans.values()):
+                    self.forget(prefix)
+            if self._searches_at_looks[0] == self.postings.use_count:
+                self.postings.forget_storage(b"")
+        self._uses_at_looks.append(self._uses)
+        self._searches_at_looks.append(self.postings.use_count)
+
+    def idle_first(self, release: Callable[[], None]) -> Callable[[], None]:
+        """Return what gives back memory that nobody uses, rows that nobody reads among it."""
+
+        def release_all() -> None:
+            self.forget_idle()
+            release()
+
+        return release_all
+
+    def make_room(self, size: int, used_after: int) -> bool:
+        """Tell whether so many bytes fit, when what was not used after ``used_after`` has gone."""
+        while self.byte_count + size > self._bytes_max:
+            scans = [scan for each in self.ranges.values() for scan in each.values()]
+            idle = [scan for scan in scans if scan.byte_count and scan.last_use < used_after]
+            if not idle:
+                return False
+            self._drop(min(idle, key=lambda scan: scan.last_use))
+        return True
+
+    def _drop(self, scan: KeptScan) -> None:
+        self.byte_count -= scan.byte_count
+        scan.byte_count = 0
+        if len(scan.batches) > _BATCHES_FREED:
+            self.run_later(emptying(scan.batches, _BATCHES_FREED))
+        if len(scan.by_pointer) > _ROWS_FREED:
+            self.run_later(emptying(scan.by_pointer, _ROWS_FREED))
+        scan.batches, scan.by_pointer = {}, {}
+        scan.is_growing = False

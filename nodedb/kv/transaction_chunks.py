@@ -1,0 +1,89 @@
+"""Rows of long transactions, kept aside piece by piece until their outcome is in the log.
+
+An entry of the log goes to each peer as one message, and what is behind it waits; so a transaction
+of more than a few megabytes comes in several (``RowsPiece``), each durable and invisible. They lie
+beside the group's small state: a snapshot carries them, and a new leader finds them.
+
+Layout: ``long/<transaction:8>`` -> number of slices; ``slice/<transaction:8><number:4>`` -> slice.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from nodedb.kv.log_commands import decode_slice, encode_slice
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from nodedb.kv.log_commands import RowsPiece, Write
+    from nodedb.storage.engine import Space
+
+_COUNT: Final = b"long/"
+_SLICE: Final = b"slice/"
+_NO_ROWS: Final = encode_slice([])
+
+
+def _count_key(transaction_id: int) -> bytes:
+    return _COUNT + transaction_id.to_bytes(8, "big")
+
+
+def _slice_key(transaction_id: int, number: int) -> bytes:
+    return _SLICE + transaction_id.to_bytes(8, "big") + number.to_bytes(4, "big")
+
+
+class RowPieces:
+    """One group's; ``counts`` has the number of slices of each transaction."""
+
+    def __init__(self, meta: Space) -> None:
+        self._meta = meta
+        self.counts: dict[int, int] = {}
+
+    def load(self) -> None:
+        """Read again which transactions there are."""
+        found = self._meta.scan(_COUNT, _COUNT + b"\xff" * 9, 1 << 20)
+        self.counts = {
+            int.from_bytes(key[len(_COUNT) :], "big"): int.from_bytes(value, "big")
+            for key, value in found
+        }
+
+    def keep(self, piece: RowsPiece) -> None:
+        """Apply an entry; the second time changes nothing."""
+        for number, rows in enumerate(piece.slices, piece.first):
+            self._meta.put(_slice_key(piece.transaction_id, number), rows)
+        count = piece.first + len(piece.slices)
+        self.counts[piece.transaction_id] = count
+        self._meta.put(_count_key(piece.transaction_id), count.to_bytes(4, "big"))
+
+    def are_whole(self, transaction_id: int) -> bool:
+        """Tell whether none of a transaction's pieces was dropped: the first goes with any."""
+        return self._meta.get(_slice_key(transaction_id, 0)) is not None
+
+    def slices(self, transaction_id: int) -> Iterator[list[Write]]:
+        """Read a transaction's rows, in the order in which they came."""
+        for number in range(self.counts[transaction_id]):
+            yield self.slice_at(transaction_id, number)
+
+    def slice_at(self, transaction_id: int, number: int) -> list[Write]:
+        """Read one slice of them; behind the last there is an empty one."""
+        if number == self.counts[transaction_id]:
+            return []
+        rows = self._meta.get(_slice_key(transaction_id, number))
+        assert rows is not None, (transaction_id, number)
+        return decode_slice(rows)
+
+    def take(self, transaction_id: int, applied_count: int = 0) -> Iterator[list[Write]]:
+        """Read the slices to apply them; so many need not be, and come without rows.
+
+        A slice is emptied once the next is asked for, or freeing them all would stop the loop. The
+        engine commits that with the slice's versions, so after a crash just the rest is applied.
+        """
+        for number in range(self.counts[transaction_id]):
+            yield [] if number < applied_count else self.slice_at(transaction_id, number)
+            self._meta.put(_slice_key(transaction_id, number), _NO_ROWS)
+
+    def forget(self, transaction_id: int) -> None:
+        """Drop a transaction's rows, if there are any: they are in effect, or never will be."""
+        for number in range(self.counts.pop(transaction_id, 0)):
+            self._meta.delete(_slice_key(transaction_id, number))
+        self._meta.delete(_count_key(transaction_id))

@@ -1,5 +1,0 @@
-"""The node's metrics in Prometheus' form: a registry, and one collector per subsystem."""
-
-from nodedb.metrics.registry import Collect, MetricsRegistry
-
-__all__ = ["Collect", "MetricsRegistry"]

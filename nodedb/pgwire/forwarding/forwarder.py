@@ -1,0 +1,683 @@
+"""The gateway's side: batches that this node may not serve go to the leader's executor.
+
+A ``Forwarder`` is one connection's gate. At the beginning of each batch it decides::
+
+    this node may serve rows        -> the connection runs the batch
+    touches no rows (``batch``)     -> the connection runs it, whoever leads
+    stale read allowed              -> the connection runs it, on this replica's state
+    a block is open at the executor -> it goes there, wherever the leader is by now
+    otherwise                       -> it goes to the leader, within the budget of ``gateway.retry``
+
+What comes back is written to the client as it stands. The session's state is here between batches;
+see ``nodedb.session.state``.
+
+When the leader is lost: what was surely not executed goes to the next leader, and so does what only
+reads, as long as the client has got none of the answer. A batch that commits by itself goes there
+too: its commit has recorded it, and the next leader answers from that or executes it. Of any other
+batch nobody knows whether it was committed: 40003. A block is lost with its leader: 40001, unless
+its COMMIT was on the way. A session that is pinned to its executor ends with it (57P01).
+
+In a cluster with lives there is nobody to go to: a batch waits here for its process's lease.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from functools import partial
+from typing import TYPE_CHECKING, Final, Literal
+
+from cluster.follower_read import Strong
+from nodedb.pgwire import message as m
+from nodedb.pgwire.errors import ConnectionLost, FatalError
+from nodedb.pgwire.forwarding import local_reads
+from nodedb.pgwire.forwarding.batch import ClientBatch, only_prepares, place_batch, statements_in
+from nodedb.pgwire.forwarding.link import SILENCE_SECONDS_MAX, ExecutorLink
+from nodedb.pgwire.forwarding.local_batch import LocalBatch
+from nodedb.pgwire.forwarding.lost_batches import (
+    is_settled_here,
+    keep_parsed_of,
+    outcome_unknown,
+    pinned_lost,
+)
+from nodedb.pgwire.forwarding.relaying import give_way, send_more, take_messages
+from nodedb.runtime.errors import LeaderChanged
+from nodedb.runtime.waiter import Waiter
+from nodedb.session.context.api import Notification
+from nodedb.session.peers import message as f
+from nodedb.session.peers.retry import HERE, PAUSE_SECONDS_MAX, NotServed, budget_seconds
+from nodedb.session.plans.placement import Placement
+from nodedb.session.state import block_state, pinned_by
+from nodedb.txn.leadership import WithReplica
+from sql.errors import CannotConnectNow, QueryCanceled
+
+if TYPE_CHECKING:
+    from cluster.follower_read import Choice
+    from nodedb.pgwire.gate import Gated
+    from nodedb.runtime.schedule import Timer
+    from nodedb.session.context.forwarding import Forwarding
+    from nodedb.session.session import Session
+    from nodedb.txn.leadership import Leadership
+
+COLLECT_BYTES_MAX: Final = 64 * 1024
+"""A batch that has not ended by then is sent on without knowing what it is."""
+GRACE_SECONDS: Final = 0.05
+"""If this node itself stood still, an answer may be waiting to be heard."""
+_FOR_THE_CONNECTION: Final = (m.Sync, m.Terminate, m.PasswordMessage)
+"""What is no part of a batch where it comes first."""
+_VAIN_TAGS: Final = frozenset((b"H", b"d", b"c", b"f"))
+"""What means nothing between batches: Flush, and the rest of a COPY that has failed."""
+_STATES: Final[dict[str, Literal["idle", "open", "failed"]]] = {
+    "I": "idle",
+    "T": "open",
+    "E": "failed",
+}
+
+
+class Forwarder:
+    """See the module. Implements ``nodedb.pgwire.gate.Gate``."""
+
+    def __init__(self, connection: Gated, session: Session, forwarding: Forwarding) -> None:
+        self._connection = connection
+        self._front = session
+        self._session = session.context
+        self._forwarding = forwarding
+        self._transactions = self._session.node.transactions
+        self._link: ExecutorLink | None = None
+        self._batch: ClientBatch | None = None
+        self._event: Waiter[None] | None = None
+        self._pinned = ""
+        """Why the session cannot leave its executor."""
+        self._is_block_lost = False
+        """The client believes to be in a block whose leader is no more."""
+        self._is_at_home = True
+        """Its locks, channels and temporary tables, if any, are at this node."""
+        self._is_closed = False
+        self._stale = local_reads.StaleBatches(self._session)
+        self._has_seen_newest = False
+        """Statements have run here while this node led."""
+        self._silent_address: str | None = None
+        """A leader that did not answer when it was last asked."""
+        self._listen_timer: Timer | None = None
+        self._local = LocalBatch(connection, session, forwarding.schedule)
+        self._unsubscribe = forwarding.watch.subscribe(self._on_leadership)
+
+    # Gate
+
+    @property
+    def is_home(self) -> bool:
+        """Tell whether the next batch may well be run here, so that trying is worth while.
+
+        Not after a batch that was to read in the past: ``admit`` has to take that back.
+        """
+        if self._forwarding.is_closing or self._prefers_replicas():
+            return False
+        is_placed = self._session.block.is_placed
+        return self._link is None and not self._is_block_lost and not is_placed
+
+    async def admit(self) -> None:
+        """Answer the batches that come next as long as they are for another node."""
+        connection, session = self._connection, self._session
+        decoder = connection.decoder
+        self._local.end()
+        session.block.enter_present()
+        while not decoder.is_empty():
+            if decoder.next_tag in _VAIN_TAGS:
+                # By the tag alone: there may be gigabytes of them, and no batch's end in sight.
+                if decoder.take_raw() is None:
+                    await connection.wait_input()
+                continue
+            if self._forwarding.is_closing and not session.block.is_touched:
+                await self._forwarding.wait_while_closing(session.interrupts)
+            if self._may_run_here():
+                break
+            self._note_seen()
+            if self._is_at_home and not self._transactions.has_lives:
+                self._leave_home()
+            batch = await self._collect()
+            if batch is None:
+                break
+            await self._forward(batch)
+        self._local.begin()
+
+    async def recover(self, error: Exception) -> bool:
+        """Have the batch run elsewhere if nothing of it has left or lasts."""
+        return await self._local.take_back(error)
+
+    def ends_at_flush(self) -> bool:
+        """Tell whether the batch that runs here has only prepared statements up to now.
+
+        Drivers ask for the answer to that before they execute, and what they execute is to be a
+        batch of its own: one that nothing was answered to can be repeated when a leader is lost.
+        """
+        raw = self._connection.decoder.since_mark()
+        return raw is not None and only_prepares(raw)
+
+    def wake(self) -> None:
+        """Look again at what has come."""
+        event, self._event = self._event, None
+        if event is not None:
+            event.set_result(None)
+
+    def let_go(self) -> None:
+        """Let go of the executor: the client is gone, or the session over."""
+        self._is_closed = True
+        self._unsubscribe()
+        if self._listen_timer is not None:
+            self._listen_timer.cancel()
+        self._drop_link()
+
+    # Where a batch runs
+
+    def _may_run_here(self) -> bool:
+        session = self._session
+        if session.block.executor_state != "idle" or self._is_block_lost:
+            return False
+        if session.leadership.has_lease and not self._prefers_replicas():
+            self._come_home()
+            self._has_seen_newest = True
+            return True
+        block = session.block
+        if block.state == "failed" or block.is_touched:
+            return True  # It is of this node; if it has lost the group, its statement says so.
+        if self._transactions.has_lives:
+            return False
+        # For a moment nobody may, or the groups sleep: statements that need rows see to it.
+        leadership = session.leadership
+        if self._is_at_home and leadership.leader_term and leadership.leader_address is None:
+            self._has_seen_newest = True
+            return True
+        return False
+
+    def _prefers_replicas(self) -> bool:
+        """Tell whether a session that may be served here would rather not ask the leaders."""
+        return (
+            self._transactions.has_lives and type(self._session.settings.read_level) is not Strong
+        )
+
+    def _come_home(self) -> None:
+        """Run the session's statements here from now on."""
+        if self._is_at_home:
+            return
+        if self._pinned:
+            raise pinned_lost(self._pinned)
+        self._drop_link()
+        self._is_at_home = True
+        self._session.node.notifications.attach(self._session)
+
+    def _note_seen(self) -> None:
+        session = self._session
+        if self._has_seen_newest:
+            # While this node led. A closed timestamp may be below what it had applied then.
+            here = session.node.transactions.shown_timestamp()
+            session.seen_timestamp = max(session.seen_timestamp, here)
+            self._has_seen_newest = False
+
+    def _leave_home(self) -> None:
+        """Run the session's statements elsewhere from now on."""
+        session = self._session
+        self._note_seen()
+        self._pinned = pinned_by(session)
+        if self._pinned:
+            raise pinned_lost(self._pinned)
+        self._is_at_home = False
+        session.node.notifications.detach(session)
+        self._forget_interrupt()
+
+    def _forget_interrupt(self) -> None:
+        """Spare a block that had nothing to lose the end of its leader's term, or of a life."""
+        if isinstance(self._session.interrupts.pending, LeaderChanged):
+            self._session.interrupts.clear()
+
+    async def _collect(self) -> ClientBatch | None:
+        """Return the batch that comes next, None if it is for this connection."""
+        connection, session = self._connection, self._session
+        decoder = connection.decoder
+        if session.block.executor_state != "idle" or self._is_block_lost:
+            return ClientBatch("", Placement.EFFECTS, None)
+        while True:
+            messages, is_whole = decoder.peek()
+            if is_whole or await connection.has_much_of_batch(COLLECT_BYTES_MAX):
+                break
+            if messages and isinstance(messages[0], _FOR_THE_CONNECTION):
+                break
+            try:
+                await connection.wait_input()
+            except ConnectionLost:
+                if connection.is_lost or not messages:
+                    raise
+                break  # No more comes, but what is there is still answered.
+            if self._may_run_here():
+                return None
+        if not messages:
+            # Malformed, which is found when it is taken; or too long to be known.
+            return None if is_whole else ClientBatch("", Placement.EFFECTS, None)
+        if isinstance(messages[0], _FOR_THE_CONNECTION):
+            return None
+        batch = place_batch(self._front, messages, is_whole=is_whole)
+        if batch.placement is Placement.HERE:
+            return None
+        if await self._stale.enter(batch, self._choose) or await self._enters_newest(batch):
+            return None
+        if isinstance(messages[-1], m.Sync) or isinstance(messages[0], m.Query):
+            batch.add_whole(decoder.take_peeked(), messages)
+        return batch
+
+    async def _enters_newest(self, batch: ClientBatch) -> bool:
+        """Have a single statement run here as of now, if this node soon can."""
+        if self._transactions.has_lives:
+            if not self._session.leadership.may_serve:
+                return False
+            self._come_home()
+            self._has_seen_newest = True
+            return True
+        local = self._local
+        was_refused, local.was_refused = local.was_refused, False
+        if self._pinned or was_refused:
+            return False
+        local.has_entered = await local_reads.enter_newest(self._session, batch)
+        return self._may_run_here() or local.has_entered
+
+    def _choose(self, batch: ClientBatch) -> Choice | None:
+        leader_address = self._session.leadership.leader_address
+        has_leader = leader_address not in (None, self._silent_address)
+        if (lives := self._session.node.lives) is not None and lives.is_on:
+            has_leader = lives.knows_leader
+        return local_reads.choose_as_of(self._session, batch, has_leader=has_leader)
+
+    # Forwarding a batch
+
+    async def _forward(self, batch: ClientBatch) -> None:
+        """Have another node answer a batch; on return it is answered, or unread for this one."""
+        session = self._session
+        batch.started_at = self._forwarding.clock.monotonic()
+        if not batch.is_closed:
+            take_messages(self._connection, batch)
+        self._front.request.begin_elsewhere(batch.text or batch.query_text())
+        try:
+            if session.block.executor_state != "idle" or self._is_block_lost:
+                await self._go_on(batch)
+                return
+            await self._forwarding.retry.until_served(
+                partial(self._attempt, batch),
+                leadership=self._servers_of(batch),
+                budget_seconds=budget_seconds(session.settings.statement_timeout_ms),
+                interrupts=session.interrupts,
+            )
+        except CannotConnectNow as error:
+            if batch.is_repeated:
+                raise outcome_unknown(self._link) from error
+            raise
+        finally:
+            self._front.request.end_elsewhere()
+            self._connection.resume_input()
+            if self._link is not None and not self._is_closed:
+                self.on_link(self._link)
+
+    def _servers_of(self, batch: ClientBatch) -> Leadership:
+        """Return who may answer a batch: this node too, once its replicas can."""
+        leadership = self._session.leadership
+        if not batch.may_be_stale:
+            return leadership
+        return WithReplica(leadership, lambda: self._can_read_here(batch))
+
+    def _can_read_here(self, batch: ClientBatch) -> bool:
+        choice = self._choose(batch)
+        return choice is not None and not choice.refusal
+
+    async def _attempt(self, batch: ClientBatch, target: str, left_seconds: float) -> None:
+        """Have one node answer the batch. Raises NotServed when surely nothing has happened."""
+        if target == HERE:
+            if not batch.is_repeated or not await is_settled_here(
+                self._connection, self._front, batch, self._link
+            ):
+                self._connection.begin_again(b"".join(batch.kept))
+            return
+        self._silent_address = target
+        link = self._link_to(target)
+        await self._ask(link, left_seconds)
+        self._silent_address = None
+        await self._exchange(link, batch)
+
+    async def _go_on(self, batch: ClientBatch) -> None:
+        """Have the executor that has the session's open block answer the batch."""
+        link = self._link
+        try:
+            if link is None:
+                raise NotServed("it is lost")
+            await self._ask(link, SILENCE_SECONDS_MAX)
+        except NotServed:
+            self._lose_block(batch, was_sent=False)
+        else:
+            await self._exchange(link, batch)
+
+    def _link_to(self, address: str) -> ExecutorLink:
+        """Return the stream to an executor, a new one where there is none."""
+        link = self._link
+        if link is not None and link.address == address and not link.is_over:
+            return link
+        if self._pinned:
+            raise pinned_lost(self._pinned)
+        self._drop_link()
+        buffers = self._connection.settings.buffers
+        self._link = link = ExecutorLink(self, self._forwarding, self._session, address, buffers)
+        link.start()
+        return link
+
+    async def _ask(self, link: ExecutorLink, left_seconds: float) -> None:
+        """Make sure that the executor is there. Raises NotServed."""
+        if link.is_trusted and not link.is_over:
+            return
+        clock = self._forwarding.clock
+        deadline = clock.monotonic() + min(left_seconds, SILENCE_SECONDS_MAX)
+        pong_count = link.pong_count
+        link.ping()
+        while link.pong_count == pong_count:
+            if link.is_finished:
+                self._last_words(link)
+            left = deadline - clock.monotonic()
+            if left <= 0 and not link.broken_by:
+                await self._wait(GRACE_SECONDS)
+                if link.pong_count != pong_count:
+                    break
+            reason = link.broken_by or ("" if left > 0 else "it does not answer")
+            if self._session.leadership.leader_address not in (None, link.address):
+                reason = reason or "another node leads by now"
+            if reason:
+                self._drop_link()
+                if self._pinned:
+                    raise pinned_lost(self._pinned)
+                raise NotServed(f"the leader at {link.address} cannot be reached: {reason}")
+            await self._wait(left)
+
+    async def _exchange(self, link: ExecutorLink, batch: ClientBatch) -> None:
+        """Send the batch, and pass on what comes back until it is answered."""
+        session = self._session
+        self._batch = batch
+        if batch.is_request and batch.request is None:
+            batch.request = self._forwarding.new_request(
+                session.node.transactions.group.last_timestamp
+            )
+        link.batch_number += 1
+        begin = f.BatchBegin(
+            link.batch_number,
+            link.sync.export_changes(),
+            block_state(session) if session.block.executor_state == "idle" else None,
+            int((self._forwarding.clock.monotonic() - batch.started_at) * 1000),
+            batch.request,
+            "" if session.trace is None else session.trace.context,
+        )
+        link.begin_watch()
+        try:
+            link.send(f.BATCH, begin, b"".join(batch.kept))
+            batch.is_streaming = True
+            while not await self._relay(link, batch):
+                if link.is_over:
+                    await self._wait_for_question(batch)
+                    self._lost(link, batch)
+                    return
+                if not send_more(self._connection, link, batch):
+                    await self._wait()
+        finally:
+            link.end_watch()
+            self._batch = None
+
+    async def _relay(self, link: ExecutorLink, batch: ClientBatch) -> bool:
+        """Pass on what has come; True when the batch is answered. NotServed: refused."""
+        connection = self._connection
+        while link.inbox:
+            kind, header, data = link.inbox.popleft()
+            if isinstance(header, f.RefusalHeader):
+                self._drop_link()
+                if header.is_unknown:
+                    raise outcome_unknown(link)
+                if not batch.is_kept:
+                    raise LeaderChanged
+                batch.is_copying = False
+                if header.is_open:
+                    batch.repeat()
+                raise NotServed(header.reason)
+            if isinstance(header, f.Notifications):
+                self._take_notifications(header)
+                continue
+            batch.has_relayed = batch.has_relayed or bool(data)
+            connection.out += data
+            if isinstance(header, f.BatchEnd):
+                self._take_end(link, batch, header)
+                if header.number == link.batch_number:
+                    await self._end(header)
+                    return True
+                connection.append_ready(self._front.transaction_status)
+            if kind == f.COPY_IN:
+                batch.is_copying = True
+            elif kind == f.SKIP:
+                batch.skip_to_sync()
+            elif kind == f.TURN:
+                batch.note_turn()
+            if len(connection.out) >= connection.settings.output_bytes_flush:
+                await give_way(connection, link)
+        if connection.out:
+            await give_way(connection, link)
+        return False
+
+    async def _wait(self, seconds: float | None = None) -> None:
+        """Wait for anything; a cancel request is passed on to the executor that runs the batch."""
+        event = self._event = Waiter()
+        timer = None
+        if seconds is not None:
+            timer = self._forwarding.schedule.later(seconds, self.wake)
+        try:
+            await self._session.interrupts.wait(event)
+        except QueryCanceled as error:
+            if self._batch is None or self._link is None:
+                raise
+            self._link.send(f.CANCEL, f.Cancel(error.message))
+        except LeaderChanged:
+            pass  # Meant for what the session had open here, which is nothing.
+        finally:
+            self._event = None
+            if timer is not None:
+                timer.cancel()
+
+    def _take_end(self, link: ExecutorLink, batch: ClientBatch | None, end: f.BatchEnd) -> None:
+        """Take over what the batch has changed."""
+        session = self._session
+        session.block.executor_state = _STATES[end.status]
+        if session.block.executor_state == "idle" and session.block.state != "idle":
+            session.block.abandon()
+        if end.state is not None:
+            link.sync.take(end.state, {} if batch is None else batch.parsed)
+        self._pinned = end.pinned
+        session.seen_timestamp = max(session.seen_timestamp, end.timestamp)
+        self._forwarding.note_timestamp(end.timestamp)
+        if batch is not None and batch.is_repeated:
+            keep_parsed_of(self._session, batch)
+
+    async def _end(self, end: f.BatchEnd) -> None:
+        """Give the client the turn, once this node has the catalog that the batch has made."""
+        session = self._session
+        self._forwarding.batch_count += 1
+        if end.catalog_index:
+            # It is committed: there is nothing to cancel any more.
+            with contextlib.suppress(QueryCanceled, LeaderChanged):
+                await self._forwarding.wait_for_catalog(end.catalog_index, session.interrupts)
+        self._connection.end_batch(self._front, self._front.transaction_status)
+
+    # The loss of an executor
+
+    async def _wait_for_question(self, batch: ClientBatch) -> None:
+        """Keep the bad news while the client has the turn: drivers take an error for an answer."""
+        connection = self._connection
+        while batch.is_clients_turn and connection.decoder.is_empty() and not connection.is_eof:
+            connection.resume_input(is_needed=True)
+            await self._wait()
+
+    def _lost(self, link: ExecutorLink, batch: ClientBatch) -> None:
+        """Decide what becomes of a batch whose executor is lost. Raises, or leaves it unread."""
+        session = self._session
+        if link.is_finished:
+            # Its last words have been passed on: the session is over.
+            raise ConnectionLost("the session has ended")
+        self._drop_link()
+        if self._pinned:
+            raise pinned_lost(self._pinned)
+        if batch.has_relayed:
+            # The client may have been told that its statements are prepared: drivers ask for that
+            # by a Flush, amid the batch.
+            keep_parsed_of(self._session, batch)
+        if session.block.executor_state != "idle" or session.block.state != "idle":
+            self._lose_block(batch, was_sent=True)
+            return
+        if batch.may_repeat:
+            batch.repeat()
+            raise NotServed(f"the leader at {link.address} was lost: {link.broken_by}")
+        if batch.statements is None:
+            batch.statements = statements_in(self._front, batch)
+        if batch.placement < Placement.EFFECTS or batch.statements == []:
+            raise LeaderChanged  # Some of the answer has left.
+        if batch.begins_block:
+            session.block.begin(session.now())
+            raise LeaderChanged
+        raise outcome_unknown(link)
+
+    def _lose_block(self, batch: ClientBatch, *, was_sent: bool) -> None:
+        """Answer a batch in a block that is lost with its leader. Raises, or leaves it unread."""
+        session = self._session
+        if self._pinned:
+            raise pinned_lost(self._pinned)
+        was_failed = session.block.executor_state == "failed"
+        session.block.executor_state = "idle"
+        self._is_block_lost = False
+        link = self._link
+        self._drop_link()
+        if batch.statements is None:
+            batch.statements = statements_in(self._front, batch)
+        if (was_failed or batch.only_rolls_back) and batch.is_kept and not batch.has_relayed:
+            # Here it comes to the same.
+            if session.block.state != "failed":
+                session.block.begin_failed(session.now())
+            self._connection.begin_again(b"".join(batch.kept))
+            return
+        if batch.may_commit:
+            session.block.abandon()
+            raise outcome_unknown(link) if was_sent and not was_failed else LeaderChanged()
+        session.block.begin(session.now())
+        raise LeaderChanged
+
+    def _last_words(self, link: ExecutorLink) -> None:
+        """Pass on why the executor has ended the session, and end it."""
+        while link.inbox:
+            self._connection.out += link.inbox.popleft().data
+        raise ConnectionLost("the session has ended")
+
+    def _drop_link(self) -> None:
+        link, self._link = self._link, None
+        if link is not None:
+            link.close()
+
+    # Between batches
+
+    def on_link(self, link: ExecutorLink) -> None:
+        """Look at what came from an executor, or at its end."""
+        if self._batch is not None or self._event is not None:
+            self.wake()
+            return
+        if link is not self._link:
+            return
+        while link.inbox:
+            _, header, data = link.inbox.popleft()
+            if isinstance(header, f.Notifications):
+                self._take_notifications(header)
+            elif data or isinstance(header, f.BatchEnd):
+                self._connection.out += data
+                if isinstance(header, f.BatchEnd):
+                    self._take_end(link, None, header)
+                    self._connection.append_ready(self._front.transaction_status)
+                self._connection.flush_if_idle()
+        if link.is_over:
+            self._lost_while_idle(link)
+
+    def _take_notifications(self, header: f.Notifications) -> None:
+        session = self._session
+        session.notifications += [Notification(*each) for each in header.notifications]
+        self._front.on_notified = self._notified
+        session.notify_front_end()
+
+    def _notified(self) -> None:
+        """Note that the client is getting its notifications."""
+        # Later, for the next ones must not overtake them.
+        self._forwarding.schedule.soon(self._ask_for_notifications)
+
+    def _ask_for_notifications(self) -> None:
+        """Tell the executor that the client has got its notifications: there may be more."""
+        if self._link is not None:
+            self._link.send(f.TAKEN, None)
+
+    def _lost_while_idle(self, link: ExecutorLink) -> None:
+        session = self._session
+        self._link = None
+        link.close()
+        if link.is_finished:
+            self._connection.terminate(ConnectionLost("the session has ended"))
+        elif self._pinned:
+            self._connection.terminate(pinned_lost(self._pinned))
+        elif session.block.executor_state == "failed":
+            session.block.executor_state = "idle"
+            session.block.begin_failed(session.now())
+        elif session.block.executor_state == "open":
+            self._is_block_lost = True
+        else:
+            self._listen_later()
+
+    def _on_leadership(self) -> None:
+        """Follow the leader while the client is idle; a batch finds its way by itself."""
+        session = self._session
+        if self._is_closed:
+            return
+        if self._forwarding.is_closing:
+            self._connection.may_answer_directly = False
+        if session.is_running:
+            self.wake()
+            self._listen_later()
+            return
+        if (
+            session.block.executor_state != "idle"
+            or self._is_block_lost
+            or session.block.is_touched
+        ):
+            return
+        leadership = session.leadership
+        try:
+            if self._transactions.has_lives or leadership.may_serve:
+                self._come_home()
+                self._forget_interrupt()
+                return
+            if self._is_at_home and not leadership.leader_term:
+                self._leave_home()
+            address, link = leadership.leader_address, self._link
+            if address is not None and link is not None and link.address != address:
+                if self._pinned:
+                    raise pinned_lost(self._pinned)
+                self._drop_link()
+        except FatalError as error:
+            self._connection.terminate(error)
+            return
+        self._listen_elsewhere()
+
+    def _listen_elsewhere(self) -> None:
+        """Have an executor at the leader for the channels listened to."""
+        session, leadership = self._session, self._session.leadership
+        if self._is_closed or self._is_at_home or not session.channels or self._link is not None:
+            return
+        if leadership.leader_address is not None and not leadership.may_serve:
+            self._link_to(leadership.leader_address)
+
+    def _listen_later(self) -> None:
+        """Look again soon whether somebody has to listen."""
+        if self._listen_timer is None and self._session.channels and not self._is_closed:
+            self._listen_timer = self._forwarding.schedule.later(
+                PAUSE_SECONDS_MAX, self._on_listen_timer
+            )
+
+    def _on_listen_timer(self) -> None:
+        self._listen_timer = None
+        self._on_leadership()

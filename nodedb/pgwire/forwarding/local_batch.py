@@ -1,0 +1,103 @@
+"""The batch that a gateway runs itself, which another node may have to run after all.
+
+This node may lose the lead while the batch runs, or find that a replica does not do. As long as the
+client has got none of the answer, and nothing of the batch lasts, all of it is taken back and begun
+again, wherever it then belongs.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from nodedb.pgwire.codec import FrontendDecoder
+from nodedb.pgwire.forwarding.batch import ClientBatch, statements_in
+from nodedb.runtime.errors import SurelyNotCommitted
+from nodedb.runtime.waiter import Waiter
+from nodedb.session.plans.placement import Placement
+from sql.ast.utility import PrepareStatement
+from sql.errors import CannotConnectNow, ObjectNotInPrerequisiteState, SnapshotTooOld
+
+if TYPE_CHECKING:
+    from nodedb.pgwire.gate import Gated
+    from nodedb.runtime.schedule import Schedule
+    from nodedb.session.session import Session
+
+_LEADER_KNOWS_BETTER: Final = CannotConnectNow, ObjectNotInPrerequisiteState, SnapshotTooOld
+"""What may stop a statement here only: a group out of reach, a table changed meanwhile."""
+
+
+class LocalBatch:
+    """What has to be known of it to take it back."""
+
+    def __init__(self, connection: Gated, session: Session, schedule: Schedule) -> None:
+        self._connection = connection
+        self._session = session
+        self._schedule = schedule
+        self._is_running = False
+        self._was_idle = True
+        self._lasting_count = 0
+        self.has_entered = False
+        """It runs here though another node coordinates."""
+        self.was_refused = False
+        """It was to run so, and could not: it is for the coordinator."""
+
+    def begin(self) -> None:
+        """Note that this node runs the messages that come next."""
+        block = self._session.context.block
+        self._connection.start_batch()
+        self._connection.decoder.mark()
+        self._was_idle = block.state == "idle"
+        self._lasting_count = block.lasting_count
+        self._is_running = True
+
+    def end(self) -> None:
+        """Note that it has been answered."""
+        self._is_running = self.has_entered = False
+
+    async def take_back(self, error: Exception) -> bool:
+        """Have the batch run elsewhere if nothing of it has left or lasts."""
+        session, connection = self._session.context, self._connection
+        block = session.block
+        is_surely_not = isinstance(error, SurelyNotCommitted) or (
+            self.has_entered and isinstance(error, _LEADER_KNOWS_BETTER)
+        )
+        if (
+            not is_surely_not
+            or not self._is_running
+            or not self._was_idle
+            or not block.may_repeat
+            or block.lasting_count != self._lasting_count
+        ):
+            return False
+        raw = connection.decoder.since_mark()
+        names = None if raw is None else _parsed_names(self._session, raw)
+        # Only then: a client that has got part of the answer knows the statements it has prepared.
+        if raw is None or names is None or not connection.take_back_batch():
+            return False
+        self.was_refused = self.has_entered
+        for name in names:
+            session.prepared.pop(name, None)
+        session.forget_program_notices()
+        await self._session.on_error(error)
+        # A turn of the loop: who leads now is learned between them, and nobody else is kept out.
+        turn: Waiter[None] = Waiter()
+        self._schedule.later(0.0, lambda: _wake(turn))
+        await turn
+        connection.begin_again(raw)
+        return True
+
+
+def _parsed_names(session: Session, raw: bytes) -> list[str] | None:
+    """Return the statements that Parse messages of a batch name; None if it has a PREPARE."""
+    batch = ClientBatch("", Placement.EFFECTS, None)
+    decoder = FrontendDecoder()
+    decoder.feed(raw)
+    while (each := decoder.take_raw()) is not None:
+        batch.add(each)
+    if any(isinstance(each, PrepareStatement) for each in statements_in(session, batch) or ()):
+        return None
+    return list(batch.parsed_names)
+
+
+def _wake(waiter: Waiter[None]) -> None:
+    waiter.set_result(None)

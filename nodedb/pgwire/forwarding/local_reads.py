@@ -1,0 +1,126 @@
+"""Which batches a node that does not lead answers by itself, and as of when."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from cluster.follower_read import ReadRefusal, Strong
+from nodedb.session.execution.as_of import text_of
+from nodedb.session.execution.as_of import wanted as wanted_as_of
+from nodedb.session.plans.placement import Placement
+from sql.ast.query import Select, SetOperation, Values
+from sql.errors import InvalidParameterValue
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from cluster.follower_read import Choice, ReadLevel
+    from nodedb.pgwire.forwarding.batch import ClientBatch
+    from nodedb.session.context.context import SessionContext as Session
+    from nodedb.txn.stale_reads import AsOf
+
+_STRONG: Final = Strong()
+_QUERIES: Final = (Select, SetOperation, Values)
+BEHIND_MAX: Final = 8
+"""After so many reads in a row that went to the leader one waits for this node's replicas."""
+
+
+class StaleBatches:
+    """Those of one session."""
+
+    def __init__(self, session: Session) -> None:
+        self._session = session
+        self._behind_count = 0
+
+    async def enter(
+        self, batch: ClientBatch, choose: Callable[[ClientBatch], Choice | None]
+    ) -> bool:
+        """Have a batch read from this node's replicas, if its session allows it and they may."""
+        session = self._session
+        choice, source = choose(batch), session.node.stale_reads.source
+        is_behind = choice is not None and choice.refusal is ReadRefusal.BEHIND_SESSION
+        self._behind_count = self._behind_count + 1 if is_behind else 0
+        # Each answer of the leader puts it ahead again, for as long as others write. Where waiting
+        # does not help it is tried ever more rarely.
+        if (
+            self._behind_count >= BEHIND_MAX
+            and self._behind_count.bit_count() == 1
+            and source is not None
+        ):
+            await source.catch_up(session.seen_timestamp)
+            choice = choose(batch)
+        if choice is None:
+            return False
+        session.node.stale_reads.note(choice)
+        if choice.refusal:
+            batch.may_be_stale = True
+            return False
+        session.seen_timestamp = max(session.seen_timestamp, choice.timestamp)
+        session.block.read_at(choice.timestamp)
+        return True
+
+
+def choose_as_of(session: Session, batch: ClientBatch, *, has_leader: bool) -> Choice | None:
+    """Look for a timestamp at which this node may answer; None: the past will not do.
+
+    One query, or a block of them that cannot write: its beginning decides for all.
+    """
+    statements = batch.statements
+    if batch.placement is not Placement.ROWS or statements is None or len(statements) != 1:
+        return None
+    try:
+        wanted: ReadLevel | AsOf | None = wanted_as_of(session, statements[0])
+    except InvalidParameterValue:
+        return None  # The leader says so.
+    if wanted is None:
+        wanted = session.settings.read_level
+        if session.block.state != "idle" and not session.settings.is_read_only:
+            return None
+    if wanted == _STRONG:
+        return None
+    if session.block.was_gateway:
+        # Its commit is above the timestamp that it was let in with.
+        shown = session.node.transactions.shown_timestamp()
+        session.seen_timestamp = max(session.seen_timestamp, shown)
+        session.block.was_gateway = False
+    return session.node.stale_reads.choose(
+        wanted,
+        relations=batch.relations,
+        seen=session.seen_timestamp,
+        leadership=session.leadership,
+        has_leader=has_leader,
+    )
+
+
+async def enter_newest(session: Session, batch: ClientBatch) -> bool:
+    """Have a query see the newest rows at this node, or a statement write; False: ask the leader.
+
+    The session is at home or has nothing that lasts at another node.
+    """
+    if batch.may_be_gateway:
+        timestamp = await session.node.stale_reads.reach_newest(
+            batch.relations, session.leadership, to_write=True
+        )
+        if timestamp and not session.leadership.has_lease:
+            session.block.write_at_gateway(timestamp)
+    else:
+        timestamp = await _reach_newest(session, batch)
+        if timestamp and not session.leadership.has_lease:
+            session.block.read_at(timestamp)
+    session.seen_timestamp = max(session.seen_timestamp, timestamp)
+    return timestamp > 0
+
+
+async def _reach_newest(session: Session, batch: ClientBatch) -> int:
+    statements = batch.statements
+    if (
+        batch.placement is not Placement.ROWS
+        or statements is None
+        or len(statements) != 1
+        or session.block.state != "idle"
+        or session.settings.read_level != _STRONG
+        or not isinstance(statements[0], _QUERIES)
+        or text_of(session, statements[0])
+    ):
+        return 0
+    return await session.node.stale_reads.reach_newest(batch.relations, session.leadership)

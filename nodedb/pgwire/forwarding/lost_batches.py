@@ -1,0 +1,76 @@
+"""Batches whose leader was lost: what their clients are told, or get from a commit's record."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from nodedb.kv.keys import REQUEST_STORAGE_ID, index_prefix, prefix_range
+from nodedb.pgwire.errors import FatalError
+from nodedb.runtime.errors import LeaderChanged
+from nodedb.session.peers import message as f
+from nodedb.session.peers.retry import NotServed
+from nodedb.session.state import keep_parsed
+from sql.errors import AdminShutdown, StatementCompletionUnknown
+
+if TYPE_CHECKING:
+    from nodedb.pgwire.forwarding.batch import ClientBatch
+    from nodedb.pgwire.forwarding.link import ExecutorLink
+    from nodedb.pgwire.gate import Gated
+    from nodedb.session.context.context import SessionContext
+    from nodedb.session.session import Session
+
+
+async def is_settled_here(
+    connection: Gated, session: Session, batch: ClientBatch, link: ExecutorLink | None
+) -> bool:
+    """Answer a repeated batch at the node that leads by now, this one; False: it may run."""
+    request, context = batch.request, session.context
+    if request is None:
+        return False
+    transactions = context.node.transactions
+    if transactions.has_lives:
+        try:
+            await transactions.settle(*prefix_range(index_prefix(REQUEST_STORAGE_ID, 1)))
+        except LeaderChanged as error:
+            raise NotServed("this process was barred") from error
+    answer = transactions.find_request(request.origin, request.number, request.since)
+    if answer:
+        recorded = f.decode_recorded(answer)
+        if recorded.sequences is not None:
+            context.sequence_values.restore(recorded.sequences)
+        keep_parsed_of(context, batch)
+        connection.out += recorded.data
+        connection.end_batch(session, session.transaction_status)
+        return True
+    if answer is not None:
+        raise outcome_unknown(link)
+    if transactions.is_under_way(request.origin, request.number):
+        raise NotServed("its commit is under way")
+    return False
+
+
+def keep_parsed_of(session: SessionContext, batch: ClientBatch) -> None:
+    """Have the prepared statements of a batch that was answered from a record."""
+    for name, (text, oids) in batch.named.items():
+        if name and name not in session.prepared:
+            keep_parsed(session, name, text, oids)
+
+
+def outcome_unknown(link: ExecutorLink | None) -> StatementCompletionUnknown:
+    """Return the error of a batch that may have been committed, or not (40003)."""
+    why = "" if link is None else f" at {link.address}"
+    return StatementCompletionUnknown(
+        "could not determine whether the transaction was committed",
+        detail=f"The leader{why} was lost before it answered.",
+        hint="Look for its effects before running it again.",
+    )
+
+
+def pinned_lost(reason: str) -> FatalError:
+    """Return the end of a session that cannot leave the executor that it has lost."""
+    error = AdminShutdown(
+        "terminating connection because its leader was lost",
+        detail=f"The session cannot go on at another node, for {reason}.",
+        hint="Connect again.",
+    )
+    return FatalError(error)

@@ -1,0 +1,59 @@
+"""Bytes between a client and the executor of its batch: neither side gets ahead of the other."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from nodedb.pgwire.errors import ConnectionLost
+from nodedb.pgwire.forwarding.batch import ClientBatch, is_terminate
+from nodedb.session.peers import message as f
+
+if TYPE_CHECKING:
+    from nodedb.pgwire.forwarding.link import ExecutorLink
+    from nodedb.pgwire.gate import Gated
+
+SEND_BYTES: Final = 64 * 1024
+"""Messages are put together up to this, for a frame each would be dear."""
+
+
+async def give_way(connection: Gated, link: ExecutorLink) -> None:
+    """Send what there is; while the client does not take it, take nothing more either."""
+    connection.flush()
+    if connection.is_write_paused:
+        link.pause()
+        try:
+            await connection.give_way()
+        finally:
+            link.resume()
+
+
+def send_more(connection: Gated, link: ExecutorLink, batch: ClientBatch) -> bool:
+    """Send what else of the batch has come; False when that is nothing, or must wait."""
+    if not batch.wants_more or not link.may_send:
+        return False
+    parts = take_messages(connection, batch)
+    if parts:
+        link.send(f.DATA, None, b"".join(parts))
+    elif not connection.is_eof:
+        connection.resume_input(is_needed=True)
+    elif not batch.is_ended:
+        batch.is_ended = True
+        link.end_input()
+    return bool(parts)
+
+
+def take_messages(connection: Gated, batch: ClientBatch) -> list[bytes]:
+    """Take messages of the batch as far as they have come."""
+    parts: list[bytes] = []
+    size = 0
+    while batch.wants_more and size < SEND_BYTES:
+        raw = connection.decoder.take_raw()
+        if raw is None:
+            break
+        if is_terminate(raw):
+            raise ConnectionLost("terminated")
+        batch.add(raw)
+        parts.append(raw)
+        size += len(raw)
+    connection.resume_input()
+    return parts

@@ -1,0 +1,1 @@
+"""What every other package builds on: waiters, fibers, clocks, settings and child processes."""

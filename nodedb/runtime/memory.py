@@ -1,0 +1,366 @@
+"""The node's memory: how much it may have, how much it has, and giving back what nobody uses.
+
+What the process may take is the least of its resource limits (``setrlimit(2)``: RLIMIT_AS,
+RLIMIT_DATA), of its control groups' and of the machine's memory. Beyond that the system ends it, or
+some C library does that takes no refusal. So whoever is about to hold much asks first
+(``NodeMemory.ensure``), and a statement is refused with 53200 while the node still has a reserve:
+for commits under way, and for the others.
+
+Asking measures the process, a few microseconds. So transactions and queries ask for a step at a
+time and count in between; the first step, ``free_bytes``, is theirs without asking, unless the last
+look (``PERIOD_SECONDS``) found half of the reserve gone. So whoever has filled the node is refused
+before the small statements of others are.
+
+Memory that statements have used goes back to the operating system (``MemoryReturn``). Connections
+that were lost amid an answer leave cycles of objects, which Python's collector finds when many new
+ones have been made: on an idle node never. The C library keeps freed blocks of up to 32 MiB for the
+next who asks (``mallopt(3)``, ``M_TRIM_THRESHOLD``), and gives back only what lies at the top of
+its heap. After a few large sorts and results a node would so hold tens of megabytes that nothing
+uses.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import gc
+import os
+import resource
+from operator import sub
+from pathlib import Path
+from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple
+from weakref import WeakSet
+
+from sql.errors import OutOfMemory
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from nodedb.runtime.schedule import Schedule
+    from sql.functions.context import MemoryBudget
+
+PERIOD_SECONDS: Final = 1.0
+PERIOD_SECONDS_MAX: Final = 64.0
+GROWN_BYTES: Final = 8 << 20
+"""So much more than a node has held after an earlier look is worth one, which takes some 5 ms."""
+GAINED_BYTES: Final = 1 << 20
+
+STEP_BYTES: Final = 1 << 20
+"""What a transaction or a query may come to hold before it asks again."""
+RESERVE_SHARE: Final = 8
+"""One part in so many of the memory is for what cannot be refused any more."""
+RESERVE_BYTES_MAX: Final = 512 << 20
+TRANSACTION_SHARE: Final = 4
+TRANSACTION_BYTES_MAX: Final = 1 << 30
+CGROUPS: Final = Path("/sys/fs/cgroup")
+_CGROUP_FILES: Final = ("memory.max", "memory.high", "memory.limit_in_bytes")
+UNLIMITED_BYTES: Final = 1 << 62
+"""At or above it a limit is none."""
+_PAGE_BYTES: Final = os.sysconf("SC_PAGE_SIZE")
+
+
+class Usage(NamedTuple):
+    """Bytes of memory by the ways in which they are limited, or the limits themselves.
+
+    ``address_space``: RLIMIT_AS; ``data``: RLIMIT_DATA; ``resident``: of its own, not shared
+    (``proc(5)``), as control groups and the machine have it.
+    """
+
+    address_space: int
+    data: int
+    resident: int
+
+
+NO_LIMITS: Final = Usage(UNLIMITED_BYTES, UNLIMITED_BYTES, UNLIMITED_BYTES)
+
+
+def usage_reader() -> Callable[[], Usage]:
+    """Return what measures this process, in about two microseconds."""
+    descriptor = os.open("/proc/self/statm", os.O_RDONLY | os.O_CLOEXEC)
+
+    def read() -> Usage:
+        size, resident, shared, _, _, data, _ = os.pread(descriptor, 256, 0).split()
+        return Usage(
+            int(size) * _PAGE_BYTES,
+            int(data) * _PAGE_BYTES,
+            (int(resident) - int(shared)) * _PAGE_BYTES,
+        )
+
+    return read
+
+
+def process_limits(
+    configured_bytes: int = 0, *, cgroups: Path = CGROUPS, own: Path = Path("/proc/self/cgroup")
+) -> Usage:
+    """Return what this process may have; ``configured_bytes`` is an operator's limit, 0 for none.
+
+    Several nodes on one machine need one each: nobody else tells them of each other.
+    """
+    physical = os.sysconf("SC_PHYS_PAGES") * _PAGE_BYTES
+    bounds = [physical, *cgroup_limits(cgroups, own)]
+    if configured_bytes:
+        bounds.append(configured_bytes)
+    return Usage(_soft_limit(resource.RLIMIT_AS), _soft_limit(resource.RLIMIT_DATA), min(bounds))
+
+
+def _soft_limit(kind: int) -> int:
+    soft, _ = resource.getrlimit(kind)
+    return UNLIMITED_BYTES if soft == resource.RLIM_INFINITY else soft
+
+
+def cgroup_limits(cgroups: Path, own: Path) -> Iterator[int]:
+    """Yield the limits of the process's control groups and of those that they are in."""
+    for group in control_groups("memory", cgroups, own):
+        yield from _limits_in(group)
+
+
+def control_groups(controller: str, cgroups: Path, own: Path) -> Iterator[Path]:
+    """Yield the directories in which a controller may have limits for this process.
+
+    Version 1 has a hierarchy for each controller, version 2 one for all. A container may see its
+    own group as the root, whatever ``own`` says: then the root's files are there.
+    """
+    try:
+        lines = own.read_text(encoding="utf-8").splitlines()
+    except OSError:
+        return
+    for line in lines:
+        _, controllers, path = line.split(":", 2)
+        if controllers and controller not in controllers.split(","):
+            continue
+        for root in (cgroups / controller, cgroups / "unified", cgroups):
+            group = root / path.lstrip("/")
+            while True:
+                yield group
+                if group == root or root not in group.parents:
+                    break
+                group = group.parent
+
+
+def _limits_in(group: Path) -> Iterator[int]:
+    for name in _CGROUP_FILES:
+        try:
+            text = (group / name).read_text(encoding="ascii").strip()
+        except OSError:
+            continue
+        if text.isdigit() and int(text) > 0:
+            yield int(text)
+
+
+def fitting_map_bytes(wanted: int, parts: int = 4) -> int:
+    """Return how much address space a data file may reserve, which grows to no more than that.
+
+    Where the process's is limited, one of so many ``parts``: while the file is written anew there
+    are two of it, and the rest is for memory.
+    """
+    limit = _soft_limit(resource.RLIMIT_AS)
+    return wanted if limit == UNLIMITED_BYTES else min(wanted, limit // parts)
+
+
+class NodeMemory:
+    """The one account of a node's memory.
+
+    ``free_bytes`` is what a transaction or a query may hold before it asks: ``STEP_BYTES``, or
+    nothing when half of the reserve is gone. ``is_short`` once any of it is. ``release`` gives back
+    what nobody uses; ``heap_free_bytes`` is what the process has all the same, and will use again
+    before it asks the system for more.
+    """
+
+    def __init__(
+        self,
+        limits: Usage = NO_LIMITS,
+        usage: Callable[[], Usage] = lambda: Usage(0, 0, 0),
+        release: Callable[[], None] = lambda: None,
+        heap_free_bytes: Callable[[], int] = lambda: 0,
+    ) -> None:
+        self.free_bytes = STEP_BYTES
+        self.is_short = False
+        self.refused_count = 0
+        self._limits = limits
+        self._queries: WeakSet[MemoryBudget] = WeakSet()
+        self._usage = usage
+        self._release = release
+        self._released_at = 0
+        """How large the process was after the last release."""
+        self._heap_free_bytes = heap_free_bytes
+        self.give_up: Callable[[], None] = lambda: None
+        """Drops what the node can do without; called when there is no room."""
+        self.limit_bytes = min(limits)
+        """The least of the limits."""
+        self.transaction_bytes = min(self.limit_bytes // TRANSACTION_SHARE, TRANSACTION_BYTES_MAX)
+        """What one transaction may write, unless somebody says otherwise."""
+        self._reserves = Usage(*(min(n // RESERVE_SHARE, RESERVE_BYTES_MAX) for n in limits))
+
+    def used_bytes(self) -> int:
+        """Measure what the process holds of its own."""
+        return self._usage().resident
+
+    def note_query(self, budget: MemoryBudget) -> None:
+        """Count a query's memory for as long as the query is there."""
+        self._queries.add(budget)
+
+    def query_bytes(self) -> int:
+        """Return what queries hold, but for those that never had to ask."""
+        return sum(max(budget.used_bytes, 0) for budget in self._queries)
+
+    def room_bytes(self) -> int:
+        """Measure how much more may be taken, the reserve left alone; negative within it."""
+        return min(self._left())
+
+    def _left(self) -> Usage:
+        return Usage(*map(sub, map(sub, self._limits, self._reserves), self._usage()))
+
+    def has_room(self, byte_count: int) -> bool:
+        """Tell whether the node may come to hold so many more bytes, the reserve left alone."""
+        if self.room_bytes() >= byte_count:
+            return True
+        self.give_up()
+        if self._usage().resident - self._released_at >= GROWN_BYTES:
+            self._release()
+            self._released_at = self._usage().resident
+        left = self._left()
+        # Pages that were given back are part of the process's size, though not resident.
+        return (
+            left.resident >= byte_count
+            and min(left.address_space, left.data) + self._heap_free_bytes() >= byte_count
+        )
+
+    def ensure(self, byte_count: int) -> None:
+        """Raise OutOfMemory (53200) unless the node may come to hold so many more bytes.
+
+        For whoever is about to allocate them, in one step or in many; nothing is kept for him.
+        """
+        if not self.has_room(byte_count):
+            self.refused_count += 1
+            raise OutOfMemory(
+                "out of memory",
+                detail=f"Failed on request of size {byte_count}:"
+                f" the node has {self.limit_bytes} bytes of memory for all sessions.",
+                hint="Work in smaller pieces, or try again when other statements have ended.",
+            )
+
+    def watch(self, schedule: Schedule) -> None:
+        """Look every ``PERIOD_SECONDS`` whether memory is short."""
+        self._released_at = 0  # What was in use then may have been freed since.
+        left = self._left()
+        self.is_short = min(left) < 0
+        is_spent = any(
+            2 * room < -reserve for room, reserve in zip(left, self._reserves, strict=True)
+        )
+        self.free_bytes = 0 if is_spent else STEP_BYTES
+        schedule.later(PERIOD_SECONDS, lambda: self.watch(schedule))
+
+
+UNLIMITED: Final = NodeMemory()
+"""Of who stands in no node."""
+
+
+def bound_process(limits: Usage) -> Usage:
+    """Have the system refuse this process what is beyond its limits; returns them.
+
+    Whoever allocates without asking then gets a ``MemoryError``, which is one statement's, where a
+    control group or a machine that is out of memory ends the process.
+    """
+    if limits.resident < limits.data:
+        _, hard = resource.getrlimit(resource.RLIMIT_DATA)
+        resource.setrlimit(resource.RLIMIT_DATA, (limits.resident, hard))
+        limits = limits._replace(data=limits.resident)
+    return limits
+
+
+def node_memory(configured_bytes: int) -> NodeMemory:
+    """Return the account of this process; ``configured_bytes`` as for ``process_limits``."""
+    release = memory_releaser()
+    return NodeMemory(
+        bound_process(process_limits(configured_bytes)),
+        usage_reader(),
+        (lambda: None) if release is None else release,
+        heap_meter(),
+    )
+
+
+class _MallocInfo(ctypes.Structure):
+    """``struct mallinfo2``."""
+
+    _fields_: ClassVar = [
+        (name, ctypes.c_size_t)
+        for name in (
+            "arena",
+            "ordblks",
+            "smblks",
+            "hblks",
+            "hblkhd",
+            "usmblks",
+            "fsmblks",
+            "uordblks",
+            "fordblks",
+            "keepcost",
+        )
+    ]
+
+
+def heap_meter() -> Callable[[], int]:
+    """Return what tells how many bytes of the C library's heap are free (``mallinfo(3)``)."""
+    try:
+        mallinfo2 = ctypes.CDLL(None).mallinfo2
+    except (AttributeError, OSError):
+        return lambda: 0
+    mallinfo2.restype = _MallocInfo
+    return lambda: int(mallinfo2().fordblks)
+
+
+class MemoryReturn:
+    """Looks every ``PERIOD_SECONDS`` whether the process has grown, and if so releases memory.
+
+    ``resident_bytes`` tells the size of the process, ``release`` gives back what it can. Where that
+    gains nothing, because all is in use, it is tried less and less often.
+    """
+
+    def __init__(
+        self, schedule: Schedule, resident_bytes: Callable[[], int], release: Callable[[], None]
+    ) -> None:
+        self._schedule = schedule
+        self._resident_bytes = resident_bytes
+        self._release = release
+        self._least_bytes = resident_bytes()
+        self._period = PERIOD_SECONDS
+
+    def run(self) -> None:
+        """Look now, and again and again."""
+        before = self._resident_bytes()
+        if before < self._least_bytes + GROWN_BYTES:
+            self._period = PERIOD_SECONDS
+        else:
+            self._release()
+            after = self._resident_bytes()
+            self._least_bytes = min(self._least_bytes, after)
+            has_gained = before - after >= GAINED_BYTES
+            self._period = (
+                PERIOD_SECONDS if has_gained else min(2 * self._period, PERIOD_SECONDS_MAX)
+            )
+        self._schedule.later(self._period, self.run)
+
+
+def private_bytes() -> int:
+    """Return how much memory of its own the process holds: resident, not shared (``proc(5)``)."""
+    with open("/proc/self/statm", "rb") as file:
+        _, resident, shared, *_ = file.read().split()
+    return (int(resident) - int(shared)) * os.sysconf("SC_PAGE_SIZE")
+
+
+def memory_releaser() -> Callable[[], None] | None:
+    """Return what frees garbage and trims the heap (``malloc_trim(3)``).
+
+    None where the C library cannot.
+    """
+    try:
+        malloc_trim = ctypes.CDLL(None).malloc_trim
+    except (AttributeError, OSError):
+        return None
+
+    def release() -> None:
+        # The oldest objects are left alone: looking at all rows of a long transaction takes as
+        # long as a leader may be silent.
+        gc.collect(1)
+        malloc_trim(0)
+
+    return release

@@ -1,0 +1,304 @@
+"""Nobody waits for a call that takes long: a timer looks at what is running, and suspends it.
+
+``Session.checkpoint`` lets others run between batches of rows. One call can take minutes, though: a
+regular expression that goes back and forth, a function over a value of many megabytes. So a signal
+comes for every ``TICK_SECONDS`` of processor time, and its handler looks at the functions that are
+running, the innermost first:
+
+* Only ``sql`` computing a value, called by a session that may wait: its statement is suspended
+  there (``nodedb.runtime.fibers``) as at a checkpoint, and may also end there, cancelled or out of
+  time.
+* So is anything of ``sql`` inside ``sql.functions.long_calls.self_contained``: parsing, planning,
+  reading parameters. Plain functions of the session may stand between that and its coroutine.
+* The same, called where nothing may happen in between: ``sql.functions.long_calls.TakesLong``
+  ends it, and its caller does without, or goes another way.
+* Anything else runs on: it works on what sessions share.
+
+So nothing is paid by statements that are quick. C code that never looks for signals (arithmetic on
+long numbers, copies of long texts) is not interrupted; it takes at most seconds. What may take
+longer is ``sql.functions.long_calls.computed_apart``: the same rules say whether it is waited for.
+"""
+
+from __future__ import annotations
+
+import atexit
+import gc
+import signal
+import sys
+from functools import partial
+from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE
+from pathlib import Path
+from threading import Thread
+from typing import TYPE_CHECKING, Final
+
+from greenlet import getcurrent
+
+from nodedb.runtime.fibers import Fiber
+from nodedb.runtime.workers.library_calls import ComputingProcesses
+from sql.functions.long_calls import (
+    GIVING_UP,
+    ON_LIBRARY_CALL,
+    ON_TICK,
+    SUSPENDABLE,
+    Interrupted,
+    LibraryCall,
+    TakesLong,
+    self_contained,
+)
+from sql.types.icu import ON_LOAD
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from types import CodeType, FrameType
+
+TICK_SECONDS: Final = 0.01
+HURRIED_SECONDS: Final = 0.001
+"""After a tick that has met long work; the kernel adds one of its own, of up to 4 ms.
+
+The timer does not count the kernel's time, which is most of it while a process grows.
+"""
+YOUNG_OBJECTS_MAX: Final = 4000
+"""A tick that finds more has them collected: a millisecond or two."""
+EARLY_COLLECTIONS_MAX: Final = 2000
+"""After so many a full collection is put off no longer."""
+QUIET_TICKS: Final = 500
+"""Nor after so many ticks without one."""
+_ROOT: Final = str(Path(__file__).parents[2]).rstrip("/")
+_OUTSIDE, _SQL, _VALUES, _CATALOG, _PREPARING, _PROGRAMS, _SESSION, _NODE = range(8)
+SUSPENSION_CLASSES: Final = {
+    # Parsing, planning and operators: suspended only while they wait for a value or are
+    # self-contained.
+    "sql/": _SQL,
+    "sql/functions/long_calls.py": _SQL,
+    # These compute from values alone, and share nothing with other sessions.
+    "sql/executor/ordering.py": _VALUES,
+    "sql/extensions/": _VALUES,
+    "sql/functions/": _VALUES,
+    "sql/indexes/": _VALUES,
+    "sql/planner/spans.py": _VALUES,
+    "sql/types/": _VALUES,
+    # A catalog builds its indexes on first use, and all sessions share them.
+    "sql/catalog/": _CATALOG,
+    # These stand around self-contained calls and inside them, and keep only finished results.
+    "nodedb/session/context/long_parameters.py": _PREPARING,
+    "nodedb/session/context/prepared.py": _PREPARING,
+    "nodedb/session/plans/placement.py": _PREPARING,
+    "nodedb/session/plans/plan_cache.py": _PREPARING,
+    # Calls of stored programs: what they have called may be suspended if their caller may.
+    "nodedb/session/programs/": _PROGRAMS,
+    # Coroutines of these work for one session, and may wait wherever they call ``sql``.
+    "nodedb/backup/log_stream.py": _SESSION,
+    "nodedb/backup/status.py": _SESSION,
+    "nodedb/backup/stream.py": _SESSION,
+    "nodedb/session/": _SESSION,
+    # These work on state that sessions share. Nothing that they have called is suspended.
+    "cluster/": _NODE,
+    "nodedb/": _NODE,
+    "nodedb/session/foreign/": _NODE,
+    "nodedb/session/peers/": _NODE,
+    "nodedb/session/plans/": _NODE,
+    "nodedb/session/programs/plpython/": _NODE,
+    "nodedb/session/statements/ddl/named_values.py": _NODE,
+    "sql/access/": _NODE,
+    "sql/catalog/changes.py": _NODE,
+    "sql/catalog/cron_times.py": _NODE,
+    "sql/catalog/database_copy.py": _NODE,
+    "sql/catalog/derived.py": _NODE,
+    "sql/catalog/renumber.py": _NODE,
+    "sql/catalog/replacements.py": _NODE,
+    "sql/ddl/": _NODE,
+    "sql/executor/large_objects.py": _NODE,
+    "sql/system_catalogs/": _NODE,
+    "sql/types/icu_call.py": _NODE,
+}
+"""The class of a file is that of its longest prefix here. A golden test records the outcome."""
+_PATHS: Final = (
+    *sorted(((f"{_ROOT}/{path}", kind) for path, kind in SUSPENSION_CLASSES.items()), reverse=True),
+    ("<frozen importlib", _NODE),  # Other sessions would find half a module.
+)
+_ASYNCHRONOUS: Final = CO_COROUTINE | CO_ASYNC_GENERATOR
+_SELF_CONTAINED: Final = self_contained.__code__
+
+
+class Watch:
+    """What the handler knows from one tick to the next."""
+
+    def __init__(self, hurry: Callable[[], None] = lambda: None) -> None:
+        """``hurry`` has the next tick come early."""
+        self._hurry = hurry
+        self._kinds: dict[str, int] = {"<plan>": _VALUES}
+        """By file; compiled expressions have that name (``sql.planner.compiling``)."""
+        self._processes = ComputingProcesses()
+        self._seen = 0
+        self._ticks = 0
+        self._is_collecting = False
+        self._quiet_ticks = 0
+        self._thresholds: tuple[int, int, int] | None = None
+        """The collector's own, while full collections are put off."""
+
+    def on_collection(self, phase: str, _facts: dict[str, int]) -> None:
+        """Note whether the garbage collector runs.
+
+        It calls finalizers while its lists lie on the stack, which a suspension would take away.
+        """
+        self._is_collecting = phase == "start"
+
+    def on_tick(self, _signal: int, frame: FrameType | None) -> None:
+        """Suspend or end what is running if it shares nothing with others."""
+        fiber = getcurrent()
+        runner = fiber.runner if isinstance(fiber, Fiber) else None
+        if runner is not None:
+            runner.tick_count += 1
+        if frame is None or self._is_collecting:
+            self._hurry()
+            return
+        self._collect_early()
+        self._suspend(frame, self._pause, is_patient=True)
+
+    def on_library_call(self, call: LibraryCall, frame: FrameType) -> bytes | None:
+        """Have a process make a long call; None if what is running cannot be suspended."""
+        compute = partial(self._processes.compute, call=call)
+        return self._suspend(frame, compute, is_patient=False)
+
+    def on_load(self, load: Callable[[], None]) -> None:
+        """Have a thread import a library; others run meanwhile if the statement may wait."""
+        caller = sys._getframe(1)  # noqa: SLF001  who runs decides
+        thread = Thread(target=load, name="import")
+        thread.start()
+        while thread.is_alive():
+            thread.join(HURRIED_SECONDS)
+            self._suspend(caller, self._pause, is_patient=False)
+
+    def _pause(self, fiber: Fiber) -> None:
+        self._hurry()
+        fiber.pause()
+
+    def _suspend(
+        self, frame: FrameType, wait: Callable[[Fiber], bytes | None], *, is_patient: bool
+    ) -> bytes | None:
+        """Have the running fiber wait if it may. Without patience, who gives up does so at once."""
+        call = self._self_contained_call(frame)
+        if call is None:
+            fiber = self._suspendable(frame, is_value=False, is_patient=is_patient)
+            return None if fiber is None else wait(fiber)
+        try:
+            fiber = self._suspendable(self._caller_of(call), is_value=True, is_patient=is_patient)
+            return None if fiber is None else wait(fiber)
+        except Exception as error:  # noqa: BLE001  raised again where the call ends
+            raise Interrupted(error) from None
+
+    def _collect_early(self) -> None:
+        """Give the garbage collector what long work has made since the last ticks.
+
+        Nothing suspends a collection. Left alone it would meet ten times as many objects at once,
+        and those that survive a second time. A full one, which meets all, waits for the work's end.
+        """
+        self._quiet_ticks += 1
+        if gc.get_count()[0] > YOUNG_OBJECTS_MAX:
+            self._quiet_ticks = 0
+            if self._thresholds is None:
+                self._thresholds = gc.get_threshold()
+                gc.set_threshold(*self._thresholds[:2], EARLY_COLLECTIONS_MAX)
+            gc.collect(1)
+            self._hurry()
+        elif self._thresholds is not None and self._quiet_ticks > QUIET_TICKS:
+            gc.set_threshold(*self._thresholds)
+            self._thresholds = None
+
+    def _self_contained_call(self, innermost: FrameType) -> FrameType | None:
+        """Return the frame of such a call if nothing that runs inside it is shared."""
+        frame: FrameType | None = innermost
+        while frame is not None:
+            code = frame.f_code
+            if code is _SELF_CONTAINED:
+                # By itself it may be outside of what catches ``Interrupted``.
+                return None if frame is innermost else frame
+            kind = self._kind(code)
+            # A catalog makes its indexes when they are first asked for.
+            if kind == _CATALOG or kind >= _PROGRAMS or code in GIVING_UP:
+                return None
+            frame = frame.f_back
+        return None
+
+    def _caller_of(self, call: FrameType) -> FrameType | None:
+        """Return the first frame around a self-contained call that has a say in suspending it."""
+        frame = call.f_back
+        while frame is not None:
+            code = frame.f_code
+            if code.co_flags & _ASYNCHRONOUS or code in GIVING_UP or code in SUSPENDABLE:
+                break
+            if self._kind(code) not in (_SQL, _PREPARING, _SESSION):
+                break
+            frame = frame.f_back
+        return frame
+
+    def _suspendable(
+        self, frame: FrameType | None, *, is_value: bool, is_patient: bool
+    ) -> Fiber | None:
+        """Return the fiber of a value's computation, or end that, as its callers allow."""
+        while frame is not None:
+            code = frame.f_code
+            if code in GIVING_UP:
+                if is_value and (not is_patient or self._has_had(frame, GIVING_UP[code])):
+                    raise TakesLong
+                return None
+            kind = self._kind(code)
+            if kind == _VALUES:
+                is_value = True
+            elif kind == _PROGRAMS and not code.co_flags & _ASYNCHRONOUS:
+                # Its own work is not interrupted; what it has called may be if its caller may.
+                if not is_value:
+                    return None
+            elif kind >= _PREPARING:
+                is_suspendable = code in SUSPENDABLE
+                may_wait = kind != _NODE and code.co_flags & _ASYNCHRONOUS
+                if is_value and (may_wait or is_suspendable):
+                    fiber = getcurrent()
+                    if isinstance(fiber, Fiber) and fiber.has_begun(frame):
+                        return fiber
+                if not is_suspendable:
+                    return None
+            frame = frame.f_back
+        return None
+
+    def _kind(self, code: CodeType) -> int:
+        name = code.co_filename
+        kind = self._kinds.get(name)
+        if kind is None:
+            found = (kind for path, kind in _PATHS if name.startswith(path))
+            kind = self._kinds[name] = next(found, _OUTSIDE)
+        return kind
+
+    def _has_had(self, frame: FrameType, ticks: int) -> bool:
+        """Tell whether a call has been running for so many ticks."""
+        if self._seen != id(frame):
+            self._seen, self._ticks = id(frame), 0
+        self._ticks += 1
+        return self._ticks >= ticks
+
+
+def start() -> None:
+    """Begin to look; in the main thread, once per process."""
+    watch = Watch(_hurry)
+    gc.callbacks.append(watch.on_collection)
+    ON_TICK[:] = [watch.on_tick]
+    ON_LIBRARY_CALL[:] = [watch.on_library_call]
+    ON_LOAD[:] = [watch.on_load]
+    signal.signal(signal.SIGVTALRM, watch.on_tick)
+    signal.siginterrupt(signal.SIGVTALRM, False)  # noqa: FBT003  its second argument has no name
+    signal.setitimer(signal.ITIMER_VIRTUAL, TICK_SECONDS, TICK_SECONDS)
+    # The interpreter's end takes the handler away first, and the signal would end the process.
+    atexit.register(stop)
+
+
+def _hurry() -> None:
+    if signal.getitimer(signal.ITIMER_VIRTUAL)[1]:  # A last tick may be handled after ``stop``.
+        signal.setitimer(signal.ITIMER_VIRTUAL, HURRIED_SECONDS, TICK_SECONDS)
+
+
+def stop() -> None:
+    """Look no more."""
+    signal.setitimer(signal.ITIMER_VIRTUAL, 0)
+    ON_TICK.clear()
+    ON_LIBRARY_CALL.clear()
+    ON_LOAD.clear()

@@ -1,0 +1,1 @@
+"""Child processes that work for the node, such as for a long call of C code."""

@@ -1,0 +1,99 @@
+"""The node's end: a statement waits amid a value while a process computes it."""
+
+from __future__ import annotations
+
+import asyncio
+import pickle
+from typing import TYPE_CHECKING, Final
+
+from nodedb.runtime.errors import ProcessEnded
+from nodedb.runtime.waiter import Interrupts, Runner, Waiter
+from nodedb.runtime.workers.library_worker import MESSAGE_BYTES_MAX
+from nodedb.runtime.workers.process import ChildProcess
+from sql.errors import InsufficientResources
+
+if TYPE_CHECKING:
+    from nodedb.runtime.fibers import Fiber
+    from sql.functions.long_calls import LibraryCall
+
+PROCESSES_MAX: Final = 32
+"""Further calls wait for one of them."""
+IDLE_SECONDS_MAX: Final = 30.0
+_LOOK_SECONDS: Final = 0.02
+"""How often a waiting statement is asked whether it is to end: fibers know no sessions."""
+
+
+class ComputingProcesses:
+    """They are started when they are needed, and kept for a while."""
+
+    def __init__(self) -> None:
+        self._busy_count = 0
+        self._idle: dict[ChildProcess, asyncio.TimerHandle] = {}
+
+    def compute(self, fiber: Fiber, call: LibraryCall) -> bytes:
+        """Suspend a fiber for a call's result. Raises 53000, and what ends the statement."""
+        while self._busy_count >= PROCESSES_MAX:
+            _wait(fiber, Waiter())
+        self._busy_count += 1
+        try:
+            while self._idle:
+                process, timer = self._idle.popitem()
+                timer.cancel()
+                try:
+                    return self._ask(fiber, process, call)
+                except ProcessEnded:
+                    continue  # Perhaps while it was idle.
+            return self._ask(
+                fiber,
+                ChildProcess("nodedb.runtime.workers.library_worker", MESSAGE_BYTES_MAX),
+                call,
+            )
+        except (OSError, ProcessEnded) as error:
+            raise InsufficientResources(
+                f"the process that computes {call.module} failed"
+            ) from error
+        finally:
+            self._busy_count -= 1
+
+    def _ask(self, fiber: Fiber, process: ChildProcess, call: LibraryCall) -> bytes:
+        answers: list[bytes] = []
+        interrupts = Interrupts()
+        woken: Waiter[None] = Waiter()
+
+        async def receive() -> None:
+            answers.append(bytes(await process.receive(interrupts)))
+
+        def wake(_error: BaseException | None) -> None:
+            woken.set_result(None)
+
+        process.send(pickle.dumps(tuple(call)))
+        receiver = Runner(receive(), wake)
+        receiver.step()
+        try:
+            while receiver.waiting is not None:
+                woken = Waiter()
+                _wait(fiber, woken)
+        finally:
+            if answers:
+                loop = asyncio.get_running_loop()
+                self._idle[process] = loop.call_later(IDLE_SECONDS_MAX, self._end, process)
+            else:
+                interrupts.interrupt(ProcessEnded())
+                process.kill()
+        if not answers:
+            raise ProcessEnded
+        return answers[0]
+
+    def _end(self, process: ChildProcess) -> None:
+        del self._idle[process]
+        process.kill()
+
+
+def _wait(fiber: Fiber, woken: Waiter[None]) -> None:
+    """Wait for a short time at most; raises what ends the statement."""
+    timer = asyncio.get_running_loop().call_later(_LOOK_SECONDS, woken.set_result, None)
+    try:
+        fiber.block(woken)
+    finally:
+        timer.cancel()
+    fiber.pause()

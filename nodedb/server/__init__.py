@@ -1,0 +1,1 @@
+"""One running process: assembled, joined to its cluster, watched over HTTP, and drained."""

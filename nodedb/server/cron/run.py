@@ -1,0 +1,159 @@
+"""One attempt at a claimed run: a session of the schedule's owner that executes its command.
+
+The last commit of the command takes the claim away, so a claim that is still there says that the
+effects are not. A command that commits on its way says so in the claim, with that commit.
+"""
+
+from __future__ import annotations
+
+import logging
+from typing import TYPE_CHECKING, Final
+
+from msgspec.structs import replace
+
+from nodedb.derived.index_build.lockers import pause_for
+from nodedb.runtime.errors import LeaderChanged
+from nodedb.runtime.fibers import FiberRunner
+from nodedb.runtime.waiter import Interrupts
+from nodedb.txn import run_records
+from sql.errors import ActiveSqlTransaction, FeatureNotSupported, QueryCanceled, SqlError
+from sql.types.catalog import TIMESTAMPTZ
+from sql.types.io import text_output
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from nodedb.runtime.schedule import Timer
+    from nodedb.session.context.api import Result
+    from nodedb.session.manager import SessionManager
+    from nodedb.session.session import Session
+    from nodedb.txn.run_records import CronRun
+    from nodedb.txn.transaction import Transaction
+    from sql.catalog.schedules import CronSchedule
+
+BACK_OFF_SECONDS: Final = 0.1
+"""An attempt waits so long for each one before it."""
+INSIST_SECONDS: Final = 1.0
+"""A run that has caught its cancellation gets another one so often."""
+_LOGGER: Final = logging.getLogger("nodedb.cron")
+
+
+class ScheduledRun:
+    """When it ``has_ended`` without an ``error``, ``record`` is the one of its success."""
+
+    def __init__(self, node: SessionManager, schedule: CronSchedule, record: CronRun) -> None:
+        self.schedule = schedule
+        self.record = record
+        self.has_ended = False
+        self.error: BaseException | None = None
+        self._node = node
+        self._leader_term = node.transactions.leader_term
+        self._session: Session | None = None
+        self._timer: Timer | None = None
+
+    def start(self, on_end: Callable[[], None]) -> None:
+        """Run it beside the clients' sessions."""
+
+        def ended(error: BaseException | None) -> None:
+            if error is not None and not isinstance(error, SqlError):
+                _LOGGER.error('schedule "%s" failed', self.schedule.name, exc_info=error)
+            self.has_ended, self.error = True, error
+            on_end()
+
+        self._runner = FiberRunner(self._run(), ended)
+        self._runner.step()
+
+    def abort(self, error: SqlError) -> None:
+        """End it with an error, unless its last commit is under way."""
+        if self._session is not None:
+            self._abort_in(INSIST_SECONDS, error)
+            self._session.interrupt(error)
+
+    def _abort_in(self, seconds: float, error: SqlError) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+        self._timer = self._node.schedule.later(seconds, lambda: self.abort(error))
+
+    async def _run(self) -> None:
+        if repeats := self.record.attempts - 1:
+            await pause_for(self._node.schedule, Interrupts(), repeats * BACK_OFF_SECONDS)
+        self._check_leader_term()
+        session = self._session = self._open_session()
+        if self.schedule.timeout_ms:
+            timeout = QueryCanceled("canceling run due to schedule timeout")
+            self._abort_in(self.schedule.timeout_ms / 1000, timeout)
+        try:
+            message = await self._execute(session)
+            if session.transaction_status != b"I":
+                raise ActiveSqlTransaction("the command has left a transaction block open")
+            now = session.context.now()
+            self.record = replace(self.record, status="succeeded", ended_at=now, message=message)
+            await session.sync()
+        except Exception as error:
+            await session.on_error(error)
+            await self._close(session)
+            raise
+        await self._close(session)
+
+    async def _close(self, session: Session) -> None:
+        self._session = session.context.block.on_each_commit = None
+        if self._timer is not None:
+            self._timer.cancel()
+        session.context.interrupts.clear()
+        await session.close()
+
+    def _open_session(self) -> Session:
+        parameters = {
+            "application_name": f"schedule {self.schedule.name}",
+            "cron.scheduled_at": text_output(TIMESTAMPTZ)(self.record.scheduled_at),
+            "client_min_messages": "error",
+        }
+        session = self._node.open_session(
+            user=self.record.user,
+            database=self.record.database,
+            parameters=parameters,
+            peer="",
+            tls=False,
+        )
+        session.context.block.on_each_commit = self._record_with
+        session.context.end_without_client = self.abort
+        self._runner.on_pause, self._runner.index_caller = session.pause, session.index_caller
+        self._runner.check_room = session.check_room
+        self.record = replace(self.record, process_id=session.process_id)
+        return session
+
+    async def _execute(self, session: Session) -> str:
+        """Run the command up to its commit, and return what its last statement answers."""
+        statements = session.simple_statements(self.schedule.command)
+        if len(statements) == 1:
+            # As a batch of its own, so that it may be VACUUM, or a procedure that commits.
+            await session.parse("", self.schedule.command, ())
+            await session.bind("", "", (), (), ())
+            return await _drained(await session.execute("", 0, ends_batch=True))
+        message = ""
+        for statement in statements:
+            message = await _drained(await session.execute_simple(statement, is_last=False))
+        return message
+
+    def _check_leader_term(self) -> None:
+        if self._node.transactions.leader_term != self._leader_term:
+            raise LeaderChanged  # Another leader may have had the claim in between.
+
+    def _record_with(self, transaction: Transaction) -> None:
+        self._check_leader_term()
+        assert self._session is not None
+        if not self._session.context.is_stale_read:
+            run_records.write_run(transaction, replace(self.record, has_committed=True))
+
+
+async def _drained(result: Result) -> str:
+    if result.copy_in is not None or result.copy_out is not None:
+        raise FeatureNotSupported("a schedule cannot COPY from or to a client")
+    count = len(result.rows)
+    while result.more is not None and (batch := await result.more()):
+        count += len(batch)
+    if result.finish is not None:
+        await result.finish()
+    if result.columns is None:
+        return result.tag
+    return "1 row" if count == 1 else f"{count} rows"

@@ -1,0 +1,227 @@
+"""The scheduler of the node that leads: it sleeps until a run is due, or has ended.
+
+Each time of a schedule takes effect once, by two commits (docs/adr/0051). The first moves the
+schedule's position past the time and leaves a claim. The second is the run's own, and takes the
+claim away. So whoever leads runs what is claimed, and claims what lies behind the position.
+
+That needs a true reading of both. A new leader has all commits of earlier ones. Within a term, a
+commit whose outcome is unknown may yet take effect; so before reading again another commit is sent
+through the same log, behind which nothing is left in doubt.
+
+With lives the commits of an earlier leader do not end with its term. So a new one first waits until
+the schedulers of all who live are at rest; one that is left in doubt gives up its life.
+
+Without schedules there is no timer and no round.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections import Counter
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from cluster.transport.api import RemoteError
+from cluster.transport.methods import SCHEDULER_REST
+from nodedb.runtime.clock import sql_timestamp
+from nodedb.runtime.errors import LeaderChanged, StorageError
+from nodedb.runtime.waiter import Interrupts, Runner
+from nodedb.server.cron.backups import BackupKeeper
+from nodedb.server.cron.rounds import SchedulingRound
+from nodedb.server.cron.run import ScheduledRun
+from nodedb.txn import run_records
+from sql.catalog.cron_times import SECOND_US
+from sql.errors import QueryCanceled, SqlError, StatementCompletionUnknown
+
+if TYPE_CHECKING:
+    from nodedb.runtime.schedule import Timer
+    from nodedb.session.manager import SessionManager
+    from nodedb.txn.transaction import Transaction
+    from sql.catalog.schedules import CronSchedule
+
+RETRY_SECONDS: Final = 0.5
+SLEEP_SECONDS_MAX: Final = 30.0
+"""The wall clock may be set meanwhile."""
+_LOGGER: Final = logging.getLogger("nodedb.cron")
+
+
+class Scheduler:
+    """Works between ``resume`` and ``stop``. ``counts`` are this node's ended runs by status."""
+
+    def __init__(self, node: SessionManager) -> None:
+        self.counts: Counter[str] = Counter()
+        self.runs: dict[int, ScheduledRun] = {}
+        self.backups = BackupKeeper(node, lambda: self.is_leading)
+        self._node = node
+        self._known: dict[int, CronSchedule] = {}
+        self._to_trim: set[int] = set()
+        self._timer: Timer | None = None
+        self.is_leading = False
+        self._is_in_round = False
+        self._is_woken = False
+        self._is_in_doubt = False
+        self._unknown_in = 0
+        """The life in which a commit may still be on its way."""
+        self._stop_count = 0
+        self._is_alone = False
+        """No other process's scheduler commits anything."""
+        node.metadata.on_catalog_change.append(lambda _: self._follow_catalog())
+
+    def resume(self) -> None:
+        """Go on where the last leader has left off."""
+        self.is_leading = True
+        self.backups.follow()
+        self._known = dict(self._node.metadata.schedules)
+        self._to_trim = set(self._known)
+        if self._known or self.runs or run_records.positions(self._node.transactions.group):
+            self._wake()
+
+    def stop(self) -> None:
+        """Leave everything to the next leader."""
+        self.is_leading = self._is_alone = False
+        self._stop_count += 1
+        self.backups.stop()
+        self._sleep(None)
+        for run in self.runs.values():
+            run.abort(LeaderChanged())
+
+    async def rest(self, node_id: int, _life: int, _payload: bytes) -> bytes:
+        """Answer another leader when nothing of this scheduler can commit any more."""
+        node = self._node
+        if node_id == node.node_id or node.lives is None:
+            return b""
+        is_unknown = not node.lives.has_ended(self._unknown_in)
+        if is_unknown and self._unknown_in == node.lives.life and not self.is_leading:
+            node.lives.give_up()
+        is_running = not all(run.has_ended for run in self.runs.values())
+        if self.is_leading or self._is_in_round or is_running or is_unknown:
+            raise RemoteError("", "its schedules are not at rest")
+        return b""
+
+    def _follow_catalog(self) -> None:
+        schedules = self._node.metadata.schedules
+        if self.is_leading and schedules != self._known:
+            self._to_trim |= {s.id for s in schedules.values() if s != self._known.get(s.id)}
+            self._known = dict(schedules)
+            self._wake()
+
+    def _wake(self) -> None:
+        self._is_woken = True
+        if not self._is_in_round:
+            self._sleep(0)
+
+    def _sleep(self, seconds: float | None) -> None:
+        """Have the next round begin in a while; None: when something wakes it."""
+        if self._timer is not None:
+            self._timer.cancel()
+        if seconds is not None and self.is_leading:
+            self._timer = self._node.schedule.later(seconds, self._begin_round)
+
+    def _begin_round(self) -> None:
+        if not self._node.is_draining:
+            self._is_in_round, self._is_woken = True, False
+            Runner(self._round(), self._end_round).step()
+
+    def _end_round(self, error: BaseException | None) -> None:
+        self._is_in_round = False
+        self._note_unknown(error)
+        if error is not None:
+            if not isinstance(error, (SqlError, StorageError)):
+                _LOGGER.error("scheduling failed", exc_info=error)
+            self._is_in_doubt = True
+            self._sleep(RETRY_SECONDS)
+        elif self._is_woken:
+            self._sleep(0)
+
+    def _end_run(self, run: ScheduledRun) -> None:
+        self._note_unknown(run.error)
+        self._wake()
+
+    def _note_unknown(self, error: BaseException | None) -> None:
+        if isinstance(error, StatementCompletionUnknown):
+            self._unknown_in = self._node.transactions.life
+
+    async def _round(self) -> None:
+        node, manager = self._node, self._node.transactions
+        ended = {run_id: run for run_id, run in self.runs.items() if run.has_ended}
+        # It belongs to the term in which it begins, and with it all that is read for it.
+        transaction = manager.begin(node.take_process_id(), Interrupts())
+        stop_count = self._stop_count
+        try:
+            if manager.has_lives and node.lives is not None and not self._is_alone:
+                await node.lives.ask_all(SCHEDULER_REST, b"")
+                self._check_leading(stop_count)
+                self._is_alone = True
+            if self._is_in_doubt or any(run.error for run in ended.values()):
+                await self._end_doubt(transaction.process_id)
+            await self._settle()
+            self._check_leading(stop_count)
+            planned = SchedulingRound(node, transaction)
+            planned.plan(self.runs, ended)
+            for schedule_id in sorted(self._to_trim & self._known.keys()):
+                planned.trim(schedule_id, self._known[schedule_id].history_max)
+            self._to_trim.clear()
+            if transaction.writes:
+                self._is_woken = True  # A round takes one step of each schedule.
+                await self._commit(transaction)
+            manager.check_life(transaction)
+            self._check_leading(stop_count)
+        finally:
+            manager.rollback(transaction)
+        self._count(planned, ended)
+        self._carry_out(planned)
+
+    def _check_leading(self, stop_count: int) -> None:
+        if self._stop_count != stop_count:
+            raise LeaderChanged
+
+    async def _end_doubt(self, process_id: int) -> None:
+        manager = self._node.transactions
+        transaction = manager.begin(process_id, Interrupts())
+        try:
+            run_records.write_position(transaction, 0, None)  # No schedule has this id.
+            await self._commit(transaction)
+        finally:
+            manager.rollback(transaction)
+        self._is_in_doubt = False
+
+    async def _settle(self) -> None:
+        """Wait until this node's replica has all that has committed."""
+        leadership = self._node.executor_leadership
+        while not leadership.may_serve:
+            if not self.is_leading:
+                raise LeaderChanged
+            await leadership.changed()
+        await self._node.transactions.settle(*run_records.RUN_RECORDS)
+
+    async def _commit(self, transaction: Transaction) -> None:
+        manager = self._node.transactions
+        if manager.timestamps.is_ahead:
+            await manager.timestamps.ready(transaction.interrupts)
+        await manager.commit(transaction)
+
+    def _count(self, planned: SchedulingRound, ended: dict[int, ScheduledRun]) -> None:
+        """Forget the runs that are over, and count them."""
+        records = {record.run_id: record for record in planned.ended}
+        again = {record.run_id for _, record in planned.to_start}
+        for run_id, run in ended.items():
+            del self.runs[run_id]
+            if run.record.status == "succeeded" and run_id not in again:
+                records.setdefault(run_id, run.record)
+        for record in records.values():
+            self.counts[record.status] += 1
+            self._to_trim.add(record.schedule_id)
+            self._is_woken = True
+            if record.status == "failed" and (schedule := self._known.get(record.schedule_id)):
+                _LOGGER.warning('run %d of schedule "%s" failed', record.run_id, schedule.name)
+
+    def _carry_out(self, planned: SchedulingRound) -> None:
+        for run in self.runs.values():
+            if run.schedule.id not in self._known:
+                run.abort(QueryCanceled("canceling run because its schedule was dropped"))
+        for schedule, record in planned.to_start:
+            run = self.runs[record.run_id] = ScheduledRun(self._node, schedule, record)
+            run.start(partial(self._end_run, run))
+        now = sql_timestamp(self._node.clock.wall_us())
+        waits = [max(time - now, 0) / SECOND_US + 0.001 for time in planned.coming_times]
+        self._sleep(min([*waits, SLEEP_SECONDS_MAX]) if self._known else None)

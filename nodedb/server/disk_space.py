@@ -1,0 +1,255 @@
+"""Watches how much room the store has, says so in time, and has the node live with little of it.
+
+====== ============================== =========================================================
+level  room that statements may use   what happens
+====== ============================== =========================================================
+ample  more than the reserve          the log keeps no more for peers than that
+low    less                           it is logged; others get to lead this node's groups; the log
+                                      keeps nothing for peers, and replaced versions go after
+                                      seconds
+full   none                           statements that add something get 53100; the reserve serves
+                                      those that delete, whose pages are committed in small parts
+====== ============================== =========================================================
+
+Nothing has to be done to get out of it but to free space.
+"""
+
+from __future__ import annotations
+
+import enum
+import logging
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, Protocol
+
+from cluster.rebalance.free_space import StoreUse
+from nodedb.kv.replication.log_retention import COMMIT_BYTES, KEPT_LOG_BYTES_MAX
+from nodedb.runtime.errors import StorageError
+from nodedb.runtime.waiter import Waiter
+from nodedb.storage.free_space import TAIL_BYTES_MAX, Room
+from nodedb.storage.wal_segments import SPARE_SEGMENTS_MAX
+from sql.errors import DiskFull
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from nodedb.kv.replication.replicator import Replicator
+    from nodedb.runtime.config import NodeConfig
+    from nodedb.runtime.schedule import Schedule
+    from nodedb.storage.lmdb_engine import LmdbEngine
+    from nodedb.storage.wal import Wal
+
+_LOGGER: Final = logging.getLogger("nodedb.room")
+LOOK_SECONDS: Final = 1.0
+MAP_DIVISOR: Final = 8
+"""A small ``--map-bytes`` is nearly full with this part of it left."""
+STEP_SECONDS: Final = 0.01
+SHRINK_BYTES_MIN: Final = 32 * 1024 * 1024
+SHRINK_PERIOD_SECONDS: Final = 60.0
+COMMIT_BYTES_MIN: Final = 64 * 1024
+PAGES_FACTOR: Final = 512
+"""A commit may write this many times the bytes of its rows: each is on some pages of its own."""
+KEPT_DIVISOR: Final = 4
+"""This part of the reserve is left for the pages of commits, which are free again soon."""
+ENTRY_FACTOR: Final = 4
+"""What applying a long entry takes, in its lengths.
+
+The versions that it replaces are moved, not copied: their keys are there twice for a while, in
+pages that are not quite full.
+"""
+
+
+class RoomLevel(enum.Enum):
+    """How much room there is; the value is the word shown to operators."""
+
+    AMPLE = "ample"
+    LOW = "low"
+    FULL = "full"
+
+
+class Collected(Protocol):
+    """The collection of replaced versions in one group (``nodedb.txn.mvcc_gc``)."""
+
+    def hurry(self, is_hurried: bool) -> None:  # noqa: FBT001  a listener's shape
+        """Keep them for seconds only, from now on, or as long as ever."""
+
+
+class Leading(Protocol):
+    """A member of a cluster (``nodedb.server.member``)."""
+
+    def let_others_lead(self, reason: str) -> None:
+        """Hand over what others can lead for as long as there is a reason; "" ends it."""
+
+
+class RoomKeeper:
+    """One node's."""
+
+    def __init__(
+        self,
+        engine: LmdbEngine,
+        wal: Wal,
+        replicator: Replicator,
+        schedule: Schedule,
+        config: NodeConfig,
+    ) -> None:
+        self.level = RoomLevel.AMPLE
+        self.room = Room(0, 0, 0, 0, 0, is_scarce=False)
+        self._member: Leading | None = None
+        self._collections: Sequence[Collected] = ()
+        self._engine = engine
+        self._wal = wal
+        self._replicator = replicator
+        self._schedule = schedule
+        self._reserve_bytes = min(config.disk_reserve_bytes, TAIL_BYTES_MAX)
+        self._low_bytes = min(self._reserve_bytes, config.map_bytes // MAP_DIVISOR)
+        self._rewritten: list[Waiter[None]] = []
+        """Of those who wait for the file to be written anew, which is done while there is one."""
+        self._shrink_at = 0.0
+        replicator.log_room.check_entry = self.check
+        replicator.log_room.is_commit_due = self._is_commit_due
+        wal.on_full_disk(engine.lend)
+
+    def run(self, collections: Sequence[Collected], member: Leading | None) -> None:
+        """Look now, and every ``LOOK_SECONDS``; there may be more ``collections`` later."""
+        self._collections = collections
+        self._member = member
+        self._look()
+
+    def _look(self) -> None:
+        try:
+            self.room = self._engine.claim_room()
+        except StorageError:
+            return  # The node stops.
+        self._replicator.log_room.commit_bytes = 0 if self.room.is_scarce else COMMIT_BYTES
+        self._replicator.log_room.limit_flushes()
+        taken_bytes = self.store_bytes() - self.room.free_bytes
+        self._replicator.log_room.store_use = StoreUse(taken_bytes, max(self.room.left_bytes, 0))
+        self._shrink()
+        level = self._level_of(self.room.left_bytes)
+        if level is not self.level:
+            self._enter(level)
+        # No more than is left: it would else fill the disk between two looks, and get rows refused.
+        kept_bytes = self.room.left_bytes if level is RoomLevel.AMPLE else 0
+        self._replicator.log_room.kept_bytes_max = min(kept_bytes, KEPT_LOG_BYTES_MAX)
+        for collection in self._collections:
+            collection.hurry(self.level is not RoomLevel.AMPLE)
+        self._schedule.later(LOOK_SECONDS, self._look)
+
+    def _shrink(self) -> None:
+        """Write the engine's file anew when most of it is free and the disk is wanted."""
+        room = self.room
+        is_worth_it = room.free_bytes > max(room.file_bytes * 3 // 4, SHRINK_BYTES_MIN)
+        if room.is_scarce and is_worth_it and self._replicator.now() >= self._shrink_at:
+            self._shrink_at = self._replicator.now() + SHRINK_PERIOD_SECONDS
+            self.begin_rewrite()
+
+    def begin_rewrite(self) -> Waiter[None]:
+        """Write the engine's file without its free pages, while all goes on; done when it is over.
+
+        At once when the disk has no room for a copy.
+        """
+        waiter: Waiter[None] = Waiter()
+        self._rewritten.append(waiter)
+        if len(self._rewritten) == 1:
+            if self._engine.begin_rewrite():
+                self._step_rewrite(self._engine.room().file_bytes)
+            else:
+                _LOGGER.info("the engine's file cannot be written anew: no room for a copy")
+                self._end_rewrite()
+        return waiter
+
+    def _step_rewrite(self, before: int) -> None:
+        try:
+            if self._engine.step_rewrite():
+                self._schedule.later(STEP_SECONDS, partial(self._step_rewrite, before))
+                return
+            self.room = self._engine.room()
+            after = self.room.file_bytes
+            _LOGGER.info("the engine's file has %d MiB, it had %d", after >> 20, before >> 20)
+        except StorageError as error:
+            _LOGGER.error("the engine's file cannot be written anew: %s", error)
+        self._end_rewrite()
+
+    def _end_rewrite(self) -> None:
+        waiters, self._rewritten = self._rewritten, []
+        for waiter in waiters:
+            waiter.set_result(None)
+
+    def _is_commit_due(self, uncommitted_bytes: int) -> bool:
+        """Tell whether to commit before the pages of one commit might not fit.
+
+        Others may have filled the disk since the last look, so it is measured.
+        """
+        room = self._engine.room()
+        if not room.is_scarce:
+            return uncommitted_bytes >= COMMIT_BYTES
+        if self._level_of(room.left_bytes) is RoomLevel.FULL:
+            return True  # After each turn that applies anything.
+        free = room.disk_free_bytes + room.reusable_bytes
+        if free > 2 * room.file_bytes:
+            return uncommitted_bytes >= COMMIT_BYTES
+        return uncommitted_bytes >= max(min(free // PAGES_FACTOR, COMMIT_BYTES), COMMIT_BYTES_MIN)
+
+    def _level_of(self, left: int) -> RoomLevel:
+        """Return the level; a little more room is needed to leave one than to enter it."""
+        slack = self._low_bytes // 8
+        if left < (slack if self.level is RoomLevel.FULL else 0):
+            return RoomLevel.FULL
+        if left < self._low_bytes + (0 if self.level is RoomLevel.AMPLE else slack):
+            return RoomLevel.LOW
+        return RoomLevel.AMPLE
+
+    def _enter(self, level: RoomLevel) -> None:
+        before, self.level = self.level, level
+        is_ample = level is RoomLevel.AMPLE
+        self._wal.limit_spares(SPARE_SEGMENTS_MAX if is_ample else 1)
+        path, left = self._engine.path, max(self.room.left_bytes, 0) >> 20
+        if level is RoomLevel.FULL:
+            _LOGGER.error(
+                'no room is left in "%s": statements that add rows get 53100 until space is freed; '
+                "DELETE, TRUNCATE and DROP work",
+                path,
+            )
+        elif level is RoomLevel.LOW and before is RoomLevel.AMPLE:
+            _LOGGER.warning('room is getting short in "%s": %d MiB are left', path, left)
+        else:
+            _LOGGER.info('there is room again in "%s": %d MiB', path, left)
+        if self._member is not None:
+            self._member.let_others_lead("" if is_ample else "its disk is nearly full")
+
+    @property
+    def word(self) -> str:
+        """The level, for metrics."""
+        return self.level.value
+
+    def store_bytes(self) -> int:
+        """Return what the engine's file and the log take together."""
+        return self.room.file_bytes + self._wal.disk_bytes()
+
+    def describe(self) -> str:
+        """Return a few words for operators."""
+        return f"{self.level.value}, {max(self.room.left_bytes, 0) >> 20} MiB left"
+
+    def report(self) -> dict[str, Any]:
+        """Return what health says of it."""
+        return {
+            "level": self.level.value,
+            "left_bytes": max(self.room.left_bytes, 0),
+            "disk_free_bytes": self.room.disk_free_bytes,
+        }
+
+    def check(self, payload: bytes) -> None:
+        """Refuse a long entry that the disk has no room to apply (53100).
+
+        Asked before anything of its transaction is proposed.
+        """
+        room = self._engine.room()
+        left = room.disk_free_bytes + room.reusable_bytes - self._reserve_bytes // KEPT_DIVISOR
+        needed = len(payload) * ENTRY_FACTOR
+        if needed > left:
+            raise DiskFull(
+                "could not extend the store: no space left",
+                detail=f"Node {self._replicator.node_id} has {max(left, 0) >> 20} MiB left for "
+                f"this transaction, which takes about {needed >> 20} MiB until replaced versions "
+                "are collected.",
+                hint="Change or delete fewer rows at a time; TRUNCATE and DROP need no space.",
+            )

@@ -1,0 +1,248 @@
+"""Asking all nodes what they are doing, and answering when they ask.
+
+One call to each member that may be alive, all at once, with one short deadline. Who does not answer
+by then is told to the statement with the reason; a minority gets its answer as well.
+
+A node that is being drained says so to all members, once; they show it as ``draining`` until it has
+left.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from math import inf
+from typing import TYPE_CHECKING, Final, cast, get_args
+
+import msgspec
+
+from cluster.membership.message import Ping, encode_message
+from cluster.transport.api import RemoteError, TransportError
+from cluster.transport.methods import PING, STATUS
+from nodedb.runtime.waiter import Waiter
+from nodedb.session.context.reports import SESSIONS_MAX, TEXTS_BYTES_MAX, PeerAnswer, Subject
+from nodedb.session.peers.calls import begin_call
+from nodedb.session.peers.signals import Signals
+from nodedb.session.statements.admin.backends import deliver_signal
+from nodedb.session.statements.admin.range_rows import report_load
+from nodedb.session.statements.transaction_control.snapshots import catalog_for_importer
+from nodedb.session.statements.views import database_rows
+from nodedb.session.statements.views.activity_rows import report_sessions
+from nodedb.session.statements.views.backup_rows import report_backups
+from nodedb.session.statements.views.health_rows import report_health
+from nodedb.session.statements.views.lock_rows import report_locks
+from nodedb.session.statements.views.past_rows import report_events, report_samples
+from nodedb.session.statements.views.replication_rows import report_replication, reset_decoded_here
+from nodedb.session.statements.views.setting_rows import report_settings
+from nodedb.session.statements.views.sizes import report_sizes
+from nodedb.session.statements.views.statement_rows import (
+    report_history,
+    report_statements,
+    report_texts,
+    reset_here,
+)
+from nodedb.session.statements.views.table_rows import report_objects
+from nodedb.session.statements.views.wait_rows import report_waits
+from nodedb.txn.liveness.calls import in_background
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from cluster.transport.api import Peer, Transport
+    from nodedb.runtime.waiter import Interrupts
+    from nodedb.session.manager import SessionManager
+
+DEADLINE_SECONDS: Final = 1.0
+GRACE_SECONDS: Final = 0.05
+SILENCE_SECONDS: Final = 10.0
+"""An older silence says nothing: by then the node is taken for dead, or is back."""
+TRY_PERIOD_SECONDS: Final = 1.0
+_UNKNOWN_SUBJECT: Final = "0A000"
+_DRAINING: Final = b"draining"
+
+
+class Activity:
+    """One node's side. Implements ``nodedb.session.context.reports.Colleagues``."""
+
+    def __init__(
+        self,
+        node: SessionManager,
+        transport: Transport,
+        address_of: Callable[[int], str | None],
+        leaving: dict[int, int],
+    ) -> None:
+        """Connect a node's sessions with those of the others.
+
+        ``leaving``: incarnations of nodes that are being drained, by id; kept up to date here.
+        """
+        self._node = node
+        self._transport = transport
+        self._address_of = address_of
+        self._leaving = leaving
+        self._silent: dict[int, tuple[float, str]] = {}
+        """Who has not answered the last quick question: when, and why."""
+        transport.on_call(STATUS, self._on_call)
+        node.signals = Signals(transport, address_of, lambda signal: deliver_signal(node, signal))
+        node.colleagues = self
+
+    async def ask(
+        self, subject: Subject, interrupts: Interrupts, arguments: tuple[int, ...] = ()
+    ) -> list[PeerAnswer]:
+        """Ask the other members; who has left in order has nothing to tell."""
+        payload = ":".join((subject, *map(str, arguments))).encode()
+        calls = []
+        for node_id, address in self._members():
+            call = self._transport.call(address, STATUS, payload, DEADLINE_SECONDS)
+            calls.append((node_id, address, begin_call(call)))
+        answers = []
+        for node_id, address, call_answer in calls:
+            try:
+                report: bytes = await interrupts.wait(call_answer)
+                answers.append(PeerAnswer(node_id, address, report))
+            except TransportError as error:
+                answers.append(PeerAnswer(node_id, address, None, str(error)))
+        return answers
+
+    async def ask_quickly(
+        self, subject: Subject, interrupts: Interrupts, arguments: tuple[int, ...] = ()
+    ) -> list[PeerAnswer]:
+        """Ask as ``ask`` does, but give the dead and the silent only ``GRACE_SECONDS``.
+
+        Their calls go on, and an answer that comes later gets them the whole deadline again.
+        """
+        payload = ":".join((subject, *map(str, arguments))).encode()
+        dead = {each.node_id for each in self._node.cluster.nodes() if each.liveness == "dead"}
+        waiters = []
+        for node_id, address in self._members():
+            waiter: Waiter[PeerAnswer] = Waiter()
+            waiters.append(waiter)
+            silent_at, reason = self._silent.get(node_id, (-inf, "it is taken for dead"))
+            if node_id in dead or self._node.clock.monotonic() - silent_at < SILENCE_SECONDS:
+                missing = PeerAnswer(node_id, address, None, reason)
+                self._node.schedule.later(GRACE_SECONDS, partial(_give_up, waiter, missing))
+            in_background(self._ask_one(node_id, address, payload, waiter))
+        return [await interrupts.wait(waiter) for waiter in waiters]
+
+    async def _ask_one(
+        self, node_id: int, address: str, payload: bytes, waiter: Waiter[PeerAnswer]
+    ) -> None:
+        clock = self._node.clock
+        asked_us, began = clock.wall_us(), clock.monotonic()
+        blank = PeerAnswer(node_id, address, None, asked_us=asked_us)
+        try:
+            report = await self._transport.call(address, STATUS, payload, DEADLINE_SECONDS)
+        except RemoteError as error:
+            self._silent.pop(node_id, None)
+            answer = blank._replace(reason=str(error), is_older=error.code == _UNKNOWN_SUBJECT)
+        except TransportError as error:
+            self._silent[node_id] = clock.monotonic(), str(error)
+            answer = blank._replace(reason=str(error))
+        else:
+            self._silent.pop(node_id, None)
+            round_trip_us = int((clock.monotonic() - began) * 1e6)
+            answer = blank._replace(payload=report, round_trip_us=round_trip_us)
+        waiter.set_result(answer)
+
+    def _members(self) -> list[tuple[int, str]]:
+        """Return id and address of the others, without those that have left in order."""
+        node = self._node
+        return [
+            (member.node_id, self._address_of(member.node_id) or member.rpc_address)
+            for member in node.cluster.nodes()
+            if member.node_id != node.node_id
+            and member.liveness != "left"
+            and member.state != "decommissioned"
+        ]
+
+    def try_lost_peers(self) -> None:
+        """Ping the peers whose connection was lost, if they are thought to live.
+
+        Two followers may have nothing to say to each other for days: what is shown of the peer, the
+        reason for the loss included, would stay as it was.
+        """
+        lost = {
+            peer.address
+            for peer in self._transport.health()
+            if peer.failures and not peer.is_connected and peer.circuit != "OPEN"
+        }
+        living = {each.node_id for each in self._node.cluster.nodes() if each.liveness != "dead"}
+        ping = encode_message(Ping(self._node.node_id, 0))
+        for node_id, address in self._members() if lost else ():
+            if address in lost and node_id in living:
+                begin_call(self._transport.call(address, PING, ping, DEADLINE_SECONDS))
+
+    def tell_draining(self, incarnation: int) -> None:
+        """Tell everybody, this node included, that it is being drained."""
+        node_id = self._node.node_id
+        self._leaving[node_id] = incarnation
+        for _, address in self._members():
+            call = self._transport.call(address, STATUS, _DRAINING, DEADLINE_SECONDS)
+            begin_call(call)  # Whoever cannot be reached will see it leave.
+
+    async def _on_call(self, peer: Peer, payload: bytes) -> bytes:
+        if payload == _DRAINING:
+            self._leaving[peer.node_id] = peer.incarnation
+            return b""
+        name, *arguments = payload.decode(errors="replace").split(":")
+        subject = cast("Subject", name)
+        if subject not in get_args(Subject):
+            raise RemoteError(_UNKNOWN_SUBJECT, f"this node has no report about {subject!r}")
+        report = _REPORTS[subject](self._node, tuple(map(int, arguments)))
+        return msgspec.msgpack.encode(await report)
+
+
+def _give_up(waiter: Waiter[PeerAnswer], missing: PeerAnswer) -> None:
+    waiter.set_result(missing)
+
+
+async def _report_written(node: SessionManager, _arguments: tuple[int, ...]) -> object:
+    return node.transactions.written.own()
+
+
+async def _report_snapshot(node: SessionManager, key: tuple[int, ...]) -> object:
+    found = node.transactions.exported.find(key, node.transactions.life)
+    return None if found is None else found.facts
+
+
+async def _report_catalog(node: SessionManager, arguments: tuple[int, ...]) -> object:
+    """Answer for a snapshot's key, which the version of the importer's catalog follows."""
+    found = node.transactions.exported.find(arguments[:-1], node.transactions.life)
+    return None if found is None else catalog_for_importer(found.catalog, arguments[-1])
+
+
+async def _report_databases(node: SessionManager, arguments: tuple[int, ...]) -> object:
+    """Leave the last fields out for a node of an earlier release, which sends no argument."""
+    found = await database_rows.report_databases(node)
+    return found if arguments else [each[:-2] for each in found]
+
+
+async def _report_sessions(node: SessionManager, _arguments: tuple[int, ...]) -> object:
+    count = min(len(node.sessions) + len(node.executors), SESSIONS_MAX)
+    return await report_sessions(node, TEXTS_BYTES_MAX // max(count, 1))
+
+
+_REPORTS: Final[dict[Subject, Callable[[SessionManager, tuple[int, ...]], Awaitable[object]]]] = {
+    "sessions": _report_sessions,
+    "locks": lambda node, _: report_locks(node),
+    "databases": _report_databases,
+    "load": lambda node, _: report_load(node),
+    "written": _report_written,
+    "snapshot": _report_snapshot,
+    "snapshot's catalog": _report_catalog,
+    "statements": lambda node, _: report_statements(node),
+    "statements' history": lambda node, _: report_history(node),
+    "statements' reset": reset_here,
+    "objects": lambda node, given: report_objects(node, given[0], with_dead=bool(given[1])),
+    "log": lambda node, _: database_rows.report_log(node),
+    "progress": lambda node, _: database_rows.report_progress(node),
+    "reset": database_rows.reset_here,
+    "sizes": report_sizes,
+    "health": lambda node, _: report_health(node),
+    "history": report_samples,
+    "events": lambda node, _: report_events(node),
+    "waits": lambda node, _: report_waits(node),
+    "settings": lambda node, _: report_settings(node),
+    "backups": report_backups,
+    "texts": lambda node, _: report_texts(node),
+    "replication": lambda node, _: report_replication(node),
+    "replication's reset": reset_decoded_here,
+}

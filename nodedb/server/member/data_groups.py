@@ -1,0 +1,175 @@
+"""A cluster's data groups: joins what this process does for them, and with them.
+
+None of it is needed while there is one group. The entry that founds a second one ends the leader's
+term, and nobody leads who has not applied it: so to clients it is a change of leader, and
+transactions that take all keys for the first group's never meet those that route them. The same
+goes for the entry from which on every process coordinates (``nodedb.txn.liveness``).
+"""
+
+from __future__ import annotations
+
+import logging
+from typing import TYPE_CHECKING, Final
+
+from nodedb.kv.fault_points import OperationStep, pass_no_step
+from nodedb.kv.leader.local_leader import LocalLeader
+from nodedb.kv.leader.served_group import LeaderHost, NewestTimestamp
+from nodedb.server.member.before_v9.fencing import Fencing
+from nodedb.server.member.before_v9.gateway_statements import GatewayStatements
+from nodedb.server.member.decided_changes import DecidedChanges
+from nodedb.server.member.group_calls import GroupCalls
+from nodedb.server.member.group_timestamps import GroupTimestamps
+from nodedb.server.member.key_change_calls import KeyChangeCalls
+from nodedb.server.member.local_replicas import LocalReplicas, StoredGroups
+from nodedb.server.member.moving import VshardMover
+from nodedb.server.member.transaction_heartbeats import Touching
+from nodedb.server.member.wait_calls import WaitCalls
+from nodedb.txn.before_v9.requests import RequestSweep
+from nodedb.txn.distributed import Coordinator
+from nodedb.txn.local_groups import LocalGroups
+from nodedb.txn.router import Router
+from nodedb.txn.routing import Routing
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from nodedb.kv.group import DataGroup
+    from nodedb.kv.metadata.state import MetadataState
+    from nodedb.runtime.schedule import Schedule
+    from nodedb.server.member.member import ClusterMember
+    from nodedb.txn.manager import TransactionManager
+
+_LOGGER: Final = logging.getLogger("nodedb.groups")
+TICK_SECONDS: Final = 0.25
+SWEEP_TICKS: Final = 240
+
+
+class DataGroups:
+    """All data groups, from this node.
+
+    ``on_gateway_statements`` is told of the way in for statements once there are several groups.
+    ``closed(group)`` is up to where a replica here serves.
+    """
+
+    def __init__(
+        self,
+        member: ClusterMember,
+        stored: StoredGroups,
+        transactions: TransactionManager,
+        metadata: MetadataState,
+        schedule: Schedule,
+        statement_count: Callable[[], int],
+        on_gateway_statements: Callable[[GatewayStatements], None],
+        closed: Callable[[int], int],
+        pass_step: Callable[[OperationStep], None] = pass_no_step,
+    ) -> None:
+        self._on_gateway_statements = on_gateway_statements
+        self._pass_step = pass_step
+        self._member = member
+        self._transactions = transactions
+        self._metadata = metadata
+        self._replicator = transactions.replicator
+        self._schedule = schedule
+        self._tick_count = 0
+        self._newest = NewestTimestamp()
+        local = LocalGroups(self._newest, closed)
+        self.leaseholders = local.leaders
+        own = member, transactions, metadata
+        self._fencing = Fencing(*own)
+        self._decided = DecidedChanges(*own)
+        self.calls = GroupCalls(*own, local.leaders, self._fencing, self._decided)
+        self.timestamps = GroupTimestamps(*own, self.calls)
+        self.ask, self.allocate = self.calls.ask, self.timestamps.allocate
+        self.router = Router(
+            transactions,
+            Coordinator(
+                self.ask,
+                self.allocate,
+                self._newest,
+                schedule,
+                self._replicator.now,
+                send=self.calls.send,
+            ),
+            Routing(metadata),
+            local,
+            self._fencing.fence_groups,
+            lambda: member.leadership.has_lease,
+        )
+        self.router.relocation.pass_step = pass_step
+        self.gateway_statements = GatewayStatements(
+            self.router, member.leadership, member.transport
+        )
+        self.replicas = LocalReplicas(*own, self.router, stored, self._make_leader, statement_count)
+        self.mover = VshardMover(*own, self.router, stored.groups)
+        self._touching = Touching(*own, self.router)
+        self._request_sweep = RequestSweep(transactions, self.router.has_lease)
+        self._groups = stored.groups
+
+    def start(self) -> None:
+        """Begin to look after the groups."""
+        self._member.supervisor.repeat("data groups", TICK_SECONDS, self._tick)
+        if len(self._groups) > 1 or self._metadata.cluster.has_several_groups:
+            self._begin_routing()
+            self._await_lives()
+
+    def _await_second_group(self) -> None:
+        """Begin to route once there is one, and nothing of the last term is on its way."""
+        manager = self._transactions
+        if self._metadata.cluster.has_several_groups and not (
+            manager.leader_term or manager.is_committing
+        ):
+            self._pass_step("second_group/begin")
+            self._begin_routing()
+            _LOGGER.info("there are several data groups now")
+            self._pass_step("second_group/end")
+
+    def _await_lives(self) -> None:
+        """Coordinate once every process does, and nothing of the last term is on its way."""
+        manager, lives = self._transactions, self._member.lives
+        if self._metadata.cluster.has_lives and not (manager.leader_term or manager.is_committing):
+            manager.has_lives = True
+            WaitCalls(self._member, self.router).attach()
+            KeyChangeCalls(lives, self._metadata, self.router).attach()
+            lives.on_barred.append(self._bar)
+            for term in (0, self._metadata.cluster.fence[0]):
+                self._bar(0, term)
+            lives.start()
+
+    def _bar(self, _node_id: int, life: int) -> None:
+        for leader in list(self.leaseholders.values()):
+            leader.free_life(life)
+
+    def _begin_routing(self) -> None:
+        self._transactions.route_by(self.router)
+        self._fencing.attach(self.router)
+        self._decided.attach(self.router)
+        self.timestamps.attach(self.router)
+        self.replicas.attach()
+        self.calls.attach()
+        self.mover.attach()
+        self._touching.attach()
+        self._on_gateway_statements(self.gateway_statements)
+        self.gateway_statements.attach()
+
+    def _make_leader(self, group: DataGroup) -> LocalLeader:
+        host = LeaderHost(self._replicator, self._schedule, self._newest, self.allocate, self.ask)
+        leader = LocalLeader(group, host, self.router.is_locked_plainly)
+        leader.on_wait = self._transactions.lock_waits.note_wait
+        leader.has_ended = self._member.lives.has_ended
+        return leader
+
+    def _tick(self) -> None:
+        if self._transactions.router is None:
+            self._await_second_group()
+        if self._transactions.router is None:
+            return
+        if not self._transactions.has_lives:
+            self._await_lives()
+        self.replicas.tick()
+        for leaseholder in self.leaseholders.values():
+            leaseholder.tick()
+        self._touching.tick()
+        self.mover.tick()
+        self._tick_count += 1
+        if self._tick_count % SWEEP_TICKS == 0:
+            self._request_sweep.begin_round()

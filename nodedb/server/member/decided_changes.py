@@ -1,0 +1,99 @@
+"""Transactions that the metadata group's log decides, as the data groups learn of them."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from cluster.metadata.command import AbortChange
+from nodedb.kv import request as r
+from nodedb.runtime.waiter import Runner
+from nodedb.server.member.background import heard
+from nodedb.txn.global_locks.ddl_requests import IsDeciding, ask_everybody, propose_by_leader
+from nodedb.txn.ordered_changes import OrderedChanges
+from sql.errors import SqlError
+
+if TYPE_CHECKING:
+    from nodedb.kv.metadata.state import MetadataState
+    from nodedb.runtime.waiter import Interrupts
+    from nodedb.server.member.member import ClusterMember
+    from nodedb.txn.manager import TransactionManager
+    from nodedb.txn.router import Router
+
+FINISH_SECONDS: Final = 60.0
+
+
+class DecidedChanges:
+    """The leader finishes what its predecessor, or a barred process, had decided (rule 20)."""
+
+    def __init__(
+        self, member: ClusterMember, transactions: TransactionManager, metadata: MetadataState
+    ) -> None:
+        self._member = member
+        self._transactions = transactions
+        self._metadata = metadata
+
+    def attach(self, router: Router) -> None:
+        """Begin: there are several groups."""
+        self._router = router
+        self._member.leadership.on_begin.append(self._finish_changes)
+        lives, transactions = self._member.lives, self._transactions
+        lives.on_barred.append(lambda _node_id, _life: self._finish_changes())
+        router.decisions.ordered = OrderedChanges(
+            transactions,
+            router.coordinator,
+            lives,
+            lambda: self._metadata.cluster,
+            self._catch_up,
+        )
+
+    async def _catch_up(self, interrupts: Interrupts) -> int:
+        await self._transactions.catch_up(interrupts)
+        return self._transactions.recent_timestamp()
+
+    async def status(self, request: r.Status) -> r.Answer:
+        """Tell a group what has become of a transaction."""
+        if not self._member.leadership.may_serve:
+            return r.Refused(r.NOT_SERVED)
+        decisions = self._metadata.cluster.decisions
+        outcome = self._router.decisions.outcome_of_change(request.transaction_id, decisions)
+        if outcome == r.UNDECIDED or not self._transactions.has_lives:
+            return r.Ended(outcome)
+        try:
+            return r.Ended(await self._settle(request.transaction_id))
+        except SqlError as error:
+            return r.Refused(r.NOT_SERVED, detail=error.message)
+
+    async def _settle(self, transaction_id: int) -> int:
+        """Return the outcome of what any process may be deciding (PROTOCOL rule 77)."""
+        lives = self._member.lives
+        if transaction_id not in self._metadata.cluster.decisions:
+            if any(await ask_everybody(lives, IsDeciding(transaction_id), bool)):
+                return r.UNDECIDED
+            await propose_by_leader(lives, AbortChange(transaction_id))
+        outcome = self._metadata.cluster.decisions.get(transaction_id, 0)
+        if outcome:
+            await self._await_definitions()
+        return outcome
+
+    async def _await_definitions(self) -> None:
+        """Let no rows show to a process that lacks the definitions which came with them."""
+        if self._transactions.has_lives:
+            await self._member.lives.all_applied(self._metadata.cluster.catalog_order.index)
+
+    def _finish_changes(self) -> None:
+        """Tell all groups what earlier leaders have decided with a change of the catalog."""
+        if self._metadata.cluster.decisions and self._transactions.leader_term:
+            Runner(self._finish_all(dict(self._metadata.cluster.decisions)), heard).step()
+
+    async def _finish_all(self, decisions: dict[int, int]) -> None:
+        ask = self._router.coordinator.until_served
+        await self._await_definitions()
+        confirmed = []
+        for transaction_id, timestamp in decisions.items():
+            request = r.Finish(transaction_id, timestamp)
+            answers = [await ask(g, request, FINISH_SECONDS) for g in self._router.routing.groups]
+            # Forgotten too early, a group that asks would be told that it was not committed.
+            if all(answer == r.Ended(timestamp) for answer, _ in answers):
+                confirmed.append(transaction_id)
+        if confirmed:
+            self._transactions.forget_decisions(confirmed)

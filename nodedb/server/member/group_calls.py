@@ -1,0 +1,173 @@
+"""The way to the data groups' leaders over the transport.
+
+Where every process coordinates it is that of ``nodedb.kv.leader.group_requests``. Until then each
+request is a call of its own, which nodes of earlier releases understand (PROTOCOL rule 83).
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from cluster.ids import METADATA_GROUP
+from cluster.transport.api import PeerUnavailable, RemoteError, TransportError
+from cluster.transport.methods import DATA_GROUP
+from nodedb.kv import request as r
+from nodedb.kv.leader.exchange import ANSWER_SECONDS, Exchange
+from nodedb.kv.leader.group_requests import NO_REPLICA, GroupRequests, begin_answer
+from nodedb.kv.leader.silent_peers import SilentPeers
+from nodedb.server.member.replica_reads import READS, ReplicaReads
+from sql.errors import SqlError
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable
+
+    from cluster.transport.api import Peer
+    from nodedb.kv.leader.local_leader import LocalLeader
+    from nodedb.kv.metadata.state import MetadataState
+    from nodedb.server.member.before_v9.fencing import Fencing
+    from nodedb.server.member.decided_changes import DecidedChanges
+    from nodedb.server.member.member import ClusterMember
+    from nodedb.txn.manager import TransactionManager
+
+_FENCING: Final = r.Lock, r.Stage, r.Commit, r.Prepare, r.FenceVshards
+_NO_GROUP: Final = -1
+"""Any process refuses a request to it at once, in the same words."""
+_ADDRESSED = msgspec.msgpack.Decoder(tuple[int, int, bytes])
+"""(group, life of the coordinator or 0, request)."""
+
+
+class GroupCalls(GroupRequests):
+    """Both ends of it."""
+
+    def __init__(
+        self,
+        member: ClusterMember,
+        transactions: TransactionManager,
+        metadata: MetadataState,
+        leaders: dict[int, LocalLeader],
+        fencing: Fencing,
+        decided: DecidedChanges,
+    ) -> None:
+        replicator = transactions.replicator
+        super().__init__(
+            replicator.node_id,
+            transactions,
+            leaders,
+            member.directory.leader_of,
+            transactions.schedule,
+            replicator.now,
+        )
+        self._member = member
+        self._transactions = transactions
+        self._metadata = metadata
+        self._replicator = replicator
+        self._transport = member.transport
+        self._replica_reads = ReplicaReads(member, transactions)
+        self._fencing = fencing
+        self._decided = decided
+        self._silent = SilentPeers(
+            transactions.schedule,
+            self._probe,
+            lambda node_id: member.liveness_of(node_id) != "alive",
+        )
+
+    def attach(self) -> None:
+        """Begin to answer."""
+        router = self._transactions.router
+        assert router is not None
+        self._routing = router.routing
+        router.coordinator.is_silent = lambda group: self._silent.is_silent(self._leader_of(group))
+        self._transport.own_duplex = partial(self.make_exchange, router.coordinator.newest)
+        self._transport.on_call(DATA_GROUP, self._on_request)
+        self.serve(r.Status, lambda request, _life: begin_answer(self._decided.status(request)))
+
+    def ask(self, group_id: int, request: r.Request) -> Awaitable[r.Answer]:
+        """Have a group's leader answer. Awaiting it raises Unanswered."""
+        if self._transactions.has_lives:
+            if isinstance(request, READS) and (read := self._replica_reads.ask(group_id, request)):
+                return read
+            return super().ask(group_id, request)
+        return self._call(group_id, request)
+
+    def _is_led_elsewhere(self, group_id: int, node_id: int) -> bool:
+        """Also give up a request that lasts when its peer turns out to be silent."""
+        if group_id == _NO_GROUP:
+            return False
+        self._silent.doubt(node_id)
+        return self._silent.is_silent(node_id) or super()._is_led_elsewhere(group_id, node_id)
+
+    def _probe(self, node_id: int) -> None:
+        def answered(answer: r.Answer | None) -> None:
+            if answer == NO_REPLICA:
+                self._silent.heard(node_id)
+
+        with suppress(PeerUnavailable):
+            self._connected(node_id).ask(_NO_GROUP, r.AskApplied(), 0, answered)
+
+    def _exchange_with(self, node_id: int) -> Exchange:
+        if self._silent.is_silent(node_id):
+            raise PeerUnavailable("its leader does not answer")
+        return self._connected(node_id)
+
+    def _connected(self, node_id: int) -> Exchange:
+        address = self._member.address_of(node_id) if node_id else None
+        if address is None:
+            raise PeerUnavailable("it has no leader")
+        exchange = self._transport.duplex_with(node_id, address)
+        assert isinstance(exchange, Exchange)
+        return exchange
+
+    def _last_cut(self) -> int:
+        return self._routing.last_cut
+
+    # One coordinator
+
+    async def _call(self, group_id: int, request: r.Request) -> r.Answer:
+        life = self._transactions.life
+        if isinstance(request, _FENCING) and self._fencing.is_due(group_id, life):
+            try:
+                await self._fencing.fence(group_id, life)
+            except SqlError as error:  # It says nothing of what an earlier try has done.
+                return r.Refused(r.NOT_SERVED, detail=error.message)
+        replica = self._replicator.replicas.get(group_id)
+        if replica is None:
+            return NO_REPLICA
+        core = replica.core
+        if core.is_leader:
+            return await self._answer_call(group_id, life, request)
+        address = self._member.address_of(core.leader_id) if core.leader_id else None
+        if address is None:
+            return r.Refused(r.NOT_SERVED, detail="it has no leader")
+        payload = msgspec.msgpack.encode((group_id, life, r.encode(request)))
+        try:
+            answer = await self._transport.call(address, DATA_GROUP, payload, ANSWER_SECONDS)
+        except PeerUnavailable as error:
+            return r.Refused(r.NOT_SERVED, detail=str(error))
+        except TransportError as error:
+            raise r.Unanswered(str(error)) from error
+        return r.decode_answer(answer)
+
+    async def _on_request(self, peer: Peer, payload: bytes) -> bytes:
+        del peer
+        try:
+            group_id, life, request = _ADDRESSED.decode(payload)
+            answer = await self._answer_call(group_id, life, r.decode_request(request))
+        except (r.Unanswered, r.UnknownRequest, msgspec.MsgspecError) as error:
+            raise RemoteError("", str(error)) from error
+        return r.encode(answer)
+
+    async def _answer_call(self, group_id: int, life: int, request: r.Request) -> r.Answer:
+        if group_id != METADATA_GROUP:
+            leaseholder = self._leaders.get(group_id)
+            if leaseholder is None:
+                return NO_REPLICA
+            answer = await leaseholder.answer_coordinator(request, life)
+            # A call names no routing: its sender has not heard that every process coordinates.
+            has_lives = self._metadata.cluster.has_lives
+            return leaseholder.for_routing(0, request, answer) if has_lives else answer
+        assert isinstance(request, r.Status)
+        return await self._decided.status(request)

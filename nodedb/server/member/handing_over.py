@@ -1,0 +1,110 @@
+"""Handing a data group to another leader at a moment when that costs no transaction anything.
+
+Row locks end with their leader's term. So newcomers are kept out for a moment while those who have
+locks finish. If one of them does not, the group opens again, and is tried ever more rarely.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from functools import partial
+from typing import TYPE_CHECKING, Final, Protocol
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from cluster.raft.core import RaftCore
+    from nodedb.kv.replication.replicator import Replicator
+    from nodedb.runtime.schedule import Schedule
+
+CLOSED_SECONDS_MAX: Final = 0.5
+STAGGERED_GROUPS: Final = 7
+POLL_SECONDS: Final = 0.005
+REST_SECONDS_MIN: Final = 1.0
+REST_SECONDS_MAX: Final = 30.0
+
+
+class LockedGroup(Protocol):
+    """A group's leader, as far as it has row locks."""
+
+    is_handing_over: bool
+
+    @property
+    def is_in_use(self) -> bool:
+        """Tell whether a transaction would lose something with this leader."""
+
+
+@dataclass(slots=True)
+class _Wish:
+    """Since when somebody wants the leader of a term to go, and when that is tried next."""
+
+    term: int
+    since: float
+    asked_at: float
+    try_at: float
+
+
+class HandOvers:
+    """Those of one process. ``transfer(group_id, node_id)`` is Raft's, and may do nothing.
+
+    ``write_back(group_id)`` proposes what the leader has only in memory, and tells whether there
+    was any. It is called once in an attempt, when nobody has locks any more.
+    """
+
+    def __init__(
+        self,
+        replicator: Replicator,
+        schedule: Schedule,
+        leader_of: Callable[[int], LockedGroup | None],
+        transfer: Callable[[int, int], None],
+        write_back: Callable[[int], bool] = lambda _group_id: False,
+    ) -> None:
+        self._replicas = replicator.replicas
+        self._now = replicator.now
+        self._schedule = schedule
+        self._leader_of = leader_of
+        self._transfer = transfer
+        self._write_back = write_back
+        self._wishes: dict[int, _Wish] = {}
+
+    def ask(self, group_id: int, heir: int, patience_seconds: float) -> None:
+        """Have a group handed over; called again and again until it is.
+
+        After ``patience_seconds`` of that it is done whoever has locks.
+        """
+        leader, core, now = self._leader_of(group_id), self._replicas[group_id].core, self._now()
+        wish = self._wishes.get(group_id)
+        if wish is None or wish.term != core.term or now - wish.asked_at > REST_SECONDS_MAX:
+            wish = self._wishes[group_id] = _Wish(core.term, now, now, now)
+        wish.asked_at, waited = now, now - wish.since
+        if leader is None or waited >= patience_seconds:
+            self._transfer(group_id, heir)
+        elif not leader.is_handing_over and (now >= wish.try_at or not leader.is_in_use):
+            # Of two groups that are closed together, each may keep out who has locks in the other.
+            stagger = group_id % STAGGERED_GROUPS * CLOSED_SECONDS_MAX
+            wish.try_at = now + min(REST_SECONDS_MIN + waited, REST_SECONDS_MAX) + stagger
+            leader.is_handing_over = True
+            self._poll(leader, core, heir, now + CLOSED_SECONDS_MAX)
+
+    def _poll(
+        self,
+        leader: LockedGroup,
+        core: RaftCore,
+        heir: int,
+        deadline: float,
+        *,
+        has_written: bool = False,
+    ) -> None:
+        is_in_time = core.is_leader and not core.transferring_to and self._now() < deadline
+        is_awaited = is_in_time and leader.is_in_use
+        if is_in_time and not is_awaited:
+            # A leader that transfers takes no proposals, so they get a turn of their own first.
+            if not has_written and self._write_back(core.group_id):
+                is_awaited = has_written = True
+            else:
+                self._transfer(core.group_id, heir)
+        if is_awaited or core.transferring_to:
+            poll = partial(self._poll, leader, core, heir, deadline, has_written=has_written)
+            self._schedule.later(POLL_SECONDS, poll)
+        else:
+            leader.is_handing_over = False

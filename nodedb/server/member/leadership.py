@@ -1,0 +1,354 @@
+"""Leading the data: when this node may run statements, and what taking over and losing it means.
+
+A node serves strong statements while it leads both the data group and the metadata group under
+leases: the rows, and with the metadata group the timestamp oracle and the catalog. The metadata
+group follows the data group (``followed_leader``), or the data group goes where that can be
+(``better_leader``), so the two part only for moments.
+
+Taking over, in order: both groups' own empty entries are applied (PROTOCOL rule 4); the *fence*,
+this node's term, is applied in the metadata group, after which no catalog change of an earlier
+leader takes effect; a new oracle starts above the replicated window (rule 40); transactions that
+were left prepared are finished or dropped; sequences are read anew. Only then the *leader's term*
+begins. It ends with Raft's term or the lead of either group: running transactions are told (40001).
+
+In a cluster with lives this is the *metadata leader*. Statements then run in every process
+(``nodedb.server.member.serving``), and the end of the term ends no transaction.
+"""
+
+from __future__ import annotations
+
+import logging
+import math
+from typing import TYPE_CHECKING, Final
+
+from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
+from cluster.metadata.command import CatalogFence, Command, encode_command
+from cluster.metadata.oracle import TimestampOracle, pack_timestamp
+from cluster.metadata.outcome import CommandRefused
+from nodedb.runtime.waiter import Interrupts, Runner, Waiter
+from nodedb.txn.catalog_commit import finish_orphans, tell_appeared
+from nodedb.txn.leadership import GROUP_WITH_THE_ROWS
+from sql.errors import SqlError
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from cluster.metadata.state import ClusterState
+    from cluster.raft.core import RaftCore
+    from nodedb.kv.metadata.state import MetadataState
+    from nodedb.kv.replication.replicator import Replicator
+    from nodedb.txn.manager import TransactionManager
+
+_LOGGER: Final = logging.getLogger("nodedb.leadership")
+HEARD_HEARTBEATS_MAX: Final = 2.5
+"""So many heartbeats ago a node must have answered to count as there."""
+RETRY_SECONDS: Final = 0.2
+"""How long after a take-over that was given up the next one begins."""
+
+
+class DataLeadership:
+    """The data group's leadership on a member. Implements ``nodedb.txn.leadership``.
+
+    ``on_begin`` and ``on_end`` are called when a leader's term begins, before anybody is served,
+    and when it ends.
+    """
+
+    def __init__(
+        self,
+        replicator: Replicator,
+        transactions: TransactionManager,
+        metadata: MetadataState,
+        address_of: Callable[[int], str | None],
+    ) -> None:
+        self.leader_term = 0
+        self.before_begin: Callable[[int], Awaitable[None]] = _nothing_before
+        """Awaited with the new term, before this node serves in it."""
+        self.on_begin: list[Callable[[], None]] = []
+        self.on_end: list[Callable[[], None]] = []
+        self.leader_term_count = 0
+        self.vacant_since = 0.0
+        """Nobody has served as the leader between then and this node's term."""
+        self._elected_in = 0
+        self._replicator = replicator
+        self._transactions = transactions
+        self._metadata = metadata
+        self._address_of = address_of
+        self._node_id = replicator.node_id
+        self._now = replicator.now
+        self._replica = replicator.replicas[FIRST_DATA_GROUP]
+        self._data = self._replica.core
+        self._meta = replicator.replicas[METADATA_GROUP].core
+        self._taking_over = 0
+        """The term in which this node is taking over, 0 for none."""
+        self._runner: Runner | None = None
+        self._known = (0, 0)
+        self._waiting: list[Waiter[None]] = []
+        self._is_confirming = False
+        self._was_serving = False
+        """When somebody last began to wait, or was told."""
+        self._retry_at = -math.inf
+
+    # For the statement path
+
+    @property
+    def may_serve(self) -> bool:
+        """Tell whether this node may run a strong statement that begins in this very turn."""
+        if self.has_lease:
+            return True
+        if not self.leader_term or self._transactions.finishing_count:
+            return False
+        # Groups that slept have let their leases run out: being asked is what renews them.
+        self._confirm()
+        return False
+
+    @property
+    def has_lease(self) -> bool:
+        """Tell the same, and wake nobody."""
+        return (
+            bool(self.leader_term) and not self._transactions.finishing_count and self._has_leases()
+        )
+
+    def _has_leases(self) -> bool:
+        """Tell whether both groups are led here at this very moment (PROTOCOL rule 37)."""
+        now = self._now()
+        return self._data.may_serve(now) and self._meta.may_serve(now)
+
+    @property
+    def leader_address(self) -> str | None:
+        """The rpc address of the data group's leader if that is another node, and known."""
+        leader = self._data.leader_id
+        return None if leader in (0, self._node_id) else self._address_of(leader)
+
+    @property
+    def awaited(self) -> str:
+        """Whom this node has to reach."""
+        return GROUP_WITH_THE_ROWS
+
+    @property
+    def may_serve_stale(self) -> bool:
+        """Tell whether this node's replica may answer from its applied state (rule 51)."""
+        configuration = self._data.configuration
+        return not self._replica.is_installing and (
+            self._node_id in configuration.voters or self._node_id in configuration.learners
+        )
+
+    def changed(self) -> Waiter[None]:
+        """Return a waiter that is done as soon as something may have changed, in a later turn.
+
+        A leader whose leases have lapsed, because its groups slept or a quorum was out of reach,
+        asks for them now.
+        """
+        waiter: Waiter[None] = Waiter()
+        self._waiting.append(waiter)
+        if not self.may_serve:
+            self._was_serving = False
+            self._confirm()
+        return waiter
+
+    def _confirm(self) -> None:
+        """Have a quorum of both groups renew the leases (PROTOCOL rule 43)."""
+        if self._is_confirming or not self._leads() or self._has_leases():
+            return
+        self._is_confirming = True
+        waiters = [
+            self._replicator.read_index(group_id) for group_id in (METADATA_GROUP, FIRST_DATA_GROUP)
+        ]
+        if all(waiter.done for waiter in waiters):
+            self._is_confirming = False
+            return  # Refused: the next turn says why.
+        remaining = [waiter for waiter in waiters if not waiter.done]
+
+        def confirmed() -> None:
+            remaining.pop()
+            if not remaining:
+                self._is_confirming = False
+                self.notify()
+
+        for waiter in list(remaining):
+            waiter.on_done(confirmed)
+
+    def notify(self) -> None:
+        """Have all who wait for a change look again."""
+        waiting, self._waiting = self._waiting, []
+        for waiter in waiting:
+            waiter.set_result(None)
+
+    # For lives; implements ``nodedb.txn.liveness.host.MetadataAccess``
+
+    @property
+    def cluster(self) -> ClusterState:
+        """What this node has applied of the metadata group."""
+        return self._metadata.cluster
+
+    @property
+    def applied_index(self) -> int:
+        """Up to which entry."""
+        return self._replicator.applied_index(METADATA_GROUP)
+
+    @property
+    def leader_id(self) -> int:
+        """Who leads the first data group, which the metadata group follows; 0: not known."""
+        return self._data.leader_id
+
+    def propose(self, command: Command) -> Waiter[int]:
+        """Have a command applied, as the leader."""
+        return self._replicator.propose(METADATA_GROUP, encode_command(command), command)
+
+    def doubt_leader(self) -> None:
+        """Wake the groups of a leader that does not answer."""
+        if self.leader_id not in (0, self._node_id):
+            self._replicator.on_node_suspected(self.leader_id)
+
+    # For the member
+
+    def on_turn(self) -> None:
+        """Look at both groups after a turn of the replicator, and once in each tick."""
+        data, meta = self._data, self._meta
+        leads = self._leads()
+        if data.is_leader and data.term != self._elected_in:
+            self._elected_in, self.vacant_since = data.term, self._now()
+        if self.leader_term and (not leads or data.term != self.leader_term):
+            self._end()
+        if (
+            leads
+            and not self.leader_term
+            and not self._taking_over
+            and self._now() >= self._retry_at
+        ):
+            if self._has_leases():
+                self._take_over(data.term)
+            else:
+                self._confirm()
+        # Looks only: asking ``may_serve`` in each turn would keep the groups from ever sleeping.
+        is_serving = (
+            bool(self._waiting)
+            and self.leader_term > 0
+            and not self._transactions.finishing_count
+            and self._has_leases()
+        )
+        known = data.leader_id, meta.leader_id
+        if known != self._known or (is_serving and not self._was_serving):
+            self._known = known
+            self._was_serving = is_serving
+            self.notify()
+
+    def _leads(self) -> bool:
+        return (
+            self._data.is_leader
+            and self._meta.is_leader
+            # Else its transactions know of one data group only
+            # (``nodedb.server.member.data_groups``).
+            and (
+                self._transactions.router is not None
+                or not self._metadata.cluster.has_several_groups
+            )
+            and (self._transactions.has_lives or not self._metadata.cluster.lives_version)
+        )
+
+    def followed_leader(self) -> int:
+        """Return whom this node should hand the metadata group to, 0 for nobody.
+
+        The leader of the data group, if it votes in both, this node leads only the metadata group,
+        and the other one has just been heard: a transfer to a node that is gone blocks the group.
+        """
+        leader = self._data.leader_id
+        if not self._meta.is_leader or self._data.is_leader or not leader:
+            return 0
+        return leader if self._may_lead(self._meta, leader) else 0
+
+    def better_leader(self) -> int:
+        """Return whom this node should hand the data group to, 0 for nobody.
+
+        To lead both one has to vote in both, and this node has no vote in the metadata group. Who
+        leads that comes first.
+        """
+        voters = self._meta.configuration.voters
+        if not self._data.is_leader or self._meta.is_leader or not voters:
+            return 0
+        if self._node_id in voters:
+            # Who leads the metadata hands them over, if it knows this leader. A replica without a
+            # vote that has started while the group slept does not: nobody has told it.
+            if self._data.is_quiescent:
+                self._replicator.read_index(FIRST_DATA_GROUP)
+            return 0
+        heirs = [voter for voter in voters if self._may_lead(self._data, voter)]
+        leader = self._meta.leader_id
+        return leader if leader in heirs else next(iter(heirs), 0)
+
+    def _may_lead(self, group: RaftCore, node_id: int) -> bool:
+        """Tell whether a node votes in a group led here, and has just been heard.
+
+        In a group that sleeps nobody is. It is woken, for while the two are led apart no statement
+        can do that.
+        """
+        progress = group.progress.get(node_id)
+        if progress is None or node_id not in group.configuration.voters:
+            return False
+        if group.is_quiescent:
+            self._replicator.read_index(group.group_id)
+            return False
+        silence_max = HEARD_HEARTBEATS_MAX * group.config.heartbeat_seconds
+        return self._now() - progress.heard_at < silence_max
+
+    def _take_over(self, term: int) -> None:
+        self._taking_over = term
+
+        def ended(error: BaseException | None) -> None:
+            self._taking_over = 0
+            self._runner = None
+            if not self.leader_term:
+                self._transactions.end_leader_term()
+                self._retry_at = self._now() + RETRY_SECONDS
+            if isinstance(error, SqlError):
+                _LOGGER.info(
+                    "taking over in term %d was given up: %s", term, error, extra={"term": term}
+                )
+            elif error is not None:
+                _LOGGER.error("taking over in term %d failed", term, exc_info=error)
+
+        self._runner = Runner(self._become_leader(term), ended)
+        self._runner.step()
+
+    async def _become_leader(self, term: int) -> None:
+        """Take over; returns without a leader's term when another node has meanwhile."""
+        manager, metadata = self._transactions, self._metadata
+        index = await self.propose(CatalogFence(term, self._node_id))
+        outcome = metadata.outcome(index)
+        refusal = outcome.reason if isinstance(outcome, CommandRefused) else ""
+        if refusal or not self._leads_in(term):
+            _LOGGER.info("not taking over in term %d: %s", term, refusal or "the lead is lost")
+            return
+        window = max(metadata.timestamp_window, manager.group.last_timestamp, pack_timestamp(1))
+        manager.begin_leader_term(term, TimestampOracle(window))
+        await manager.timestamps.ready(Interrupts())
+        await self.before_begin(term)
+        await finish_orphans(manager, lambda number: number in metadata.cluster.decisions)
+        for transaction_id in sorted(metadata.changed.awaiting):
+            await tell_appeared(manager, transaction_id, manager.group.last_timestamp)
+        if not self._leads_in(term):
+            return
+        self.leader_term = term
+        self.leader_term_count += 1
+        _LOGGER.info("this node leads the data from term %d on", term, extra={"term": term})
+        for callback in self.on_begin:
+            callback()
+        self.notify()
+        # Nothing is left prepared: whatever was decided has taken effect (PROTOCOL rule 20).
+        if metadata.cluster.decisions and manager.router is None:
+            manager.forget_decisions(metadata.cluster.decisions)
+
+    def _leads_in(self, term: int) -> bool:
+        return self._leads() and self._data.term == term
+
+    def _end(self) -> None:
+        extra = {"term": self.leader_term}
+        _LOGGER.info("this node no longer leads the data (term %d)", self.leader_term, extra=extra)
+        self.leader_term, self.vacant_since = 0, self._now()
+        self._transactions.end_leader_term()
+        for callback in self.on_end:
+            callback()
+        self.notify()
+
+
+async def _nothing_before(leader_term: int) -> None:
+    del leader_term

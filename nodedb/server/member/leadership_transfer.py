@@ -1,0 +1,117 @@
+"""Having other nodes lead: what this one can hand over, for as long as there is a reason.
+
+Reasons are an operator's (``ALTER NODE n SET may_lead = off``) and the node's own (``say``), such
+as a disk that is nearly full. A node that yields still votes, replicates and answers clients. It
+hands each data group to a voter that does not yield itself, and goes on leading where there is
+none; the metadata group follows the data by itself (``nodedb.server.member.leadership``). The
+others hear of a node's own reason through the metadata group, or they would hand leads back to
+spread them.
+"""
+
+from __future__ import annotations
+
+import logging
+from typing import TYPE_CHECKING, Final
+
+from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
+from cluster.metadata.command import Setting
+from cluster.metadata.settings import YIELDS_BECAUSE, value_of
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from cluster.metadata.state import ClusterState
+    from nodedb.kv.metadata.state import MetadataState
+    from nodedb.kv.replication.replicator import Replicator
+    from nodedb.txn.manager import TransactionManager
+
+_LOGGER: Final = logging.getLogger("nodedb.placing")
+STEP_SECONDS: Final = 0.25
+TRANSACTIONS_SECONDS_MAX: Final = 10.0
+"""So long a hand-over waits for a moment without locks: it costs their holders 40001."""
+REPEAT_SECONDS: Final = 2.0
+
+
+def yields(cluster: ClusterState, node_id: int) -> bool:
+    """Tell whether a node would rather have others lead."""
+    said_of = node_id if (node_id, "may_lead") in cluster.settings else cluster.machine_of(node_id)
+    may_lead = value_of("may_lead", cluster.setting("may_lead", said_of))
+    return not may_lead or bool(cluster.setting(YIELDS_BECAUSE, node_id))
+
+
+class Yielding:
+    """One node's reasons, and the hand-overs that follow from them."""
+
+    def __init__(
+        self,
+        replicator: Replicator,
+        metadata: MetadataState,
+        transactions: TransactionManager,
+        is_live: Callable[[int], bool],
+        transfer: Callable[[int, int], None],
+    ) -> None:
+        """``transfer(group_id, node_id)`` asks for a change of leader, and may do nothing."""
+        self._replicator = replicator
+        self._metadata = metadata
+        self._transactions = transactions
+        self._is_live = is_live
+        self._transfer = transfer
+        self._reason = ""
+        self._told_at = -REPEAT_SECONDS
+        self._waits_since: float | None = None
+
+    def say(self, reason: str) -> None:
+        """Have others lead because of this; "" when there is no reason any more."""
+        if reason != self._reason:
+            self._reason = reason
+            _LOGGER.info("others are to lead: %s", reason) if reason else _LOGGER.info(
+                "this node may lead again"
+            )
+
+    def step(self) -> Setting | None:
+        """Hand over what can be; returns what the metadata group is to be told, if anything."""
+        node_id, cluster = self._replicator.node_id, self._metadata.cluster
+        if self._reason or yields(cluster, node_id):
+            self._hand_over()
+        else:
+            self._waits_since = None
+        now = self._replicator.now()
+        told = cluster.settings.get((node_id, YIELDS_BECAUSE)) or ""
+        if told == self._reason or now - self._told_at < REPEAT_SECONDS:
+            return None
+        self._told_at = now
+        return Setting(node_id, YIELDS_BECAUSE, self._reason or None)
+
+    def _hand_over(self) -> None:
+        led = [
+            (group_id, heir)
+            for group_id, replica in self._replicator.replicas.items()
+            if group_id != METADATA_GROUP and replica.core.is_leader
+            if (heir := self._heir(group_id))
+        ]
+        if not led:
+            self._waits_since = None
+            return
+        now = self._replicator.now()
+        if self._waits_since is None:
+            self._waits_since = now
+        is_late = now - self._waits_since >= TRANSACTIONS_SECONDS_MAX
+        # With lives, ``transfer`` knows better who has locks: they are the group's own.
+        if len(self._transactions.locks) and not is_late and not self._metadata.cluster.has_lives:
+            return
+        for group_id, heir in led:
+            self._transfer(group_id, heir)
+
+    def _heir(self, group_id: int) -> int:
+        """Return the live voter that has most of a group and may lead it for good, 0 for none."""
+        core = self._replicator.replicas[group_id].core
+        voters = set(core.configuration.voters)
+        if group_id == FIRST_DATA_GROUP:  # Who leads it has to lead the metadata group too.
+            voters &= set(self._replicator.replicas[METADATA_GROUP].core.configuration.voters)
+        heirs = [
+            (progress.match_index, peer)
+            for peer, progress in core.progress.items()
+            if peer in voters
+            if self._is_live(peer) and not yields(self._metadata.cluster, peer)
+        ]
+        return max(heirs, default=(0, 0))[1]

@@ -1,0 +1,88 @@
+"""Clearing storage that no definition leads to, and that nobody has told its group of.
+
+DROP and TRUNCATE tell the groups after their commit, unless their process is lost first. So each
+leader compares what its group stores with the catalog. Rows are never there before their table or
+index is committed, and ids do not come twice: what a catalog from after the look lacks was dropped.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from nodedb.derived.index_build.records import RECORDS, all_clears
+from nodedb.kv import request as r
+from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, PREFIX, prefix_range
+from nodedb.storage.long_values import CHUNKS_INDEX_ID
+from nodedb.txn.liveness.calls import in_background
+from sql.catalog.descriptor import PRIMARY_INDEX_ID, Table
+
+if TYPE_CHECKING:
+    from nodedb.kv.leader.local_leader import LocalLeader
+    from nodedb.kv.metadata.state import MetadataState
+    from nodedb.txn.router import Router
+
+SWEEP_SECONDS: Final = 10.0
+SEEKS_AT_ONCE: Final = 500
+_Index = tuple[int, int]
+"""(storage id, index id)."""
+
+
+def defined_indexes(metadata: MetadataState) -> set[_Index]:
+    """Return all under which the catalog's tables may store keys."""
+    return {
+        (table.storage_id, index_id)
+        for table in metadata.catalog.all(Table)
+        for index_id in (CHUNKS_INDEX_ID, PRIMARY_INDEX_ID, *(i.index_id for i in table.indexes))
+    }
+
+
+class LeftStorage:
+    """Of the groups that this process leads. It sends nothing unless it finds something."""
+
+    def __init__(self, router: Router, metadata: MetadataState) -> None:
+        self._router = router
+        self._metadata = metadata
+        self._is_sweeping = False
+        self._clean_at: dict[int, tuple[int, int]] = {}
+        """The catalog's version and a group's last timestamp when nothing was found in it."""
+
+    def tick(self) -> None:
+        """Look at the groups in which something may have been left."""
+        if self._router.running.has_lives and not self._is_sweeping:
+            in_background(self._sweep_all())
+
+    async def _sweep_all(self) -> None:
+        self._is_sweeping = True
+        try:
+            for group_id, leader in list(self._router.local.leaders.items()):
+                state = self._metadata.catalog.schema_version, leader.group.last_timestamp
+                if not leader.is_leading or self._clean_at.get(group_id) == state:
+                    continue
+                if left := await self._stored(leader) - defined_indexes(self._metadata):
+                    await self._clear(group_id, left)
+                elif leader.is_leading:
+                    self._clean_at[group_id] = state
+        finally:
+            self._is_sweeping = False
+
+    async def _stored(self, leader: LocalLeader) -> set[_Index]:
+        found: set[_Index] = set()
+        group, start, seek_count = leader.group, FIRST_TABLE_STORAGE_ID, 0
+        clearing = set(group.clearing)
+        while leader.is_leading and (items := group.rows.scan(start, None, 1)):
+            prefix = items[0][0][: PREFIX.size]
+            if clearing.isdisjoint((prefix, prefix[: len(FIRST_TABLE_STORAGE_ID)])):
+                found.add(PREFIX.unpack(prefix))
+            start, seek_count = prefix_range(prefix)[1], seek_count + 1
+            if seek_count % SEEKS_AT_ONCE == 0:
+                await self._router.coordinator.pause(0.0)
+        return found
+
+    async def _clear(self, group_id: int, left: set[_Index]) -> None:
+        router = self._router
+        await router.settle(*RECORDS)  # Which also brings the catalog up to date.
+        # An index with a record may have writers still, and is cleared when they have ended.
+        left = left - defined_indexes(self._metadata) - all_clears(router.running.group).keys()
+        next_id = self._metadata.catalog.next_id
+        if prefixes := tuple(PREFIX.pack(*index) for index in sorted(left) if index[0] < next_id):
+            await router.coordinator.tell(group_id, r.Clear(prefixes))

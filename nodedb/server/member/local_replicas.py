@@ -1,0 +1,136 @@
+"""This process's replicas of data groups: opened where they belong, removed where they do not."""
+
+from __future__ import annotations
+
+import logging
+from typing import TYPE_CHECKING, Final, Protocol
+
+from cluster.ids import FIRST_DATA_GROUP
+from cluster.transport.methods import GROUP_LEADERS
+from nodedb.server.member.directory import BulletinExchange
+from nodedb.server.member.handing_over import HandOvers
+from nodedb.session.peers.calls import begin_call
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from cluster.transport.api import Peer
+    from nodedb.kv.group import DataGroup
+    from nodedb.kv.leader.local_leader import LocalLeader
+    from nodedb.kv.metadata.state import MetadataState
+    from nodedb.runtime.waiter import Waiter
+    from nodedb.server.member.member import ClusterMember
+    from nodedb.txn.manager import TransactionManager
+    from nodedb.txn.router import Router
+
+_LOGGER: Final = logging.getLogger("nodedb.groups")
+BULLETIN_SECONDS: Final = 2.0
+
+
+class StoredGroups(Protocol):
+    """The data groups in this process's store (``nodedb.server.node.data``)."""
+
+    groups: dict[int, DataGroup]
+
+    def has_log(self, group_id: int) -> bool:
+        """Tell whether anything of a group is here, open or not."""
+
+    def open_group(self, group_id: int) -> DataGroup:
+        """Start a replica."""
+
+    def collect_in(self, leader: LocalLeader) -> None:
+        """Collect garbage in a group from now on."""
+
+    def close_group(self, group_id: int) -> None:
+        """Let go of a group whose replica was removed."""
+
+
+class LocalReplicas:
+    """``statement_count`` is how many statements this process's clients have sent."""
+
+    def __init__(
+        self,
+        member: ClusterMember,
+        transactions: TransactionManager,
+        metadata: MetadataState,
+        router: Router,
+        stored: StoredGroups,
+        make_leader: Callable[[DataGroup], LocalLeader],
+        statement_count: Callable[[], int],
+    ) -> None:
+        self._member = member
+        self._directory = member.directory
+        self._metadata = metadata
+        self._replicator = replicator = transactions.replicator
+        self._leaders = router.local.leaders
+        self._stored = stored
+        self._make_leader = make_leader
+        self._exchange = BulletinExchange(
+            replicator,
+            metadata,
+            self._directory.board,
+            member.incarnation,
+            self._call,
+            statement_count,
+        )
+        self.write_back: Callable[[], bool] = lambda: False
+        """Proposes what the first data group's leader has only in memory; False if nothing."""
+        self._hand_overs = HandOvers(
+            replicator,
+            member.schedule,
+            self._leaders.get,
+            member.placing.transfer,
+            lambda group_id: group_id == FIRST_DATA_GROUP and self.write_back(),
+        )
+        self._settled: object = None
+        """What was known when nothing was left to open or remove."""
+        member.transport.on_call(GROUP_LEADERS, self._on_bulletin)
+
+    def attach(self) -> None:
+        """Begin: there are several groups."""
+        for group in self._stored.groups.values():
+            self._lead(group)
+        self._member.placing.spread_by(self._exchange.publish, self._hand_overs.ask)
+        self.tick()
+
+    def tick(self) -> None:
+        """Follow the metadata group, and what the groups' leaders say."""
+        cluster, directory = self._metadata.cluster, self._directory
+        known = cluster.routing_version, cluster.cluster_version, directory.board.version
+        if known == self._settled:
+            return
+        self._settled = known
+        for group_id in sorted(cluster.groups):
+            is_member = directory.is_member(group_id)
+            if group_id not in self._replicator.replicas:
+                if not is_member and not self._stored.has_log(group_id):
+                    continue
+                _LOGGER.info("group %d is new", group_id, extra={"group": group_id})
+                self._lead(self._stored.open_group(group_id))
+            if not is_member and not self._remove(group_id):
+                self._settled = None
+
+    def _lead(self, group: DataGroup) -> None:
+        """Be ready to lead a group."""
+        leader = self._leaders[group.group_id] = self._make_leader(group)
+        self._stored.collect_in(leader)
+
+    def _remove(self, group_id: int) -> bool:
+        floor = self._directory.reason_to_remove(group_id)
+        if floor is None or not self._replicator.remove_group(group_id, floor):
+            return False
+        _LOGGER.info("group %d: its replica here is removed", group_id, extra={"group": group_id})
+        del self._leaders[group_id]
+        self._stored.close_group(group_id)
+        self._member.follower_reads.forget(group_id)
+        self._member.snapshots.forget(group_id)
+        return True
+
+    def _call(self, node_id: int, payload: bytes) -> Waiter[bytes]:
+        address = self._member.address_of(node_id)
+        assert address is not None, "it is a member"
+        transport = self._member.transport
+        return begin_call(transport.call(address, GROUP_LEADERS, payload, BULLETIN_SECONDS))
+
+    async def _on_bulletin(self, peer: Peer, payload: bytes) -> bytes:
+        return self._exchange.answer(peer.node_id, payload)

@@ -1,0 +1,602 @@
+"""One member of a cluster: wires transport, failure detector, groups, placement and health.
+
+``Entrance`` (``joining``) has found the membership; ``ClusterMember`` lives from then until the
+node stops. The protocols' decisions are in ``cluster``; what is here connects them to this node.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP, NodeId
+from cluster.membership.admission import member_nodes
+from cluster.membership.catalog import RoutingSnapshot, Topology
+from cluster.membership.config import HealthSettings
+from cluster.membership.driver import HealthDriver
+from cluster.membership.health import HealthMonitor
+from cluster.membership.message import (
+    STATE_CODES,
+    Ping,
+    encode_message,
+)
+from cluster.metadata.command import NodeUpdate, Setting, decode_command, encode_command
+from cluster.metadata.settings import LACKS_PROCESSOR
+from cluster.reachability.config import ReachabilitySettings
+from cluster.reachability.driver import ReachabilityDriver
+from cluster.swim.config import SwimSettings
+from cluster.swim.driver import SwimDriver
+from cluster.swim.member import Member as SwimMember
+from cluster.swim.member import MemberState
+from cluster.transport.api import PeerUnavailable, RemoteError, TransportError
+from cluster.transport.config import WIRE_VERSION
+from cluster.transport.methods import METADATA_PROPOSE, PING
+from nodedb.runtime.errors import LeaderChanged
+from nodedb.runtime.tasks import Supervisor, Work, loop_result
+from nodedb.runtime.waiter import Waiter
+from nodedb.server.member.admitting import JOIN_SECONDS_MAX, POLL_SECONDS, Admission
+from nodedb.server.member.directory import GroupDirectory
+from nodedb.server.member.follower_reads import KEEP_UP_SECONDS, FollowerReads
+from nodedb.server.member.leadership import DataLeadership
+from nodedb.server.member.leadership_transfer import STEP_SECONDS, Yielding
+from nodedb.server.member.newest_reads import NewestReads
+from nodedb.server.member.placing import PERIOD_SECONDS, Placing
+from nodedb.server.member.serving import Serving, lives_of
+from nodedb.server.member.snapshots import SnapshotTransfers
+from nodedb.server.member.tuning import ElectionWindow
+from nodedb.server.member.view import LiveClusterView
+from nodedb.txn.liveness.calls import error_of
+from sql.errors import CannotConnectNow, SqlError, StatementCompletionUnknown
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from cluster.membership.core import Started
+    from cluster.metadata.command import Command
+    from cluster.transport.api import Peer
+    from cluster.transport.faults import FaultPolicy
+    from nodedb.kv.metadata.state import MetadataState
+    from nodedb.kv.replication.replicator import Replicator
+    from nodedb.runtime.clock import Clock
+    from nodedb.runtime.config import NodeConfig
+    from nodedb.runtime.schedule import Schedule
+    from nodedb.server.member.joining import Addresses, Entrance
+    from nodedb.server.member.links import RaftLinks
+    from nodedb.storage.engine import Engine
+    from nodedb.storage.snapshot_receive import SnapshotInbox
+    from nodedb.storage.snapshot_source import SnapshotSources
+    from nodedb.txn.manager import TransactionManager
+
+_LOGGER: Final = logging.getLogger("nodedb.member")
+PROPOSE_SECONDS_MAX: Final = 5.0
+PROPOSE_ATTEMPTS: Final = 12
+PAUSE_SECONDS_MAX: Final = 0.5
+UPDATE_PERIOD_SECONDS: Final = 0.5
+CATALOG_SECONDS_MAX: Final = 60.0
+LONELY_SECONDS: Final = 3.0
+"""How often a node without a leader asks whether it is a member at all."""
+LIVES_SECONDS: Final = 0.2
+LEAVING_SECONDS: Final = 0.25
+DRAIN_PATIENCE_SECONDS: Final = 2.0
+"""So long a drain waits for other processes' transactions that have locks here."""
+PROBE_SECONDS_MAX: Final = 5.0
+DATA_VOTERS: Final = 3
+"""The first so many nodes of a cluster vote in its data group."""
+
+
+class _Proposed(msgspec.Struct, array_like=True):
+    """The answer to METADATA_PROPOSE: the entry's index."""
+
+    index: int
+
+
+class ClusterMember:
+    """A node of a cluster, from the moment its membership is known."""
+
+    def __init__(
+        self,
+        *,
+        config: NodeConfig,
+        entrance: Entrance,
+        started: Started,
+        links: RaftLinks,
+        replicator: Replicator,
+        transactions: TransactionManager,
+        metadata: MetadataState,
+        engine: Engine,
+        sources: SnapshotSources,
+        inbox: SnapshotInbox,
+        clock: Clock,
+        schedule: Schedule,
+        faults: FaultPolicy | None,
+        reload_group: Callable[[int], None],
+        on_foreign: Callable[[str], None],
+        on_decommissioned: Callable[[], None],
+        trouble: Callable[[], str] = str,
+    ) -> None:
+        """``trouble`` says what this process lacks, "" for nothing."""
+        self._trouble = trouble
+        self._config = config
+        self._neighbours = dict(config.neighbours)
+        self._entrance = entrance
+        self._started = started
+        self._links = links
+        self._replicator = replicator
+        self._metadata = metadata
+        self._clock = clock
+        self.schedule = schedule
+        self._on_foreign = on_foreign
+        self._on_decommissioned = on_decommissioned
+        self._topology = started.topology
+        self._topology_written = -1
+        self._window = ElectionWindow(replicator, entrance.file.save_promise)
+        self._is_serving = False
+        self.addresses: Addresses = entrance.addresses()
+        self.transport = entrance.transport
+        self.node_id = started.identity.node_id
+        self.incarnation = entrance.incarnation
+        self.directory = GroupDirectory(replicator, metadata)
+        self.supervisor = Supervisor("member")
+        self.leadership = DataLeadership(replicator, transactions, metadata, self.address_of)
+        self.lives = lives_of(
+            transactions,
+            metadata,
+            self.leadership,
+            self.transport,
+            self.address_of,
+            entrance.incarnation,
+        )
+        self.propose_as_leader: Callable[[Command], Awaitable[int]] = self.leadership.propose
+        self.serving = Serving(self.leadership, self.lives, transactions)
+        self.follower_reads = FollowerReads(
+            replicator,
+            transactions,
+            metadata,
+            self.leadership,
+            self.transport,
+            schedule,
+            self.address_of,
+            self.directory,
+        )
+        self.newest_reads = NewestReads(
+            replicator, transactions, self.leadership, self.transport, schedule, self.supervisor
+        )
+        self.snapshots = SnapshotTransfers(
+            replicator=replicator,
+            engine=engine,
+            sources=sources,
+            inbox=inbox,
+            transport=self.transport,
+            supervisor=self.supervisor,
+            clock=clock,
+            address_of=self.address_of,
+            reload=reload_group,
+        )
+        self.swim = SwimDriver(
+            SwimSettings(),
+            SwimMember(NodeId(self.node_id), entrance.identity.address, boot=entrance.incarnation),
+            entrance.secret,
+            started.identity.cluster_id,
+            clock=replicator.now,
+            faults=faults,
+        )
+        self.reachability = ReachabilityDriver(
+            ReachabilitySettings(),
+            self.transport.health,
+            lambda address: self.transport.call(
+                address, PING, encode_message(Ping(self.node_id, 0)), PROBE_SECONDS_MAX
+            ),
+        )
+        self.placing = Placing(replicator, metadata, self.leadership, self._is_live, self.directory)
+        self.yielding = Yielding(
+            replicator, metadata, transactions, self._is_live, self.placing.hand_over
+        )
+        self.view = LiveClusterView(
+            replicator, metadata, self.transport, self.liveness_of, self.subsystems, self.directory
+        )
+        self._admission = Admission(
+            replicator=replicator,
+            metadata=metadata,
+            clock=clock,
+            secret=entrance.secret,
+            address_of=self.address_of,
+            propose=self._propose_here,
+            place=self.placing.step,
+            view=self.view,
+        )
+        monitor = HealthMonitor(
+            HealthSettings(),
+            node_id=self.node_id,
+            cluster_id=started.identity.cluster_id,
+            topology=started.topology,
+            now=replicator.now(),
+        )
+        self.health = HealthDriver(self.transport, monitor, replicator.now, self._on_adopted)
+        metadata.on_cluster_change.append(lambda _: self._on_cluster_change())
+
+    # Addresses
+
+    def address_of(self, node_id: int) -> str | None:
+        """Return a member's rpc address: as the metadata group says, or was last known."""
+        if node_id in self._neighbours:
+            return self._neighbours[node_id]
+        record = self._metadata.cluster.nodes.get(node_id)
+        if record is not None:
+            pushed = self._topology.node(node_id)
+            if pushed is not None and pushed.incarnation > record.incarnation:
+                return pushed.address
+            return record.rpc_address
+        node = self._topology.node(node_id)
+        return None if node is None else node.address
+
+    def _node_of(self, address: str) -> int:
+        for node_id, record in self._metadata.cluster.nodes.items():
+            if record.rpc_address == address:
+                return node_id
+        return 0
+
+    def _on_adopted(self, topology: Topology) -> None:
+        """Keep a topology that a peer has pushed: the metadata group may not reach this node.
+
+        It does not when this node has just been decommissioned: then its work is done.
+        """
+        self._topology = topology
+        self._pin_keys(topology)
+        self._entrance.file.save_topology(topology)
+        own = topology.node(self.node_id)
+        if own is not None and own.state == STATE_CODES["decommissioned"]:
+            self._on_decommissioned()
+
+    def _pin_keys(self, topology: Topology) -> None:
+        """Go by a pushed topology too: the log cannot tell of a new key that its leader has."""
+        self.transport.set_pins({n.node_id: n.spki_pin.hex() for n in topology.nodes if n.spki_pin})
+
+    def _on_cluster_change(self) -> None:
+        """Follow the metadata group: topology and pins take effect on the running node."""
+        cluster = self._metadata.cluster
+        self._window.follow(cluster)
+        if cluster.topology_version <= self._topology_written:
+            return
+        self._topology_written = cluster.topology_version
+        topology = Topology(
+            cluster.topology_version, member_nodes(cluster, self.directory.member_groups())
+        )
+        self._topology = topology
+        self.health.on_topology(topology)
+        self._pin_keys(max(topology, self.health.monitor.topology, key=lambda t: t.version))
+        self._entrance.file.save_topology(topology)
+        self._entrance.file.save_routing(
+            RoutingSnapshot(
+                cluster.routing_version,
+                tuple(cluster.vshard_groups()),
+                self.directory.member_groups(),
+            )
+        )
+
+    # Start
+
+    async def start(self) -> None:
+        """Take part: messages, ticks, probes, placement. Raises OSError for the UDP port."""
+        self._links.start_snapshot = self.snapshots.start
+        watchers = self.leadership, self.lives, self.follower_reads, self.newest_reads
+        self._links.on_turns += [each.on_turn for each in watchers]
+        self._links.attach(self._replicator)
+        self.snapshots.attach()
+        self.follower_reads.attach()
+        self.newest_reads.attach()
+        self.transport.on_call(METADATA_PROPOSE, self._on_propose)
+        self.transport.on_peer_lost(self._on_peer_lost)
+        host = self._config.rpc_addr.host
+        await self.swim.start(host, self._entrance.rpc_port)
+        self.swim.subscribe(self._on_liveness)
+        self.swim.join_addresses(
+            self._neighbours.get(node.node_id, node.address)
+            for node in self._started.topology.nodes
+            if node.node_id != self.node_id
+        )
+        self.reachability.start()
+        self.supervisor.repeat(
+            "ticks", self._replicator.config.tick_ms / 1000, self._replicator.tick
+        )
+        self.supervisor.start("health", self.health.run())
+        self.supervisor.repeat("placement", PERIOD_SECONDS, self.placing.step)
+        self.supervisor.repeat("lives", LIVES_SECONDS, partial(self.lives.tick, self._is_live))
+        self.supervisor.repeat("closed timestamps", KEEP_UP_SECONDS, self.follower_reads.keep_up)
+        self.supervisor.repeat("processor", LONELY_SECONDS, self._tell_trouble)
+        self.supervisor.repeat("promise", LONELY_SECONDS, self._window.settle)
+        self.supervisor.repeat("yielding", STEP_SECONDS, self._yield_leads)
+        self.supervisor.repeat("membership", LONELY_SECONDS, self._ask_whether_forgotten)
+        self.supervisor.repeat("leaving", LEAVING_SECONDS, self._ask_whether_gone)
+
+    async def catalog_is_there(self) -> None:
+        """Wait until this node knows the catalog and who leads, so that clients may come.
+
+        A node that restarts in a minority goes on without a leader after a while: what it can
+        answer by itself it does. Raises CannotConnectNow (57P03) for a newcomer that hears nothing.
+        """
+        deadline = self._replicator.now() + CATALOG_SECONDS_MAX
+        restart_deadline = self._replicator.now() + JOIN_SECONDS_MAX
+        meta = self._replicator.replicas[METADATA_GROUP].core
+        while True:
+            has_catalog = self._metadata.catalog.schema_version > 0
+            is_known = self.node_id in self._metadata.cluster.nodes
+            has_leader = self.serving.may_serve or (
+                self.serving.leader_address is not None and not self._metadata.cluster.has_lives
+            )
+            if has_catalog and is_known and has_leader and meta.leader_id:
+                if self._votes_as_it_should() or self._replicator.now() > restart_deadline:
+                    return
+                await asyncio.sleep(POLL_SECONDS)
+                continue
+            now = self._replicator.now()
+            if has_catalog and is_known and now > restart_deadline:
+                return
+            if now > deadline:
+                raise CannotConnectNow(
+                    f"node {self.node_id} has heard nothing of the metadata group for "
+                    f"{CATALOG_SECONDS_MAX:.0f} s"
+                )
+            await asyncio.sleep(POLL_SECONDS)
+
+    def _votes_as_it_should(self) -> bool:
+        """Tell whether this node counts for the cluster's safety as its settings let one expect.
+
+        A joiner of a cluster of three or more seeds waits a moment for its promotion: whoever sees
+        all of them ready may lose one.
+        """
+        if self._started.kind != "join" or self._config.role != "voter" or self._config.machine_id:
+            return True
+        cluster = self._metadata.cluster
+        machines = [node for n, node in cluster.nodes.items() if cluster.machine_of(n) == n]
+        order = sum(node.join_order <= cluster.nodes[self.node_id].join_order for node in machines)
+        if len(self._config.seeds.addresses) < order or order > DATA_VOTERS:
+            return True
+        return self.placing.has_its_votes()
+
+    def serve(self, addresses: Addresses) -> None:
+        """Answer joins, and tell the cluster where this node is."""
+        self.addresses = addresses
+        self._is_serving = True
+        driver = self._entrance.driver
+        assert driver is not None
+        driver.serve(self._started.identity, self._admission.answer, self._on_foreign)
+        self.supervisor.start("address", self._tell_addresses())
+
+    async def _tell_addresses(self) -> None:
+        """Bring this node's record in the metadata group up to date, however long it takes."""
+        while True:
+            record = self._metadata.cluster.nodes.get(self.node_id)
+            wanted = self.addresses
+            if record is not None:
+                told = record.rpc_address, record.sql_address, record.http_address
+                own = self._entrance.incarnation, WIRE_VERSION
+                if (*told, record.incarnation, record.wire_version) == (*wanted, *own):
+                    return
+                update = NodeUpdate(
+                    self.node_id,
+                    record.store_id,
+                    wanted.rpc,
+                    wanted.sql,
+                    wanted.http,
+                    self._config.locality,
+                    self._config.role,
+                    WIRE_VERSION,
+                    spki_pin=bytes.fromhex(self.transport.spki_pin),
+                    incarnation=self._entrance.incarnation,
+                )
+                with contextlib.suppress(TransportError, SqlError):
+                    index = await loop_result(self.propose_metadata(update))
+                    refusal = self._metadata.refusal(index)
+                    if refusal:
+                        _LOGGER.error(
+                            "the cluster does not take this node's addresses: %s", refusal
+                        )
+                        return
+            await asyncio.sleep(UPDATE_PERIOD_SECONDS)
+
+    def _has_metadata(self) -> bool:
+        """Tell whether this node is in the metadata group, as far as it was told."""
+        configuration = self._replicator.replicas[METADATA_GROUP].core.configuration
+        return self.node_id in (*configuration.voters, *configuration.learners)
+
+    def _ask_whether_gone(self) -> Work | None:
+        """Learn soon that a decommission has ended: clients here wait for leaders in vain."""
+        known = self._metadata.cluster.nodes.get(self.node_id)
+        is_leaving = known is not None and known.state == "draining" and not self._has_metadata()
+        return self._ask_whether_forgotten() if is_leaving else None
+
+    async def _ask_whether_forgotten(self) -> None:
+        """Stop if the cluster has removed this node meanwhile: nobody would ever talk to it.
+
+        Asked for as long as the metadata group seems to have no leader: one that has this node
+        among its replicas would have been heard.
+        """
+        if self._replicator.replicas[METADATA_GROUP].core.leader_id and self._has_metadata():
+            return
+        driver = self._entrance.driver
+        assert driver is not None
+        others = [node.address for node in self._topology.nodes if node.node_id != self.node_id]
+        sentence = await driver.refusal(self._started.identity, (*others, *driver.seeds.addresses))
+        if not sentence:
+            return
+        known = self._metadata.cluster.nodes.get(self.node_id)
+        if self._is_serving and known is not None and known.state == "draining":
+            self._on_decommissioned()  # The last that its own replica was told is how it began.
+        else:
+            self._on_foreign(f"the cluster refuses this node: {sentence}")
+
+    # Liveness
+
+    def _on_liveness(self, node_id: NodeId, old: MemberState | None, new: MemberState) -> None:
+        """Wake the groups of a node that is suspected: its hints as a leader are worth nothing."""
+        if new is not MemberState.ALIVE:
+            _LOGGER.info("node %d is %s", node_id, new.name.lower())
+            self._replicator.on_node_suspected(node_id)
+        elif old is not None:
+            _LOGGER.info("node %d is alive", node_id)
+            self.transport.on_evidence(self.address_of(node_id) or "")
+
+    def _on_peer_lost(self, address: str) -> None:
+        node_id = self._node_of(address)
+        if node_id:
+            self._replicator.on_peer_unreachable(node_id)
+            self._replicator.on_node_suspected(node_id)
+
+    def liveness_of(self, node_id: int) -> str:
+        """Return SWIM's word about a node, "" while it knows none."""
+        member = self.swim.member(NodeId(node_id))
+        return "" if member is None else member.state.name.lower()
+
+    def _is_live(self, node_id: int) -> bool:
+        return self.liveness_of(node_id) in ("alive", "")
+
+    def subsystems(self) -> list[tuple[str, bool, str]]:
+        """Return (name, is running, detail) of each."""
+        failed = self.supervisor.last_failure
+        quorum = self.view.has_quorum()
+        return [
+            ("transport", True, f"listening on {self._entrance.identity.address}"),
+            ("swim", True, f"{len(self.swim.members())} members"),
+            ("raft", quorum, "" if quorum else "a group has no leader that a quorum follows"),
+            ("member", True, failed),
+            ("processor", True, self._trouble()),
+        ]
+
+    # Metadata proposals
+
+    async def propose_metadata(self, command: Command) -> int:
+        """Have a command ordered by whoever leads the metadata group; its index, applied here.
+
+        Raises CannotConnectNow (57P03) when nobody leads within the budget, 40003 when the outcome
+        is unknown.
+        """
+        core = self._replicator.replicas[METADATA_GROUP].core
+        for attempt in range(PROPOSE_ATTEMPTS):
+            if core.is_leader:
+                return await self._propose_here(command)
+            address = self.address_of(core.leader_id) if core.leader_id else None
+            if address is not None and (index := await self._propose_at(address, command)):
+                await self.lives.applied(index)
+                return index
+            pause: Waiter[None] = Waiter()
+            self.schedule.later(min(0.05 * 2**attempt, PAUSE_SECONDS_MAX), partial(_wake, pause))
+            await pause
+        raise CannotConnectNow(
+            "the metadata group has no leader",
+            detail=f"Group {METADATA_GROUP} has no quorum, or is electing.",
+        )
+
+    async def _propose_at(self, address: str, command: Command) -> int:
+        """Return the entry's index, 0 if there surely is none."""
+        payload = encode_command(command)
+        try:
+            answer = await self.transport.call(
+                address, METADATA_PROPOSE, payload, PROPOSE_SECONDS_MAX
+            )
+        except PeerUnavailable:
+            return 0
+        except RemoteError as error:
+            if error.code in ("", LeaderChanged.sqlstate):
+                return 0
+            raise error_of(error.code, error.message) from error
+        except TransportError as error:
+            raise StatementCompletionUnknown(
+                "the leader of the metadata group was lost before it answered"
+            ) from error
+        return msgspec.msgpack.decode(answer, type=_Proposed).index
+
+    async def _propose_here(self, command: Command) -> int:
+        return await self.propose_as_leader(command)
+
+    async def _on_propose(self, peer: Peer, payload: bytes) -> bytes:
+        """Order a member's command; index 0: this node does not lead."""
+        del peer
+        if not self._replicator.replicas[METADATA_GROUP].core.is_leader:
+            return msgspec.msgpack.encode(_Proposed(0))
+        try:
+            index = await self._propose_here(decode_command(payload))
+        except SqlError as error:
+            raise RemoteError(error.sqlstate, error.message) from error
+        return msgspec.msgpack.encode(_Proposed(index))
+
+    # Leading, drain and stop
+
+    def let_others_lead(self, reason: str) -> None:
+        """Hand over what others can lead, now and for as long as there is a reason; "" ends it.
+
+        Harmless when repeated. Say what is wrong with this node: "its disk is nearly full".
+        """
+        self.yielding.say(reason)
+
+    def _tell_trouble(self) -> Work | None:
+        """Have all nodes show that this one lacks processor time; figures are the node's own."""
+        wanted = self._trouble().partition(":")[0]
+        told = self._metadata.cluster.settings.get((self.node_id, LACKS_PROCESSOR)) or ""
+        if wanted == told:
+            return None
+        return self._tell(Setting(self.node_id, LACKS_PROCESSOR, wanted or None))
+
+    def _yield_leads(self) -> Work | None:
+        told = self.yielding.step()
+        return None if told is None else self._tell(told)
+
+    async def _tell(self, setting: Setting) -> None:
+        """Try once: the next step sees whether it has arrived."""
+        with contextlib.suppress(TransportError, SqlError):
+            await loop_result(self.propose_metadata(setting))
+
+    def hand_over(self) -> None:
+        """Give the groups led here to other voters; called again while one is left."""
+        self.placing.is_handing_over = True
+        data = self._replicator.replicas[FIRST_DATA_GROUP].core
+        for group_id in (FIRST_DATA_GROUP, *sorted(self._replicator.replicas)):
+            core = self._replicator.replicas[group_id].core
+            if not core.is_leader or core.transferring_to:
+                continue
+            heirs = [
+                (progress.match_index, peer)
+                for peer, progress in core.progress.items()
+                if peer in core.configuration.voters and self._is_live(peer)
+            ]
+            if not heirs:
+                continue
+            heir = max(heirs)[1]
+            if group_id == METADATA_GROUP:
+                # Statements run where both are led: one node gets both, and nobody waits for a
+                # second transfer.
+                data_heir = data.transferring_to or data.leader_id
+                heir = data_heir if any(peer == data_heir for _, peer in heirs) else heir
+            if group_id != METADATA_GROUP and self._metadata.cluster.has_lives:
+                self.placing.hand_over(group_id, heir, DRAIN_PATIENCE_SECONDS)
+            else:
+                self._replicator.transfer_leadership(group_id, heir)
+
+    def lease_count(self) -> int:
+        """Return how many groups led here have another live voter."""
+        count = 0
+        for replica in self._replicator.replicas.values():
+            core = replica.core
+            others = (p for p in core.configuration.voters if p != self.node_id)
+            count += core.is_leader and any(self._is_live(peer) for peer in others)
+        return count
+
+    async def stop(self) -> None:
+        """Leave in order: the others hear of it, then everything ends."""
+        with contextlib.suppress(OSError):
+            await self.swim.leave()
+        driver = self._entrance.driver
+        if driver is not None:
+            await driver.close()
+        await self.reachability.close()
+        await self.supervisor.stop()
+        await self.swim.close()
+        await self.transport.close()
+
+
+def _wake(waiter: Waiter[None]) -> None:
+    waiter.set_result(None)

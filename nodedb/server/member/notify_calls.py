@@ -1,0 +1,245 @@
+"""Notifications where every process coordinates: all listeners hear them in the order of commits.
+
+A transaction with notifications holds a lock in the book from before its commit until they have
+reached every living process. The metadata leader numbers them and sends them round. A process takes
+nothing that is numbered below what it has, which is late, and nothing twice, which a sender has
+repeated to another leader.
+
+They are in no log. So before the commit every process is told on which channels some may come, and
+one that begins a life asks. If the sender's life ends before it has said the rest, or it does not
+know the commit's outcome, those who listen there lose their connections (PROTOCOL rule 86).
+"""
+
+from __future__ import annotations
+
+import logging
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+from msgspec.structs import replace
+
+from cluster.transport.api import RemoteError
+from cluster.transport.methods import NOTIFY, NOTIFY_DELIVER, NOTIFY_LAST, NOTIFY_LAST_HERE
+from nodedb.runtime.errors import LeaderChanged
+from nodedb.txn.liveness.calls import CALL_SECONDS, in_background
+from sql.errors import CannotConnectNow
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from nodedb.runtime.schedule import Schedule
+    from nodedb.session.context.notifications import NotificationHub
+    from nodedb.txn.liveness.process import Lives
+
+_LOGGER: Final = logging.getLogger("nodedb.member")
+SENT_AT_ONCE: Final = 100
+"""Notifications in one message: less than 1 MiB."""
+CHANNELS_MAX: Final = 1000
+"""A transaction with more is taken to notify on all."""
+SEND_SECONDS: Final = 60.0
+BACKLOG_SECONDS: Final = 0.25
+"""How often a sender asks again while notifications wait in another process."""
+
+
+class _Announcement(msgspec.Struct, frozen=True, array_like=True):
+    """Notifications of one transaction; ``serial`` grows within the sender's life."""
+
+    life: int
+    serial: int
+    database_id: int
+    process_id: int
+    notifications: list[tuple[str, str]]
+    commit: int
+    """The serial of the transaction's first announcement."""
+    coming: list[str] | None
+    """The channels on which more is to come; None: any."""
+
+
+_announcements: Final = msgspec.msgpack.Decoder(_Announcement)
+_numbered: Final = msgspec.msgpack.Decoder(tuple[tuple[int, int], _Announcement])
+_NOTHING: Final = _Announcement(0, 0, 0, 0, [], 0, [])
+_backlogs: Final = msgspec.msgpack.Decoder(tuple[int, int])
+_encode: Final = msgspec.msgpack.encode
+
+
+class NotifyCalls:
+    """Sender, leader and receiver. Implements ``nodedb.session.context.notifications.Announcer``.
+
+    ``on_lost(database, channels)`` ends the sessions that listen there.
+    """
+
+    def __init__(
+        self,
+        hub: NotificationHub,
+        lives: Lives,
+        leader_term: Callable[[], int],
+        schedule: Schedule,
+        on_lost: Callable[[int, list[str] | None], None],
+    ) -> None:
+        self._on_lost = on_lost
+        self._hub = hub
+        self._lives = lives
+        self._leader_term = leader_term
+        self._schedule = schedule
+        self._is_watching = False
+        self._serial = self._number = 0
+        self._heard_number, self._heard_last = (0, 0), _NOTHING
+        self._informed_life = -1
+        """The life in which this process has caught up with the announcements."""
+        self._heard_serials: dict[int, int] = {}
+
+    def attach(self) -> None:
+        """Begin to send and to hear."""
+        self._hub.announcer = self
+        self._lives.on_leader_call(NOTIFY, self._send_round)
+        self._lives.on_call(NOTIFY_DELIVER, self._hear)
+        self._lives.on_leader_call(NOTIFY_LAST, self._find_last)
+        self._lives.on_call(NOTIFY_LAST_HERE, self._tell_last)
+        self._lives.before_serving.append(self._catch_up)
+        self._lives.on_barred.append(lambda _node_id, _life: self._check_sender())
+
+    @property
+    def is_on(self) -> bool:
+        """Tell whether sessions listen in their own processes."""
+        return self._lives.is_on
+
+    def news_of(
+        self, database_id: int, process_id: int, notifications: list[tuple[str, str]]
+    ) -> _News:
+        """Return what brings a transaction's notifications to all processes."""
+        whole = _Announcement(0, 0, database_id, process_id, notifications, 0, [])
+        return _News(self, self._lives, whole)
+
+    def next_serial(self) -> int:
+        """Return the number of one more announcement."""
+        self._serial += 1
+        return self._serial
+
+    async def send(self, announcement: _Announcement, seconds: float) -> None:
+        """Return when all who live have it. Raises 40001, 57P03."""
+        answers = await self._lives.ask_leader(NOTIFY, _encode(announcement), seconds)
+        self._note_backlogs(msgspec.msgpack.decode(answers, type=dict[int, bytes]))
+
+    def _note_backlogs(self, answers: dict[int, bytes]) -> None:
+        answers.pop(self._lives.node_id, None)
+        longest = max(map(_backlogs.decode, answers.values()), default=(0, 0))
+        self._hub.backlog_elsewhere = longest
+        if longest[0] and not self._is_watching:
+            self._is_watching = True
+            self._schedule.later(BACKLOG_SECONDS, lambda: in_background(self._ask_backlogs()))
+
+    async def _ask_backlogs(self) -> None:
+        answers: dict[int, bytes] = {}
+        try:
+            answers = await self._lives.ask_all(NOTIFY_DELIVER, b"")
+        finally:
+            self._is_watching = False
+            self._note_backlogs(answers)
+
+    async def _send_round(self, _node_id: int, _life: int, payload: bytes) -> bytes:
+        announcement = _announcements.decode(payload)
+        if self._lives.has_ended(announcement.life):
+            raise LeaderChanged
+        self._number += 1
+        numbered = (self._leader_term(), self._number), announcement
+        self._take(*numbered)
+        if (self._heard_last.life, self._heard_last.serial) != (
+            announcement.life,
+            announcement.serial,
+        ):
+            # A stray of an earlier try: a process that has started since would take it for news.
+            return _encode({})
+        return _encode(await self._ask_all(NOTIFY_DELIVER, _encode(numbered)))
+
+    async def _ask_all(self, method: int, payload: bytes) -> dict[int, bytes]:
+        try:
+            return await self._lives.ask_all(method, payload)
+        except LeaderChanged as error:
+            raise RemoteError("", error.message) from error
+
+    async def _hear(self, _node_id: int, _life: int, payload: bytes) -> bytes:
+        if payload:
+            self._take(*_numbered.decode(payload))
+        return _encode(self._hub.backlog)
+
+    def _take(self, number: tuple[int, int], heard: _Announcement) -> None:
+        if self._is_new(number, heard):
+            if (heard.life, heard.commit) != (self._heard_last.life, self._heard_last.commit):
+                self._lose_rest()
+            self._heard_number, self._heard_last = number, replace(heard, notifications=[])
+            self._heard_serials[heard.life] = heard.serial
+            self._hub.deliver(heard.database_id, heard.process_id, heard.notifications)
+            self._check_sender()
+
+    def _is_new(self, number: tuple[int, int], heard: _Announcement) -> bool:
+        return number > self._heard_number and heard.serial > self._heard_serials.get(heard.life, 0)
+
+    # What may be lost
+
+    def _check_sender(self) -> None:
+        if self._lives.has_ended(self._heard_last.life):
+            self._lose_rest()
+
+    def _lose_rest(self) -> None:
+        last = self._heard_last
+        if last.coming != []:
+            self._heard_last = replace(last, coming=[])
+            self._on_lost(last.database_id, last.coming)
+
+    async def _catch_up(self, life: int) -> None:
+        self._take(*_numbered.decode(await self._lives.ask_leader(NOTIFY_LAST, b"")))
+        self._informed_life = life
+
+    async def _find_last(self, node_id: int, life: int, payload: bytes) -> bytes:
+        if self._informed_life == self._lives.life:
+            return await self._tell_last(node_id, life, payload)
+        answers = await self._ask_all(NOTIFY_LAST_HERE, b"")
+        own = await self._tell_last(node_id, life, payload)
+        return max([own, *answers.values()], key=lambda answer: _numbered.decode(answer)[0])
+
+    async def _tell_last(self, _node_id: int, _life: int, _payload: bytes) -> bytes:
+        return _encode((self._heard_number, self._heard_last))
+
+
+class _News:
+    """One transaction's. Implements ``nodedb.session.context.block.CommitNews``."""
+
+    def __init__(self, calls: NotifyCalls, lives: Lives, whole: _Announcement) -> None:
+        self._calls = calls
+        self._lives = lives
+        self._notifications = whole.notifications
+        channels = sorted({channel for channel, _ in whole.notifications})
+        coming = channels if len(channels) <= CHANNELS_MAX else None
+        self._first = replace(whole, notifications=[], coming=coming)
+
+    async def foretell(self) -> None:
+        serial = self._calls.next_serial()
+        self._first = replace(self._first, life=self._lives.life, serial=serial, commit=serial)
+        await self._calls.send(self._first, CALL_SECONDS)
+
+    async def tell(self) -> None:
+        for start in range(0, len(self._notifications), SENT_AT_ONCE):
+            end = start + SENT_AT_ONCE
+            coming = self._first.coming if end < len(self._notifications) else []
+            some = self._notifications[start:end]
+            await self._go_on(replace(self._first, notifications=some, coming=coming))
+
+    async def call_off(self, *, may_have_committed: bool) -> None:
+        if self._first.commit:
+            # What is about another commit says that the rest of this one is lost.
+            commit = 0 if may_have_committed else self._first.commit
+            await self._go_on(replace(self._first, commit=commit, coming=[]))
+
+    async def _go_on(self, announcement: _Announcement) -> None:
+        """Send one more; where that fails the end of the life tells the listeners."""
+        lives, calls = self._lives, self._calls
+        if lives.life != announcement.life:
+            return
+        try:
+            await calls.send(replace(announcement, serial=calls.next_serial()), SEND_SECONDS)
+        except (LeaderChanged, CannotConnectNow) as error:
+            _LOGGER.warning(
+                "notifications of session %d are lost: %s", announcement.process_id, error
+            )
+            if lives.life == announcement.life:
+                lives.give_up()

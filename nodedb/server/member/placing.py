@@ -1,0 +1,397 @@
+"""Keeps each group's replicas, and the metadata group's leader, where they should be.
+
+Runs on every member; each step is taken by whoever leads the group concerned, one at a time, from
+what is observed then (``cluster.membership.placement``). A step that is lost is taken again.
+
+Where every process coordinates, data groups but the first are only where the metadata leader's plan
+wants them (``nodedb.server.member.planning``). Before that every node has all of them.
+"""
+
+from __future__ import annotations
+
+import logging
+import math
+from typing import TYPE_CHECKING, Final
+
+from cluster.errors import ClusterError
+from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
+from cluster.membership.placement import (
+    GroupView,
+    PlacementNode,
+    TransferLeadership,
+    next_step,
+    nodes_to_activate,
+    odd,
+)
+from cluster.membership.spreading import lack_of_machines, replication_factor
+from cluster.metadata.command import (
+    FinishDecommission,
+    GroupReplicas,
+    PromoteToActive,
+    SetGroups,
+    encode_command,
+)
+from cluster.metadata.settings import YIELDS_BECAUSE, value_of
+from cluster.metadata.topology import processes_of
+from nodedb.kv.fault_points import pass_no_step
+from nodedb.server.member.directory import GroupDirectory, own_lack
+from nodedb.server.member.leadership_transfer import TRANSACTIONS_SECONDS_MAX, yields
+from nodedb.server.member.planning import PlacementPlanner
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from cluster.membership.gossiped_status import PlacementPlan
+    from cluster.metadata.command import Command
+    from nodedb.kv.fault_points import OperationStep
+    from nodedb.kv.metadata.state import MetadataState
+    from nodedb.kv.replication.replica import Replica
+    from nodedb.kv.replication.replicator import Replicator
+    from nodedb.server.member.leadership import DataLeadership
+
+_LOGGER: Final = logging.getLogger("nodedb.placing")
+PERIOD_SECONDS: Final = 0.1
+REST_SECONDS: Final = 1.0
+"""So long a node whose groups all sleep leaves them alone, unless it hears news of a node."""
+CALM_SECONDS: Final = 0.5
+"""Between two steps while groups are busy, but stay as they are."""
+WARN_SECONDS: Final = 60.0
+_SAFE_VOTERS: Final = 3
+REPEAT_SECONDS: Final = 2.0
+TRANSFER_SECONDS: Final = 0.5
+"""How long a transfer of the lead is given before it is asked for again."""
+
+
+class Placing:
+    """The steps of one member. ``is_live(node_id)``: heard of lately."""
+
+    def __init__(
+        self,
+        replicator: Replicator,
+        metadata: MetadataState,
+        leadership: DataLeadership,
+        is_live: Callable[[int], bool],
+        directory: GroupDirectory | None = None,
+    ) -> None:
+        self.directory = directory or GroupDirectory(replicator, metadata)
+        self._planner = PlacementPlanner(replicator, metadata, self.directory)
+        self._publish: Callable[[PlacementPlan | None], None] | None = None
+        self._hand_over: Callable[[int, int, float], None] | None = None
+        self._committed: dict[int, int] = {}
+        """The commit index of each group at the last look."""
+        self._replicator = replicator
+        self._metadata = metadata
+        self._leadership = leadership
+        self._is_live = is_live
+        self._transferred_at: dict[int, float] = {}
+        self._is_proposing = False
+        self._proposed: dict[Command, float] = {}
+        """What was proposed lately, and when."""
+        self._silent_since: dict[int, float] = {}
+        """Since when this node has not heard of those that are not live."""
+        self._settled: dict[int, object] = {}
+        """What the groups in which nothing was to be done looked like."""
+        self._looked_at: object = None
+        self._seen: object = None
+        self._seen_since = self._stepped_at = 0.0
+        self._lack = ""
+        self._warn_at = replicator.now() + WARN_SECONDS
+        self._look_at = 0.0
+        """When the groups are looked at next, though they sleep."""
+        self.pass_step: Callable[[OperationStep], None] = pass_no_step
+        """Told of each step, which is where tests kill the node (``nodedb.kv.fault_points``)."""
+        self.is_handing_over = False
+        """This node drains: it leads nothing that others can lead."""
+
+    def spread_by(
+        self,
+        publish: Callable[[PlacementPlan | None], None],
+        hand_over: Callable[[int, int, float], None],
+    ) -> None:
+        """Say how bulletins are published, and groups handed over, where there are lives."""
+        self._publish, self._hand_over = publish, hand_over
+
+    def step(self) -> None:
+        """Take the next step in each group led here."""
+        now = self._replicator.now()
+        if self._metadata.cluster.has_lives and self._is_calm(now):
+            return
+        nodes = self._nodes()
+        if self._publish is not None and self._metadata.cluster.has_lives:
+            self._publish(self._planner.plan(nodes))
+        news = nodes, self.directory.board.version
+        is_at_rest = not self._replicator.raft.has_awake and not self.is_handing_over
+        if is_at_rest and news == self._looked_at and now < self._look_at:
+            return
+        self._looked_at, self._look_at = news, now + REST_SECONDS
+        for group_id, replica in self._replicator.replicas.items():
+            if replica.core.is_leader and not self.is_handing_over:
+                self._step_group(group_id, replica, nodes)
+        self._follow_data()
+        if self._metadata.cluster.has_lives:
+            self._follow_plan()
+        elif not self.is_handing_over:
+            self._spread_leaders(nodes)
+        if self._replicator.replicas[METADATA_GROUP].core.is_leader:
+            self._record(nodes)
+            self._warn_of_lack(now)
+
+    def _is_calm(self, now: float) -> bool:
+        """Tell, cheaply, whether a step can be left out: all have been alike for a while."""
+        cluster = self._metadata.cluster
+        seen = (
+            (cluster.topology_version, cluster.routing_version, cluster.settings_version),
+            self.directory.board.version,
+            own_lack(self._replicator),
+            [(c.term, c.leader_id, c.configuration) for c in self._replicator.raft.cores.values()],
+        )
+        if seen != self._seen:
+            self._seen, self._seen_since = seen, now
+        if now - self._seen_since > REPEAT_SECONDS and now - self._stepped_at < CALM_SECONDS:
+            return True
+        self._stepped_at = now
+        return False
+
+    def _warn_of_lack(self, now: float) -> None:
+        """Say once that machines are missing, when they have had time to join."""
+        if now >= self._warn_at:
+            self._warn_at = now + WARN_SECONDS
+            before, self._lack = self._lack, lack_of_machines(self._metadata.cluster)
+            if self._lack not in ("", before):
+                _LOGGER.warning("%s", self._lack)
+
+    def has_its_votes(self) -> bool:
+        """Tell whether this node votes in all groups in which it is meant to."""
+        directory, own = self.directory, self._replicator.node_id
+        for group_id in self._metadata.cluster.groups:
+            voters = directory.configuration_of(group_id).voters
+            # With lives any that has enough voters is as safe as it gets.
+            is_safe = self._metadata.cluster.has_lives and len(voters) >= min(
+                _SAFE_VOTERS, odd(replication_factor(self._metadata.cluster))
+            )
+            if own not in voters and not is_safe:
+                return False
+        return True
+
+    def _nodes(self) -> tuple[PlacementNode, ...]:
+        cluster, now = self._metadata.cluster, self._replicator.now()
+        metadata_voters = self._replicator.replicas[METADATA_GROUP].core.configuration.voters
+        lost_after = value_of("node_dead_after", cluster.setting("node_dead_after"))
+        live = {
+            node_id
+            for node_id in cluster.nodes
+            if node_id == self._replicator.node_id or self._is_live(node_id)
+        }
+        self._silent_since = {
+            node_id: self._silent_since.get(node_id, now) for node_id in cluster.nodes.keys() - live
+        }
+        return tuple(
+            PlacementNode(
+                node_id,
+                record.join_order,
+                record.state,
+                record.role,
+                record.locality,
+                is_live=node_id in live,
+                is_lost=now - self._silent_since.get(node_id, now) > lost_after,
+                has_data=record.state == "draining" and self._is_needed(node_id),
+                is_metadata_voter=node_id in metadata_voters,
+                machine_id=cluster.machine_of(node_id),
+                yields=yields(cluster, node_id),
+                lacks_room=(node_id, YIELDS_BECAUSE) in cluster.settings,
+            )
+            for node_id, record in sorted(cluster.nodes.items())
+        )
+
+    def _is_needed(self, node_id: int) -> bool:
+        """Tell whether a process that leaves has rows still, or others of its machine have.
+
+        The first process goes last: its end is that of the machine.
+        """
+        cluster = self._metadata.cluster
+        return any(
+            group_id != METADATA_GROUP or process != node_id
+            for process in processes_of(cluster, node_id)
+            for group_id in cluster.groups_of_node(process)
+        )
+
+    def _view(self, group_id: int, replica: Replica) -> GroupView:
+        core, cluster = replica.core, self._metadata.cluster
+        matches = {peer: progress.match_index for peer, progress in core.progress.items()}
+        matches[self._replicator.node_id] = replica.log.durable_index()
+        commit_index = core.commit_index
+        if not self.directory.is_everywhere(group_id):
+            # A decommission ends by the record: nobody gets a vote that it knows nothing of.
+            recorded = cluster.groups[group_id].replicas if group_id in cluster.groups else ()
+            matches = {peer: index for peer, index in matches.items() if peer in recorded}
+        if cluster.has_lives and len(core.configuration.voters) == 1:
+            # An only voter commits before it sends: under load nobody is ever near to it.
+            commit_index = self._committed.get(group_id) or commit_index
+        copies = replication_factor(cluster)
+        is_first = cluster.has_lives and group_id == FIRST_DATA_GROUP
+        if is_first and copies < _SAFE_VOTERS and group_id not in cluster.vshard_groups():
+            # Every process has it anyway, and nobody leads the metadata without leading it too.
+            copies = _SAFE_VOTERS
+        return GroupView(
+            group_id,
+            core.leader_id,
+            core.configuration,
+            matches,
+            commit_index,
+            copies,
+            core.conf_change_in_flight,
+            has_learners_everywhere=True,
+        )
+
+    def _step_group(
+        self, group_id: int, replica: Replica, nodes: tuple[PlacementNode, ...]
+    ) -> None:
+        target = self.directory.board.plan.targets.get(group_id)
+        if target is None and not self.directory.is_everywhere(group_id):
+            return
+        key = nodes, replica.core.configuration, target
+        if replica.core.is_quiescent and self._settled.get(group_id) == key:
+            return  # Nothing was to be done, and nothing has happened since.
+        step = next_step(self._view(group_id, replica), nodes, target)
+        self._committed[group_id] = replica.core.commit_index
+        if step is None:
+            if target is None or target.voters == replica.core.configuration.voters:
+                self._settled[group_id] = key
+            return
+        if isinstance(step, TransferLeadership):
+            own = self._metadata.cluster.nodes.get(self._replicator.node_id)
+            may_wait = target is not None and own is not None and own.state != "draining"
+            self.hand_over(
+                group_id, step.target, math.inf if may_wait else TRANSACTIONS_SECONDS_MAX
+            )
+            return
+        extra = {"group": group_id, "term": replica.core.term}
+        action = step.kind.replace("_", " ")
+        _LOGGER.info("group %d: %s node %d", group_id, action, step.node_id, extra=extra)
+        self.pass_step("placement/change")
+        try:
+            self._replicator.propose_conf_change(group_id, step)
+        except ClusterError as error:
+            _LOGGER.info("group %d: not now: %s", group_id, error, extra=extra)
+
+    def hand_over(
+        self, group_id: int, heir: int, patience_seconds: float = TRANSACTIONS_SECONDS_MAX
+    ) -> None:
+        """Transfer a group, with patience for those who have locks; asked until it is done."""
+        if self._hand_over is None or not self._metadata.cluster.has_lives:
+            self.transfer(group_id, heir)
+        else:
+            self._hand_over(group_id, heir, patience_seconds)
+
+    def transfer(self, group_id: int, target: int) -> None:
+        """Hand a group to another node, at most every ``TRANSFER_SECONDS``."""
+        now = self._replicator.now()
+        if now - self._transferred_at.get(group_id, -TRANSFER_SECONDS) < TRANSFER_SECONDS:
+            return
+        if not self._replicator.replicas[group_id].core.has_answered(target):
+            return  # It may be the one whose loss made this node the leader.
+        self._transferred_at[group_id] = now
+        extra = {"group": group_id}
+        _LOGGER.info("group %d: handing the lead to node %d", group_id, target, extra=extra)
+        self._replicator.transfer_leadership(group_id, target)
+
+    def _follow_data(self) -> None:
+        """Hand the metadata group to the leader of the data, or the data to who may lead both."""
+        if target := self._leadership.followed_leader():
+            self.transfer(METADATA_GROUP, target)
+        if target := self._leadership.better_leader():
+            self.transfer(FIRST_DATA_GROUP, target)
+
+    def _follow_plan(self) -> None:
+        """Hand over the groups that others are to lead."""
+        for group_id, (term, heir) in self.directory.board.plan.heirs.items():
+            replica = self._replicator.replicas.get(group_id)
+            is_meant = replica is not None and replica.core.is_leader and replica.core.term == term
+            if is_meant and self._is_live(heir):
+                self.hand_over(group_id, heir, math.inf)
+
+    def _spread_leaders(self, nodes: tuple[PlacementNode, ...]) -> None:
+        """Hand a data group to the live voter that leads the fewest, if this node leads many more.
+
+        The first data group stays: the metadata group follows it, and both elections would cost.
+        Who leads it coordinates the transactions, which counts as half a group.
+        """
+        replicas = self._replicator.replicas
+        groups = [group_id for group_id in replicas if group_id != METADATA_GROUP]
+        own = self._replicator.node_id
+        settled = {
+            group_id
+            for group_id, known in self._settled.items()
+            if known == (nodes, replicas[group_id].core.configuration, None)
+        }
+        counts = dict.fromkeys(replicas[FIRST_DATA_GROUP].core.configuration.voters, 0.0)
+        for group_id in groups:
+            leader = replicas[group_id].core.leader_id
+            if leader not in counts:
+                return  # Somebody is electing, or moving: not now.
+            counts[leader] += 1.5 if group_id == FIRST_DATA_GROUP else 1
+        for group_id in reversed(groups):
+            core = replicas[group_id].core
+            if group_id == FIRST_DATA_GROUP or not core.is_leader or core.transferring_to:
+                continue
+            if group_id not in settled:
+                continue  # A transfer would hold up its replicas' changes.
+            live = [
+                node
+                for node in core.configuration.voters
+                if self._is_live(node) and not yields(self._metadata.cluster, node)
+            ]
+            target = min(live, key=lambda node: (counts.get(node, 0), node), default=own)
+            if counts.get(own, 0) - counts.get(target, 0) > 1:
+                self.transfer(group_id, target)
+                return
+
+    def _record(self, nodes: tuple[PlacementNode, ...]) -> None:
+        """Write into the metadata group what has become of the groups and of new nodes."""
+        if self._is_proposing:
+            return
+        cluster = self._metadata.cluster
+        changed = []
+        present = {node.node_id for node in nodes if node.state != "decommissioned"}
+        configurations = {g: led.configuration for g, led in self.directory.board.members.items()}
+        for group_id, replica in self._replicator.replicas.items():
+            if self.directory.is_everywhere(group_id):
+                configurations[group_id] = replica.core.applied_configuration
+        for group_id, configuration in sorted(configurations.items()):
+            record = cluster.groups.get(group_id)
+            known = None if record is None else (record.voters, record.learners)
+            # A replica that is new here may not have heard yet who is in its group.
+            if configuration.voters and known != (configuration.voters, configuration.learners):
+                if not present.issuperset(configuration.voters + configuration.learners):
+                    continue  # It would be refused, and hold up the other groups' records.
+                changed.append(
+                    GroupReplicas(group_id, configuration.voters, configuration.learners)
+                )
+        if changed and not self._replicator.replicas[METADATA_GROUP].core.conf_change_in_flight:
+            self._propose(SetGroups(tuple(changed)))
+            return
+        view = self._view(METADATA_GROUP, self._replicator.replicas[METADATA_GROUP])
+        for node_id in nodes_to_activate(view, nodes):
+            self._propose(PromoteToActive(node_id))
+            return
+        for node in nodes:
+            if node.state == "draining" and not cluster.groups_of_node(node.node_id):
+                self._propose(FinishDecommission(node.node_id))
+                return
+
+    def _propose(self, command: Command) -> None:
+        """Propose, but not the same again at once: the group may have refused it."""
+        now = self._replicator.now()
+        young = now - REPEAT_SECONDS
+        self._proposed = {known: at for known, at in self._proposed.items() if at > young}
+        if command in self._proposed:
+            return
+        self._proposed[command] = now
+        self.pass_step("placement/record")
+        self._is_proposing = True
+        waiter = self._replicator.propose(METADATA_GROUP, encode_command(command), command)
+
+        def done() -> None:
+            self._is_proposing = False
+
+        waiter.on_done(done)

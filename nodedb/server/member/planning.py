@@ -1,0 +1,104 @@
+"""The metadata leader's plan of where the data groups should be and be led.
+
+It is made of what is observed (``cluster.membership.spreading``) and travels in bulletins. Nothing
+of it is stored: a new leader goes on from the last one that it has heard, or from what there is.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections import Counter
+from typing import TYPE_CHECKING, Final
+
+from cluster.ids import METADATA_GROUP
+from cluster.membership.gossiped_status import PlacementPlan
+from cluster.membership.spreading import (
+    GroupFacts,
+    LoadFocus,
+    groups_with_rows,
+    replication_factor,
+    spread_leaders,
+    spread_replicas,
+)
+
+if TYPE_CHECKING:
+    from cluster.membership.placement import PlacementNode
+    from nodedb.kv.metadata.state import MetadataState
+    from nodedb.kv.replication.replicator import Replicator
+    from nodedb.server.member.directory import GroupDirectory
+
+_LOGGER: Final = logging.getLogger("nodedb.placing")
+
+
+class PlacementPlanner:
+    """One process's, which plans while that leads the metadata group."""
+
+    def __init__(
+        self, replicator: Replicator, metadata: MetadataState, directory: GroupDirectory
+    ) -> None:
+        self._core = replicator.replicas[METADATA_GROUP].core
+        self._now = replicator.now
+        self._metadata = metadata
+        self._directory = directory
+        self._focus = LoadFocus()
+        self._plan = PlacementPlan()
+        self._made_of: object = None
+        self._with_rows: tuple[int, set[int]] = -1, set()
+        """The groups that have rows, as of a routing version."""
+
+    def plan(self, nodes: tuple[PlacementNode, ...]) -> PlacementPlan | None:
+        """Return the plan as of now; None where another process makes it."""
+        if not self._core.is_leader:
+            return None
+        term, directory = self._core.term, self._directory
+        if self._plan.term != term:
+            self._plan = directory.board.plan
+            self._focus = LoadFocus(self._plan.focus)
+        focus, groups = self._follow_load(nodes), self._groups(nodes)
+        factor = replication_factor(self._metadata.cluster)
+        terms = {group.group_id: directory.term_of(group.group_id) for group in groups}
+        made_of = term, nodes, groups, terms, factor, focus
+        if made_of != self._made_of:
+            self._made_of = made_of
+            targets = spread_replicas(nodes, groups, self._plan.targets, factor)
+            # Who is about to lose its vote is not given the lead.
+            settled = [
+                group
+                if targets.get(group.group_id, group).voters == group.voters
+                else group._replace(voters=())
+                for group in groups
+            ]
+            heirs = {g: (terms[g], to) for g, to in spread_leaders(nodes, settled, focus).items()}
+            self._plan = PlacementPlan(term, targets, heirs, focus)
+        return self._plan
+
+    def _groups(self, nodes: tuple[PlacementNode, ...]) -> list[GroupFacts]:
+        cluster, directory = self._metadata.cluster, self._directory
+        if self._with_rows[0] != cluster.routing_version:
+            self._with_rows = cluster.routing_version, groups_with_rows(cluster)
+        live = {node.node_id for node in nodes if node.is_live}
+        groups = []
+        for group_id in sorted(cluster.groups.keys() - {METADATA_GROUP}):
+            members, leader_id = directory.configuration_of(group_id), directory.leader_of(group_id)
+            groups.append(
+                GroupFacts(
+                    group_id,
+                    members.voters,
+                    members.learners,
+                    leader_id if leader_id in live else 0,
+                    has_rows=group_id in self._with_rows[1],
+                )
+            )
+        return groups
+
+    def _follow_load(self, nodes: tuple[PlacementNode, ...]) -> int:
+        bulletins, before = self._directory.board.bulletins, self._focus.machine_id
+        rates: Counter[int] = Counter()
+        for node in nodes:
+            if node.is_live and node.state == "active" and node.node_id in bulletins:
+                rates[node.machine] += bulletins[node.node_id].statement_rate
+        self._focus.observe(rates, self._now())
+        focus = self._focus.machine_id
+        if focus and focus != before and len(rates) > 1:
+            _LOGGER.info("node %d has nearly all statements: it is to lead what it can", focus)
+        return focus

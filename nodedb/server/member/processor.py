@@ -1,0 +1,143 @@
+"""Notices that this node lacks processor time, and says so: it is why leaders are lost.
+
+Twice a second a timer looks how long the event loop's thread has waited for a processor while it
+had something to do (``/proc/self/schedstat``), and how late the timer itself is. Where the kernel
+does not tell the first, lateness that the process has not used itself stands in for it: a
+hypervisor that runs others shows in that alone.
+"""
+
+from __future__ import annotations
+
+import logging
+import math
+import os
+import resource
+from itertools import product
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+from nodedb.runtime.memory import CGROUPS, control_groups
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from nodedb.runtime.clock import Clock
+    from nodedb.runtime.schedule import Schedule
+
+_LOGGER: Final = logging.getLogger("nodedb.processor")
+LOOK_SECONDS: Final = 0.5
+WINDOW_SECONDS: Final = 10.0
+STARVED_SHARE: Final = 0.3
+"""A node that waits for so much of the time lacks processor time..."""
+WELL_SHARE: Final = 0.1
+"""...until it is so little."""
+REPEAT_SECONDS: Final = 60.0
+"""How often the log says it again."""
+_QUOTA_FILES: Final = (("cpu.max",), ("cpu.cfs_quota_us", "cpu.cfs_period_us"))
+
+
+class ProcessorWatch:
+    """One process's. ``trouble`` is a sentence while there is too little, "" otherwise."""
+
+    def __init__(
+        self,
+        clock: Clock,
+        schedule: Schedule,
+        used_seconds: Callable[[], float],
+        waited_seconds: Callable[[], float | None] | None = None,
+    ) -> None:
+        """``used_seconds`` and ``waited_seconds`` only grow; the latter may be unknown (None)."""
+        self.trouble = ""
+        self.waited_seconds = 0.0
+        """All the time for which the loop's thread has waited for a processor."""
+        self.late_seconds = 0.0
+        """How late the loop was at most, in the last full window."""
+        self._clock = clock
+        self._schedule = schedule
+        self._used = used_seconds
+        self._waited = waited_seconds or run_queue_seconds
+        self._late_max = 0.0
+        self._told_at = -REPEAT_SECONDS
+        self._looked_at = clock.monotonic()
+        self._last = self._used(), self._waited()
+        self._window = self._looked_at, self.waited_seconds
+
+    def run(self) -> None:
+        """Look again and again."""
+        self.step()
+        self._schedule.later(LOOK_SECONDS, self.run)
+
+    def step(self) -> None:
+        """Take the time since the last look into account."""
+        now = self._clock.monotonic()
+        used, waited = self._used(), self._waited()
+        last_used, last_waited = self._last
+        late = max(now - self._looked_at - LOOK_SECONDS, 0.0)
+        unexplained = max(late - (used - last_used), 0.0)
+        if waited is not None and last_waited is not None:
+            self.waited_seconds += waited - last_waited
+        else:
+            self.waited_seconds += unexplained
+        self._late_max = max(self._late_max, late)
+        self._looked_at, self._last = now, (used, waited)
+        began_at, before = self._window
+        if now - began_at >= WINDOW_SECONDS:
+            self._judge((self.waited_seconds - before) / (now - began_at), now)
+            self._window = now, self.waited_seconds
+
+    def _judge(self, share: float, now: float) -> None:
+        self.late_seconds, self._late_max = self._late_max, 0.0
+        if share < (WELL_SHARE if self.trouble else STARVED_SHARE):
+            if self.trouble:
+                _LOGGER.info("this node has enough processor time again")
+            self.trouble = ""
+            return
+        self.trouble = f"lacks processor time: waits {share:.0%} of the time for it"
+        if now - self._told_at >= REPEAT_SECONDS:
+            self._told_at = now
+            _LOGGER.warning(
+                "starved of CPU: this node %s, and its loop was up to %.0f ms late "
+                "(load %.1f on %d processors%s): "
+                "leaders will be lost when that comes near election_timeout_min",
+                self.trouble,
+                self.late_seconds * 1000,
+                os.getloadavg()[0],
+                os.cpu_count() or 1,
+                _pressure(),
+            )
+
+
+def run_queue_seconds() -> float | None:
+    """Return for how long the main thread has waited for a processor; None: nobody counts."""
+    try:
+        _, waited_ns, _ = Path("/proc/self/schedstat").read_text(encoding="ascii").split()
+    except (OSError, ValueError):
+        return None
+    return int(waited_ns) / 1e9
+
+
+def usable_cores(cgroups: Path = CGROUPS, own: Path = Path("/proc/self/cgroup")) -> int:
+    """Return how many cores this process may use, by its affinity and its control groups."""
+    cores = len(os.sched_getaffinity(0))
+    for group, names in product((cgroups, *control_groups("cpu", cgroups, own)), _QUOTA_FILES):
+        try:
+            quota, period = " ".join((group / name).read_text() for name in names).split()
+        except (OSError, ValueError):
+            continue
+        if quota.isdigit():
+            cores = min(cores, math.ceil(int(quota) / int(period)))
+    return cores
+
+
+def involuntary_switches() -> int:
+    """Return how often the kernel has taken the processor away from this process."""
+    return resource.getrusage(resource.RUSAGE_SELF).ru_nivcsw
+
+
+def _pressure() -> str:
+    """Return what the kernel says of the last ten seconds, if it does."""
+    try:
+        line = Path("/proc/pressure/cpu").read_text(encoding="ascii").partition("\n")[0]
+    except OSError:
+        return ""
+    return f", pressure {line.split()[1].removeprefix('avg10=')} %"

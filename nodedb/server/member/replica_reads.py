@@ -1,0 +1,80 @@
+"""Reads at a closed timestamp from another process's replica, while its group has no leader.
+
+The asker passes on the pair that the last leader gave it. So a replica that has applied that far
+may answer, though it has never asked for closed timestamps itself (PROTOCOL rules 46, 82).
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from cluster.follower_read import Pair
+from cluster.transport.api import TransportError
+from cluster.transport.methods import REPLICA_READ
+from nodedb.kv import request as r
+from sql.errors import SnapshotTooOld
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable
+
+    from cluster.transport.api import Peer
+    from nodedb.server.member.member import ClusterMember
+    from nodedb.txn.manager import TransactionManager
+
+READS: Final = r.Read, r.Scan, r.Aggregate
+ANSWER_SECONDS: Final = 2.0
+_asked: Final = msgspec.msgpack.Decoder(tuple[Pair, bytes])
+
+
+class ReplicaReads:
+    """Both ends of it."""
+
+    def __init__(self, member: ClusterMember, transactions: TransactionManager) -> None:
+        self._member = member
+        self._transactions = transactions
+        member.transport.on_call(REPLICA_READ, self._on_call)
+
+    def ask(
+        self, group_id: int, request: r.Read | r.Scan | r.Aggregate
+    ) -> Awaitable[r.Answer] | None:
+        """Begin to ask the replicas; None if it is the leader's to answer."""
+        pair = self._member.follower_reads.newest_pairs.get(group_id)
+        if pair is None or not 0 < request.timestamp <= pair.timestamp:
+            return None
+        if self._is_live(self._member.directory.leader_of(group_id)):
+            return None
+        return self._ask_each(group_id, msgspec.msgpack.encode((pair, r.encode(request))))
+
+    def _is_live(self, node_id: int) -> bool:
+        return node_id == self._member.node_id or self._member.liveness_of(node_id) == "alive"
+
+    async def _ask_each(self, group_id: int, payload: bytes) -> r.Answer:
+        member = self._member
+        members = member.directory.configuration_of(group_id)
+        for node_id in sorted(members.voters + members.learners, key=self._is_live, reverse=True):
+            address = member.address_of(node_id)
+            if address is None or node_id == member.node_id:
+                continue
+            try:
+                answer = await member.transport.call(address, REPLICA_READ, payload, ANSWER_SECONDS)
+            except TransportError:
+                continue
+            if answer:
+                return r.decode_answer(answer)
+        return r.Refused(r.NOT_SERVED, detail="none of its replicas answers")
+
+    async def _on_call(self, peer: Peer, payload: bytes) -> bytes:
+        """Return the answer, or nothing if the replica here cannot give it."""
+        del peer
+        pair, request = _asked.decode(payload)
+        router = self._transactions.router
+        if router is None:
+            return b""
+        self._member.follower_reads.take_pair(pair)
+        try:
+            answer = router.local.answer(pair.group_id, r.decode_request(request))
+        except SnapshotTooOld:
+            answer = r.Refused(r.TOO_OLD)
+        return b"" if answer is None else r.encode(answer)

@@ -1,0 +1,159 @@
+"""Sequences where every process coordinates: their home is the metadata leader.
+
+It hands values out under its lease only, so their order is that of real time. ``nextval`` travels
+in the turn's frame. Whatever is refused there, and all else, is a call that follows the leader and
+brings errors back; a draw whose answer was lost leaves a gap.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, assert_never
+
+import msgspec
+
+from cluster.ids import METADATA_GROUP
+from cluster.transport.api import RemoteError
+from cluster.transport.methods import SEQUENCE
+from nodedb.kv import request as r
+from nodedb.kv.sequence_requests import DrawnValues, DrawValues
+from nodedb.runtime.errors import LeaderChanged
+from nodedb.runtime.waiter import Waiter
+from nodedb.txn.liveness.calls import in_background, started
+from sql.catalog.descriptor import Sequence
+from sql.errors import SqlError, StatementCompletionUnknown
+
+if TYPE_CHECKING:
+    from nodedb.kv.leader.group_requests import GroupRequests
+    from nodedb.kv.metadata.state import MetadataState
+    from nodedb.runtime.waiter import Interrupts
+    from nodedb.server.member.leadership import DataLeadership
+    from nodedb.txn.liveness.process import Lives
+    from nodedb.txn.sequences import Sequences
+
+READ_AT_ONCE: Final = 256
+_NOT_HERE: Final = r.Refused(r.NOT_SERVED)
+
+
+class _DrawCall(msgspec.Struct, frozen=True, array_like=True, tag=1):
+    sequence: Sequence
+    wanted: int
+
+
+class _SetCall(msgspec.Struct, frozen=True, array_like=True, tag=2):
+    sequence: Sequence
+    value: int
+    is_called: bool
+
+
+class _ReadCall(msgspec.Struct, frozen=True, array_like=True, tag=3):
+    sequences: list[Sequence]
+
+
+class _ForgetCall(msgspec.Struct, frozen=True, array_like=True, tag=4):
+    storage_id: int
+
+
+_Call = _DrawCall | _SetCall | _ReadCall | _ForgetCall
+_calls: Final[msgspec.msgpack.Decoder[_Call]] = msgspec.msgpack.Decoder(_Call)
+_encode: Final = msgspec.msgpack.encode
+
+
+class SequenceCalls:
+    """Both ends. Implements ``nodedb.txn.sequences.SequenceHome``."""
+
+    def __init__(
+        self,
+        sequences: Sequences,
+        metadata: MetadataState,
+        leadership: DataLeadership,
+        lives: Lives,
+        requests: GroupRequests,
+    ) -> None:
+        self._sequences = sequences
+        self._metadata = metadata
+        self._leadership = leadership
+        self._lives = lives
+        self._requests = requests
+
+    def attach(self) -> None:
+        """Begin to ask and to answer."""
+        self._sequences.home = self
+        self._lives.on_leader_call(SEQUENCE, self._on_call)
+        self._requests.serve(DrawValues, self._on_draw)
+
+    # Asking
+
+    async def draw(
+        self, sequence: Sequence, wanted: int, interrupts: Interrupts
+    ) -> tuple[int, int]:
+        """Return the first of some values, and how many they are."""
+        reply: Waiter[r.Answer | None] = Waiter()
+        request = DrawValues(sequence.id, sequence.storage_id, wanted)
+        self._requests.send(METADATA_GROUP, request, reply.set_result)
+        answer = reply.value if reply.done else await interrupts.wait(reply)
+        if isinstance(answer, DrawnValues):
+            return answer.first, answer.count
+        asked = started(self._lives.ask_leader(SEQUENCE, _encode(_DrawCall(sequence, wanted))))
+        return msgspec.msgpack.decode(await interrupts.wait(asked), type=tuple[int, int])
+
+    async def set_value(self, sequence: Sequence, value: int, *, is_called: bool) -> None:
+        """Set the value, once: a second time would give out again what was drawn in between."""
+        call = _SetCall(sequence, value, is_called)
+        await self._lives.ask_leader(SEQUENCE, _encode(call), is_once=True)
+
+    async def read_all(self, sequences: list[Sequence]) -> list[tuple[int, bool]]:
+        """Return (last_value, is_called) of each."""
+        states: list[tuple[int, bool]] = []
+        for start in range(0, len(sequences), READ_AT_ONCE):
+            call = _ReadCall(sequences[start : start + READ_AT_ONCE])
+            answer = await self._lives.ask_leader(SEQUENCE, _encode(call))
+            states += msgspec.msgpack.decode(answer, type=list[tuple[int, bool]])
+        return states
+
+    def forget(self, storage_id: int) -> None:
+        """Free the memory of a storage that was dropped."""
+        in_background(self._lives.ask_leader(SEQUENCE, _encode(_ForgetCall(storage_id))))
+
+    # Answering
+
+    def _on_draw(self, request: DrawValues, life: int) -> r.Answer | Waiter[r.Answer]:
+        sequence = self._metadata.catalog.get(request.sequence_id)
+        if not isinstance(sequence, Sequence) or sequence.storage_id != request.storage_id:
+            return _NOT_HERE
+        # A barred life has lost its lock: ALTER SEQUENCE may have read the value since.
+        if not self._leadership.may_serve or self._lives.has_ended(life):
+            return _NOT_HERE
+        drawn = self._sequences.draw_reserved(sequence, request.wanted)
+        if drawn is None:
+            return started(self._draw_later(sequence, request.wanted))
+        return DrawnValues(*drawn)
+
+    async def _draw_later(self, sequence: Sequence, wanted: int) -> r.Answer:
+        try:
+            return DrawnValues(*await self._sequences.draw_here(sequence, wanted))
+        except SqlError:
+            return _NOT_HERE
+
+    async def _on_call(self, _node_id: int, _life: int, payload: bytes) -> bytes:
+        call = _calls.decode(payload)
+        try:
+            return _encode(await self._carry_out(call))
+        except (LeaderChanged, StatementCompletionUnknown) as error:
+            if isinstance(call, _SetCall) and isinstance(error, StatementCompletionUnknown):
+                raise
+            raise RemoteError("", error.message) from error
+
+    async def _carry_out(self, call: _Call) -> object:
+        sequences = self._sequences
+        match call:
+            case _DrawCall():
+                return await sequences.draw_here(call.sequence, call.wanted)
+            case _ReadCall():
+                return [await sequences.read_here(sequence) for sequence in call.sequences]
+            case _SetCall():
+                await sequences.set_here(call.sequence, call.value, is_called=call.is_called)
+            case _ForgetCall():
+                sequences.forget_here(call.storage_id)
+            case _ as unreachable:
+                assert_never(unreachable)
+        return None

@@ -1,0 +1,98 @@
+"""When a member's sessions may run statements: as the one leader, or in a life of its own."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from nodedb.runtime.waiter import Waiter
+from nodedb.txn.leadership import METADATA_LEADER
+from nodedb.txn.liveness.calls import LifeCalls
+from nodedb.txn.liveness.process import Lives
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from cluster.transport.api import Transport
+    from nodedb.kv.metadata.state import MetadataState
+    from nodedb.server.member.leadership import DataLeadership
+    from nodedb.txn.manager import TransactionManager
+
+
+def lives_of(
+    transactions: TransactionManager,
+    metadata: MetadataState,
+    leadership: DataLeadership,
+    transport: Transport,
+    address_of: Callable[[int], str | None],
+    incarnation: int,
+) -> Lives:
+    """Return a member's lives, which its transactions begin and end with."""
+    replicator = transactions.replicator
+    lives = Lives(
+        node_id=replicator.node_id,
+        incarnation=incarnation,
+        host=leadership,
+        calls=LifeCalls(replicator.node_id, transport, address_of, transactions.schedule),
+        now=replicator.now,
+        oldest_snapshot=transactions.oldest_snapshot,
+    )
+    lives.on_begin.append(lambda: transactions.begin_life(lives.life))
+    lives.on_end.append(transactions.end_life)
+    metadata.on_cluster_change.insert(0, lambda _: lives.on_applied())
+    return lives
+
+
+class Serving:
+    """Implements ``nodedb.txn.leadership.Leadership``; with lives nobody else serves them."""
+
+    def __init__(
+        self, leadership: DataLeadership, lives: Lives, transactions: TransactionManager
+    ) -> None:
+        self._leadership = leadership
+        self._lives = lives
+        self._transactions = transactions
+        self._waiting: list[Waiter[None]] = []
+        lives.on_lease.append(self._notify)
+        lives.on_end.append(self._notify)
+
+    @property
+    def may_serve(self) -> bool:
+        """Tell whether this process may run a strong statement that begins in this very turn."""
+        return self._lives.may_serve if self._lives.is_on else self._leadership.may_serve
+
+    @property
+    def has_lease(self) -> bool:
+        """Tell the same, and wake nobody."""
+        return self._lives.has_lease if self._lives.is_on else self._leadership.has_lease
+
+    @property
+    def leader_term(self) -> int:
+        """The life or term in which this process coordinates, 0 when it does not."""
+        return self._transactions.life if self._lives.is_on else self._leadership.leader_term
+
+    @property
+    def leader_address(self) -> str | None:
+        """Where batches are forwarded to."""
+        return None if self._lives.is_on else self._leadership.leader_address
+
+    @property
+    def may_serve_stale(self) -> bool:
+        """Tell whether this process may answer from its applied state."""
+        return self._leadership.may_serve_stale
+
+    @property
+    def awaited(self) -> str:
+        """Who grants the lease of a life, or else who coordinates."""
+        return METADATA_LEADER if self._lives.is_on else self._leadership.awaited
+
+    def changed(self) -> Waiter[None]:
+        """Return a waiter that is done as soon as something may have changed, in a later turn."""
+        waiter: Waiter[None] = Waiter() if self._lives.is_on else self._leadership.changed()
+        self._waiting = [each for each in self._waiting if not each.done]
+        self._waiting.append(waiter)
+        return waiter
+
+    def _notify(self) -> None:
+        waiting, self._waiting = self._waiting, []
+        for waiter in waiting:
+            waiter.set_result(None)

@@ -1,0 +1,103 @@
+"""Joins a member's sessions to the cluster: who serves them, and what goes with lead and life."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+from cluster.transport.methods import SCHEDULER_REST, UPKEEP
+from nodedb.server.member.global_locks import Booking
+from nodedb.server.member.left_storage import SWEEP_SECONDS, LeftStorage
+from nodedb.server.member.notify_calls import NotifyCalls
+from nodedb.server.member.sequence_calls import SequenceCalls
+from nodedb.server.member.switching import propose_gently
+from nodedb.server.member.written_counts import TELL_SECONDS, WrittenCounts
+from nodedb.session.statements.admin.rebalancing import STEP_SECONDS, Rebalancer
+from nodedb.session.statements.table_maintenance import Upkeep
+from sql.errors import AdminShutdown
+
+if TYPE_CHECKING:
+    from nodedb.server.cron.scheduler import Scheduler
+    from nodedb.server.member.data_groups import DataGroups
+    from nodedb.server.member.member import ClusterMember
+    from nodedb.session.context.context import SessionContext
+    from nodedb.session.manager import SessionManager
+
+
+def join_sessions(
+    sessions: SessionManager, scheduler: Scheduler, member: ClusterMember, groups: DataGroups
+) -> None:
+    """Do so before the member starts."""
+    leadership, lives = member.leadership, member.lives
+    sessions.lives = lives
+    lives.on_call(UPKEEP, Upkeep(sessions).answer)
+    sessions.cluster = member.view
+    sessions.propose_metadata = member.propose_metadata
+    sessions.stale_reads.source = member.follower_reads
+    sessions.stale_reads.reach_newest_by(member.newest_reads)
+    sessions.forward_by(member.serving, member.transport)
+    transactions, forwarding = sessions.transactions, sessions.forwarding
+    assert forwarding is not None
+    member.propose_as_leader = partial(propose_gently, leadership, transactions, forwarding)
+    lives.on_call(SCHEDULER_REST, scheduler.rest)
+    member.supervisor.repeat("written rows", TELL_SECONDS, WrittenCounts(sessions, member).tell)
+    leadership.on_begin.append(sessions.sequences.forget_all)
+    groups.replicas.write_back = sessions.sequences.write_back
+    SequenceCalls(sessions.sequences, sessions.metadata, leadership, lives, groups.calls).attach()
+    NotifyCalls(
+        sessions.notifications,
+        lives,
+        lambda: leadership.leader_term,
+        sessions.schedule,
+        partial(_end_listeners, sessions),
+    ).attach()
+    Booking(member, sessions).attach()
+    left_storage = LeftStorage(groups.router, sessions.metadata)
+    member.supervisor.repeat("left storage", SWEEP_SECONDS, left_storage.tick)
+    # First: the others make sessions forget what they had.
+    lives.on_end.insert(0, partial(_end_attached_sessions, sessions))
+    for hooks in (leadership.on_begin, leadership.on_end, lives.on_begin, lives.on_end):
+        hooks.append(partial(_follow_lead, scheduler, member))
+    member.supervisor.repeat("rebalancer", STEP_SECONDS, Rebalancer(sessions).step)
+
+
+def _follow_lead(scheduler: Scheduler, member: ClusterMember) -> None:
+    """Run schedules as the metadata leader, which needs a life for that too."""
+    is_wanted = bool(member.leadership.leader_term and member.serving.leader_term)
+    if is_wanted and not scheduler.is_leading:
+        scheduler.resume()
+    elif scheduler.is_leading and not is_wanted:
+        scheduler.stop()
+
+
+def _end_attached_sessions(sessions: SessionManager) -> None:
+    """End the sessions that rely on something which has gone with the process's life (57P01)."""
+    for session in list(sessions.sessions.values()):
+        reason = _attached_by(session)
+        if reason and sessions.front_end is not None:
+            error = AdminShutdown(
+                "terminating connection because its node was out of reach",
+                detail=f"The cluster has gone on without the session, and {reason}.",
+                hint="Connect again.",
+            )
+            sessions.front_end.terminate(session.process_id, error)
+
+
+def _end_listeners(sessions: SessionManager, database_id: int, channels: list[str] | None) -> None:
+    """End the sessions that may have missed notifications of a commit (57P01)."""
+    for process_id in sessions.notifications.listeners_of(database_id, channels):
+        if sessions.front_end is not None:
+            error = AdminShutdown(
+                "terminating connection because notifications for it may have been lost",
+                detail="A process was lost while a transaction with notifications committed.",
+                hint="Connect again.",
+            )
+            sessions.front_end.terminate(process_id, error)
+
+
+def _attached_by(session: SessionContext) -> str:
+    if session.advisory_locks.are_held:
+        return "has freed its advisory locks"
+    if session.catalog().temp_schema_id:
+        return "drops its temporary tables"
+    return "has sent notifications that it may have missed" if session.channels else ""

@@ -1,0 +1,57 @@
+"""The one coordinator lets its transactions end before every process begins to coordinate.
+
+The entry that brings lives ends its term, and whatever runs then gets 40001. So for a moment no
+transaction begins; their batches wait at the clients' nodes, and run there afterwards.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from cluster.metadata.command import ClusterVersionBump, FoundGroup, flatten
+from cluster.metadata.state import ClusterState
+
+if TYPE_CHECKING:
+    from cluster.metadata.command import Command
+    from nodedb.server.member.leadership import DataLeadership
+    from nodedb.session.context.forwarding import Forwarding
+    from nodedb.txn.manager import TransactionManager
+    from nodedb.txn.transaction import Transaction
+
+CLOSING_SECONDS_MAX: Final = 3.0
+POLL_SECONDS: Final = 0.01
+
+
+async def propose_gently(
+    leadership: DataLeadership,
+    transactions: TransactionManager,
+    forwarding: Forwarding,
+    command: Command,
+) -> int:
+    """Have a command applied as the leader; one that brings lives, between two transactions."""
+    if not (leadership.leader_term and _brings_lives(leadership.cluster, command)):
+        return await leadership.propose(command)
+    now = transactions.replicator.now
+    deadline = now() + CLOSING_SECONDS_MAX
+    forwarding.is_closing = True
+    leadership.notify()
+    try:
+        await transactions.pause(POLL_SECONDS)
+        while any(map(_has_to_lose, transactions.running())) and now() < deadline:
+            await transactions.pause(POLL_SECONDS)
+        return await leadership.propose(command)
+    finally:
+        forwarding.is_closing = False
+
+
+def _brings_lives(cluster: ClusterState, command: Command) -> bool:
+    kinds = ClusterVersionBump, FoundGroup
+    if cluster.has_lives or not any(isinstance(each, kinds) for each in flatten(command)):
+        return False
+    after = ClusterState.decode(cluster.encode())
+    after.apply(command, cluster.applied_index + 1)
+    return after.has_lives
+
+
+def _has_to_lose(transaction: Transaction) -> bool:
+    return bool(transaction.held or transaction.snapshot or not transaction.is_active)

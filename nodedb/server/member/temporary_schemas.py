@@ -1,0 +1,96 @@
+"""Dropping the temporary schemas that their sessions could not: a process or a life has ended."""
+
+from __future__ import annotations
+
+import logging
+from typing import TYPE_CHECKING, Final
+
+from nodedb.runtime.waiter import Runner
+from nodedb.server.member.background import heard
+from nodedb.session.plans.process_ids import node_of
+from nodedb.session.statements.ddl.temporary import drop_schema
+from sql.catalog.descriptor import Schema
+from sql.errors import SqlError
+
+if TYPE_CHECKING:
+    from nodedb.session.manager import SessionManager
+
+_LOGGER: Final = logging.getLogger("nodedb")
+SWEEP_SECONDS: Final = 2.0
+LOCK_TIMEOUT: Final = "1s"
+"""A schema that stays locked for longer is left to the next sweep."""
+_PREFIX: Final = "pg_temp_"
+
+
+class TemporarySchemas:
+    """Each process looks after those of its own sessions, the leader after those of the barred.
+
+    Without lives nobody is barred. A former leader's session may still be there, and would take
+    a permanent table for its temporary one of the same name.
+    """
+
+    def __init__(self, sessions: SessionManager) -> None:
+        self._sessions = sessions
+        self._barred: set[int] = set()
+        self._known: tuple[int, list[tuple[int, Schema]]] = (0, [])
+        self._failed: set[int] = set()
+        """The schemas that the last sweep could not drop; the log has said why."""
+
+    def on_barred(self, node_id: int) -> None:
+        """Note that a process's sessions with temporary tables have ended."""
+        if node_id in self._sessions.metadata.cluster.lives:
+            return  # It sees to them itself, and the catalog may have those of its new life too.
+        self._barred = {
+            schema.id
+            for process_id, schema in self._schemas()
+            if schema.id in self._barred or node_of(process_id) == node_id
+        }
+
+    def run(self) -> None:
+        """Drop from time to time what nobody has any more."""
+        self._sessions.schedule.later(
+            SWEEP_SECONDS, lambda: Runner(self._sweep(), self._on_swept).step()
+        )
+
+    def _on_swept(self, error: BaseException | None) -> None:
+        heard(error)
+        self.run()
+
+    def _schemas(self) -> list[tuple[int, Schema]]:
+        """Return the temporary schemas, each after its session's process id."""
+        catalog = self._sessions.metadata.catalog
+        if self._known[0] != catalog.schema_version:
+            found = [each for each in catalog.all(Schema) if each.name.startswith(_PREFIX)]
+            numbered = [(int(each.name.removeprefix(_PREFIX)), each) for each in found]
+            self._known = catalog.schema_version, numbered
+        return self._known[1]
+
+    async def _sweep(self) -> None:
+        reported, self._failed = self._failed, set()
+        for process_id, schema in self._schemas():
+            if not self._is_to_drop(process_id, schema):
+                continue
+            try:
+                await self._drop(schema)
+            except SqlError as error:
+                self._failed.add(schema.id)
+                if schema.id not in reported:
+                    _LOGGER.warning("schema %s cannot be dropped yet: %s", schema.name, error)
+
+    def _is_to_drop(self, process_id: int, schema: Schema) -> bool:
+        node = self._sessions
+        if node.is_draining or not node.executor_leadership.leader_term:
+            return False
+        if node.transactions.leader_term and schema.id in self._barred:
+            return True
+        return node_of(process_id) == node.node_id and node.find_session(process_id) is None
+
+    async def _drop(self, schema: Schema) -> None:
+        if self._sessions.metadata.catalog.get(schema.id) is None:
+            return
+        session = self._sessions.open_for_upkeep(schema.database_id, {"lock_timeout": LOCK_TIMEOUT})
+        try:
+            await drop_schema(session.context, schema)
+            await session.context.block.commit()
+        finally:
+            await session.close()

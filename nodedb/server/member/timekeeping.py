@@ -1,0 +1,139 @@
+"""Keeps the timestamps' time in step with the clock, and says when a clock is wrong.
+
+Whoever leads looks once a second: if the newest timestamp is ahead of the clock by more than they
+may count on by themselves, the clock was ahead once and is right again, or has been set back. From
+then on timestamps follow a line of their own (``cluster.metadata.time_line``), which the metadata
+group remembers. So it does when a new oracle begins a little ahead of the clock
+(``cluster.metadata.oracle_starts``). Every node also notices when its own clock is set.
+"""
+
+from __future__ import annotations
+
+import logging
+from typing import TYPE_CHECKING, Final
+
+from cluster.ids import METADATA_GROUP
+from cluster.metadata.command import Setting, encode_command
+from cluster.metadata.oracle import LEAD_MS_MAX, physical_ms
+from cluster.metadata.oracle_starts import oracle_starts_of
+from cluster.metadata.settings import ORACLE_STARTS, TIMESTAMP_GAPS, TIMESTAMPS_AHEAD
+from cluster.metadata.time_line import time_line_of
+from nodedb.txn.timestamp_gaps import GapTimes, gap_times_of
+
+if TYPE_CHECKING:
+    from cluster.metadata.state import ClusterState
+    from nodedb.kv.metadata.state import MetadataState
+    from nodedb.runtime.clock import Clock, LineClock
+    from nodedb.runtime.schedule import Schedule
+    from nodedb.txn.manager import TransactionManager
+
+_LOGGER: Final = logging.getLogger("nodedb.timestamps")
+LOOK_SECONDS: Final = 1.0
+SET_SECONDS: Final = 5.0
+"""A clock that has moved so much more, or less, than time has passed was set."""
+START_LEAD_MS_MAX: Final = 2 * LEAD_MS_MAX
+"""An oracle that begins further ahead is left to the line, which surely takes a step then."""
+
+
+class Timekeeping:
+    """One node's part, a node by itself included."""
+
+    def __init__(
+        self,
+        transactions: TransactionManager,
+        metadata: MetadataState,
+        real: Clock,
+        line_clock: LineClock,
+        schedule: Schedule,
+    ) -> None:
+        """``line_clock`` is the one that the transactions' timestamps are made by."""
+        self._transactions = transactions
+        self._metadata = metadata
+        self._real = real
+        self._line_clock = line_clock
+        self._schedule = schedule
+        self._known = ""
+        self._is_proposing = False
+        self._offset_us = self._offset()
+        metadata.on_cluster_change.append(self._follow)
+        self._follow(metadata.cluster)
+        self._starts = ""
+        """What the metadata group has to remember because of this node's last oracle."""
+        transactions.timestamps.on_reset = self._note_start
+        kept, newest = gap_times_of(metadata.cluster), metadata.timestamp_window - 1
+        transactions.timestamps.gaps.follow(kept, newest, self._keep_gaps)
+        if transactions.leader_term:
+            self._note_start()
+            if (closed := kept.closed(physical_ms(newest))) != kept:
+                self._keep_gaps(closed)
+
+    def run(self) -> None:
+        """Look again and again."""
+        self.step()
+        self._schedule.later(LOOK_SECONDS, self.run)
+
+    def step(self) -> None:
+        """See whether the clock was set, and whether the timestamps have lost it."""
+        offset_us = self._offset()
+        moved = (offset_us - self._offset_us) / 1_000_000
+        self._offset_us = offset_us
+        if abs(moved) > SET_SECONDS:
+            direction = "forward" if moved > 0 else "back"
+            _LOGGER.warning("this node's clock was set %s by %.1f s", direction, abs(moved))
+        if not self._transactions.leader_term or self._is_proposing:
+            return
+        line_clock, real_ms = self._line_clock, self._real.wall_us() // 1000
+        newest_ms = physical_ms(self._transactions.timestamps.newest)
+        if newest_ms - line_clock.wall_us() // 1000 > LEAD_MS_MAX:
+            _LOGGER.warning(
+                "the newest timestamp is %.1f s ahead of this node's clock, which was ahead, or "
+                "is behind now: timestamps go on at half its pace until it has caught up",
+                (newest_ms - real_ms) / 1000,
+            )
+            line_clock.follow(line_clock.line.stepped(real_ms, newest_ms))
+        else:
+            line_clock.follow(line_clock.line)  # Which may be over by now.
+        text = line_clock.line.text()
+        if text != self._known:
+            self._propose(Setting(0, TIMESTAMPS_AHEAD, text))
+        elif self._starts and self._starts != self._metadata.cluster.setting(ORACLE_STARTS):
+            self._propose(Setting(0, ORACLE_STARTS, self._starts))
+
+    def _note_start(self) -> None:
+        """Log a new oracle's start ahead of its first window (PROTOCOL rule 87)."""
+        timestamps, now_ms = self._transactions.timestamps, self._line_clock.wall_us() // 1000
+        starts, lead_ms = (
+            oracle_starts_of(self._metadata.cluster),
+            physical_ms(timestamps.newest) - now_ms,
+        )
+        self._starts = ""
+        if lead_ms <= START_LEAD_MS_MAX and (lead_ms > 0 or not starts.are_over(now_ms)):
+            self._starts = starts.with_start(timestamps.start_oracle()).text()
+            command = Setting(0, ORACLE_STARTS, self._starts)
+            self._transactions.replicator.propose(METADATA_GROUP, encode_command(command), command)
+
+    def _keep_gaps(self, times: GapTimes) -> None:
+        """Log them ahead of the commits that get their timestamps from the newest."""
+        command = Setting(0, TIMESTAMP_GAPS, times.text())
+        self._transactions.replicator.propose(METADATA_GROUP, encode_command(command), command)
+
+    def _offset(self) -> int:
+        return self._real.wall_us() - round(self._real.monotonic() * 1_000_000)
+
+    def _propose(self, command: Setting) -> None:
+        """Have the metadata group remember; what is lost is proposed at the next look."""
+        self._is_proposing = True
+        waiter = self._transactions.replicator.propose(
+            METADATA_GROUP, encode_command(command), command
+        )
+
+        def done() -> None:
+            self._is_proposing = False
+
+        waiter.on_done(done)
+
+    def _follow(self, cluster: ClusterState) -> None:
+        text = cluster.setting(TIMESTAMPS_AHEAD) or ""
+        if text != self._known:
+            self._known = text
+            self._line_clock.follow(time_line_of(cluster))

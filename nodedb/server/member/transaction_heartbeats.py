@@ -1,0 +1,57 @@
+"""A process keeps its transactions alive at the groups' leaders."""
+
+from __future__ import annotations
+
+import contextlib
+from typing import TYPE_CHECKING, Final
+
+from nodedb.kv import request as r
+from nodedb.runtime.waiter import Runner
+from nodedb.server.member.background import heard
+
+if TYPE_CHECKING:
+    from nodedb.kv.metadata.state import MetadataState
+    from nodedb.server.member.member import ClusterMember
+    from nodedb.txn.manager import TransactionManager
+    from nodedb.txn.router import Router
+
+TOUCH_TICKS: Final = 4
+
+
+class Touching:
+    """Tells the leaders once a second."""
+
+    def __init__(
+        self,
+        member: ClusterMember,
+        transactions: TransactionManager,
+        metadata: MetadataState,
+        router: Router,
+    ) -> None:
+        self._member = member
+        self._transactions = transactions
+        self._metadata = metadata
+        self._replicator = transactions.replicator
+        self._router = router
+        self._tick_count = 0
+
+    def attach(self) -> None:
+        """Begin: there are several groups."""
+
+    def tick(self) -> None:
+        """Tell them when it is due."""
+        self._tick_count += 1
+        if self._tick_count % TOUCH_TICKS == 0:
+            self._touch_all()
+
+    def _touch_all(self) -> None:
+        """Tell the leaders which transactions are alive, and which old snapshots are read."""
+        names = self._router.names_by_group()
+        oldest = self._router.oldest_long_snapshot()
+        for group_id in self._router.routing.groups if oldest else names:
+            request = r.Touch(names.get(group_id, ()), oldest, self._replicator.node_id)
+            Runner(self._touch(group_id, request), heard).step()
+
+    async def _touch(self, group_id: int, request: r.Touch) -> None:
+        with contextlib.suppress(r.Unanswered):
+            await self._router.coordinator.ask(group_id, request)

@@ -1,0 +1,65 @@
+"""Processes tell each other how many rows they have written, and what they have analysed.
+
+So whoever analyses or vacuums a table knows, a second late, how much had been written to it. Only
+what has changed is sent; a process that is new, or has missed something, gets all of it.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from cluster.transport.api import TransportError
+from cluster.transport.methods import WRITTEN_ROWS
+from nodedb.txn.liveness.calls import in_background
+from nodedb.txn.written_rows import Analyses, Written
+
+if TYPE_CHECKING:
+    from cluster.transport.api import Peer
+    from nodedb.server.member.member import ClusterMember
+    from nodedb.session.context.context import NodeContext
+
+TELL_SECONDS: Final = 1.0
+_Counts = dict[int, tuple[Written, Analyses]]
+_counts: Final = msgspec.msgpack.Decoder(_Counts)
+
+
+class WrittenCounts:
+    """Both ends."""
+
+    def __init__(self, node: NodeContext, member: ClusterMember) -> None:
+        self._node = node
+        self._member = member
+        self._written = node.transactions.written
+        self._counted_at = 0, 0
+        self._own: _Counts = {}
+        self._told: dict[int, _Counts] = {}
+        """What each life has been sent."""
+        member.transport.on_call(WRITTEN_ROWS, self._on_call)
+
+    def tell(self) -> None:
+        """Send the others what they lack."""
+        node, living = self._node, self._member.lives.living()
+        progress = node.latency.count, node.transactions.commit_count
+        if living and progress != self._counted_at:
+            self._counted_at, self._own = progress, self._written.report()
+        before, self._told = self._told, dict.fromkeys(living.values(), self._own)
+        for node_id, life in living.items():
+            known = before.get(life, {})
+            if node_id != node.node_id and known is not self._own:
+                news = {
+                    table: each for table, each in self._own.items() if known.get(table) != each
+                }
+                if news and (address := self._member.address_of(node_id)):
+                    in_background(self._send(address, life, msgspec.msgpack.encode(news)))
+
+    async def _send(self, address: str, life: int, payload: bytes) -> None:
+        try:
+            await self._member.transport.call(address, WRITTEN_ROWS, payload, TELL_SECONDS)
+        except TransportError:
+            self._told.pop(life, None)
+
+    async def _on_call(self, peer: Peer, payload: bytes) -> bytes:
+        self._written.note_report(peer.node_id, _counts.decode(payload))
+        return b""

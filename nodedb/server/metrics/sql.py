@@ -1,0 +1,104 @@
+"""Metrics of sessions, statements and transactions."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from prometheus_client.core import (
+    CounterMetricFamily,
+    GaugeMetricFamily,
+    HistogramMetricFamily,
+    Metric,
+)
+
+from cluster.follower_read import ReadRefusal
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from nodedb.runtime.latency import Latency
+    from nodedb.session.context.context import NodeContext
+    from nodedb.txn.stale_reads import StaleReads
+
+
+def collect_sql(sessions: NodeContext) -> Iterator[Metric]:
+    """Yield the families of the SQL side."""
+    transactions = sessions.transactions
+    yield GaugeMetricFamily("nodedb_connections", "Open SQL sessions", value=len(sessions.sessions))
+    active = sum(session.is_running for session in sessions.sessions.values())
+    yield GaugeMetricFamily("nodedb_statements_active", "Statements running now", value=active)
+    counters = (
+        ("nodedb_statements", "Statements executed", sessions.latency.count),
+        ("nodedb_statement_errors", "Statements that failed", sessions.error_count),
+        (
+            "nodedb_statement_restarts",
+            "Times a statement was run again after it had lost against another transaction",
+            sessions.restart_count,
+        ),
+        (
+            "nodedb_transactions_committed",
+            "Transactions committed with writes",
+            transactions.commit_count,
+        ),
+        (
+            "nodedb_transactions_rolled_back",
+            "Transactions rolled back",
+            transactions.rollback_count,
+        ),
+        (
+            "nodedb_timestamp_waits",
+            "Commits that had to wait for the wall clock",
+            transactions.timestamps.wait_count,
+        ),
+        ("nodedb_plan_cache_hits", "Plans found in the cache", sessions.plans.hits),
+        ("nodedb_plan_cache_misses", "Plans made", sessions.plans.misses),
+    )
+    for name, help_text, value in counters:
+        yield CounterMetricFamily(name, help_text, value=value)
+    yield from _stale_reads(sessions.stale_reads)
+    yield GaugeMetricFamily(
+        "nodedb_timestamp_lead_seconds",
+        "How far the newest timestamp is ahead of the wall clock",
+        value=transactions.timestamps.lead_seconds,
+    )
+    yield GaugeMetricFamily("nodedb_locks", "Resources locked", value=len(transactions.locks))
+    yield _latency(sessions.latency)
+
+
+def _stale_reads(reads: StaleReads) -> Iterator[Metric]:
+    yield CounterMetricFamily(
+        "nodedb_follower_reads",
+        "Reads, or blocks of them, answered from this node's replicas",
+        value=reads.served_count,
+    )
+    yield GaugeMetricFamily(
+        "nodedb_follower_read_lag_seconds",
+        "With replicas of several groups: how far an eventual read is behind the newest row here",
+        value=0.0 if reads.source is None else reads.source.lag_seconds(),
+    )
+    yield CounterMetricFamily(
+        "nodedb_newest_reads",
+        "Reads of the newest rows answered by this node while another node leads",
+        value=reads.newest_count,
+    )
+    yield CounterMetricFamily(
+        "nodedb_guest_writes",
+        "Statements that wrote rows here while another node coordinates transactions",
+        value=reads.gateway_write_count,
+    )
+    forwarded = CounterMetricFamily(
+        "nodedb_follower_reads_forwarded",
+        "Reads that might have been stale, and went to the leader",
+        labels=["reason"],
+    )
+    for reason in ReadRefusal:
+        if reason:
+            forwarded.add_metric([reason], reads.forwarded[reason])
+    yield forwarded
+
+
+def _latency(latency: Latency) -> Metric:
+    buckets, total = latency.cumulative()
+    family = HistogramMetricFamily("nodedb_statement_seconds", "Time from request to result")
+    family.add_metric([], buckets, total)
+    return family

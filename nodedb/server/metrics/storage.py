@@ -1,0 +1,79 @@
+"""Metrics of the write-ahead log, the engine and the data group."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Protocol
+
+from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
+
+from nodedb.kv.group import DataGroup
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from nodedb.storage.free_space import Room
+    from nodedb.storage.wal import Wal
+    from nodedb.txn.manager import TransactionManager
+
+
+def collect_storage(transactions: TransactionManager) -> Iterator[Metric]:
+    """Yield the families of log, engine and rows."""
+    replicator = transactions.replicator
+    counters = (
+        ("nodedb_log_flushes", "Write-ahead log flushes (fdatasync)", replicator.flush_count),
+        ("nodedb_log_entries", "Entries made durable", replicator.entry_count),
+        ("nodedb_log_flushed_bytes", "Bytes of entries flushed", replicator.flushed_bytes),
+        ("nodedb_engine_commits", "LMDB commits", replicator.commit_count),
+    )
+    for name, help_text, value in counters:
+        yield CounterMetricFamily(name, help_text, value=value)
+    machines = (replica.machine for replica in replicator.replicas.values())
+    groups = [machine for machine in machines if isinstance(machine, DataGroup)]
+    keys = sum(sum(group.vshard_keys) for group in groups)
+    size = sum(sum(group.vshard_bytes) for group in groups)
+    yield GaugeMetricFamily("nodedb_group_keys", "Live keys of the replicas here", value=keys)
+    yield GaugeMetricFamily("nodedb_group_bytes", "Bytes of live keys and values", value=size)
+
+
+class RoomView(Protocol):
+    """What is shown of ``nodedb.server.disk_space.RoomKeeper``."""
+
+    room: Room
+
+    @property
+    def word(self) -> str:
+        """The level: ample, low or full."""
+
+
+def _collect_room(view: RoomView) -> Iterator[Metric]:
+    """Yield the families of the store's room, which are worth an alert before it is gone."""
+    room = view.room
+    gauges = (
+        ("nodedb_store_room_bytes", "Bytes that statements may still add", max(room.left_bytes, 0)),
+        ("nodedb_disk_free_bytes", "Free bytes of the store's file system", room.disk_free_bytes),
+        ("nodedb_engine_file_bytes", "Bytes up to the engine's last page", room.file_bytes),
+        ("nodedb_engine_reusable_bytes", "Bytes in it to be written again", room.reusable_bytes),
+    )
+    for name, help_text, value in gauges:
+        yield GaugeMetricFamily(name, help_text, value=value)
+    levels = GaugeMetricFamily("nodedb_store_room_level", "1 for the present one", labels=["level"])
+    for each in ("ample", "low", "full"):
+        levels.add_metric([each], each == view.word)
+    yield levels
+
+
+def collect_wal(wal: Wal, room: RoomView) -> Iterator[Metric]:
+    """Yield the families of the log's files, and of the room for them and the engine's."""
+    yield from _collect_room(room)
+    yield GaugeMetricFamily(
+        "nodedb_log_disk_bytes", "Bytes of the log's segment files", value=wal.disk_bytes()
+    )
+    yield GaugeMetricFamily(
+        "nodedb_log_cached_bytes", "Bytes of entries kept in memory", value=wal.cached_bytes()
+    )
+    durable = GaugeMetricFamily(
+        "nodedb_log_durable_index", "Newest entry that is fsynced", labels=["group"]
+    )
+    for group_id in wal.groups():
+        durable.add_metric([str(group_id)], wal.durable_index(group_id))
+    yield durable

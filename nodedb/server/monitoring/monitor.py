@@ -1,0 +1,156 @@
+"""One process's monitor: it looks for events each second, and samples its vitals every ten.
+
+::
+
+    STORE/events    the newest events (``nodedb.runtime.health.events``)
+    STORE/history   a day of samples (``nodedb.runtime.health.history``)
+
+Either may be deleted while the node is stopped.
+"""
+
+from __future__ import annotations
+
+import logging
+from operator import sub
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from nodedb.runtime.clock import processor_seconds
+from nodedb.runtime.health.history import SAMPLE_SECONDS, HistorySample
+from nodedb.server.monitoring.event_recorder import ClusterWitness
+from nodedb.server.monitoring.ring_file import RingFile
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from nodedb.runtime.health.events import EventSeverity
+    from nodedb.runtime.schedule import Timer
+    from nodedb.server.monitoring.measuring import VitalsMeter
+    from nodedb.session.manager import SessionManager
+
+_LOGGER: Final = logging.getLogger("nodedb.health")
+LOOK_SECONDS: Final = 1.0
+_SAMPLE_US: Final = SAMPLE_SECONDS * 1_000_000
+_STARTED: Final = "node started"
+_STOPPED: Final = "node stopped"
+_ROOM: Final[dict[str, tuple[str, EventSeverity, str]]] = {
+    "ample": ("disk has room", "info", "has room on its disk again"),
+    "low": ("disk low", "warning", "has little room left on its disk"),
+    "full": ("disk full", "error", "has no room for more rows"),
+}
+
+
+class _Counters(NamedTuple):
+    """What only grows, at one moment."""
+
+    at_us: int
+    monotonic: float
+    errors: int
+    statement_seconds: float
+    cpu_seconds: float
+    buckets: list[int]
+
+
+class NodeMonitor:
+    """Runs from the end of the start until ``stop``."""
+
+    def __init__(self, node: SessionManager, store: Path, meter: VitalsMeter) -> None:
+        self.meter = meter
+        self._node = node
+        node.events.ring.keep_in(RingFile(store / "events"))
+        node.history.ring.keep_in(RingFile(store / "history"))
+        node.vitals = meter.measure
+        self._witness = ClusterWitness(node)
+        self._counters = self._count()
+        self._room_level = "ample"
+        self._is_starved = False
+        self._has_failed = False
+        self._timer: Timer | None = None
+
+    def run(self, *, has_joined: bool) -> None:
+        """Record the start, and begin to look."""
+        if has_joined:
+            self._witness.note_own_join()
+        ends = [each.kind for each in self._node.events.all() if each.kind in (_STARTED, _STOPPED)]
+        if ends and ends[-1] == _STARTED:
+            words = "has started; its last run did not end in order"
+            self._witness.tell(_STARTED, words, severity="warning")
+        else:
+            self._witness.tell(_STARTED, "has started")
+        self._look()
+
+    def stop(self, reason: str, failure: object = None) -> None:
+        """Keep what was counted since the last sample, and record the end."""
+        if self._timer is not None:
+            self._timer.cancel()
+        if failure:
+            self._witness.tell(_STOPPED, f"has stopped: {failure}", severity="error")
+        else:
+            self._witness.tell(_STOPPED, f"has stopped: {reason}")
+            self._step(is_last=True)
+
+    def _look(self) -> None:
+        self._timer = self._node.schedule.later(LOOK_SECONDS, self._look)
+        self._step()
+
+    def _step(self, *, is_last: bool = False) -> None:
+        try:
+            self._witness.look()
+            self._look_at_resources()
+            # By the wall clock, so that the samples of all nodes are of the same seconds.
+            slot = self._node.clock.wall_us() // _SAMPLE_US
+            if is_last or slot != self._counters.at_us // _SAMPLE_US:
+                self._sample()
+        except Exception:
+            # Looking at a node must not be what ends it, nor fill its log.
+            if not self._has_failed:
+                _LOGGER.exception("this node cannot look at itself")
+            self._has_failed = True
+
+    def _look_at_resources(self) -> None:
+        level, is_starved = self.meter.room.word, bool(self.meter.processor.trouble)
+        if level != self._room_level:
+            kind, severity, words = _ROOM[level]
+            self._witness.tell(kind, words, severity=severity)
+        if is_starved and not self._is_starved:
+            self._witness.tell("cpu starved", "is starved of CPU", severity="warning")
+        elif self._is_starved and not is_starved:
+            self._witness.tell("cpu enough", "gets enough CPU again")
+        self._room_level, self._is_starved = level, is_starved
+        for file in self.meter.renewed_files():
+            self._witness.tell("certificate renewed", f"uses a new {file}")
+
+    def _count(self) -> _Counters:
+        node = self._node
+        return _Counters(
+            node.clock.wall_us(),
+            node.clock.monotonic(),
+            node.error_count,
+            node.latency.total_seconds,
+            processor_seconds(),
+            node.latency.counts(),
+        )
+
+    def _sample(self) -> None:
+        node = self._node
+        before, now = self._counters, self._count()
+        self._counters = now
+        seconds = now.monotonic - before.monotonic
+        vitals = self.meter.measure()
+        node.alerts.judge(vitals, node.metadata.cluster.machine_of(node.node_id))
+        if seconds <= 0:
+            return
+        sample = HistorySample(
+            at_us=now.at_us - int(seconds * 500_000),
+            seconds=seconds,
+            errors=now.errors - before.errors,
+            statement_seconds=max(now.statement_seconds - before.statement_seconds, 0.0),
+            cpu_seconds=now.cpu_seconds - before.cpu_seconds,
+            memory_bytes=vitals.memory_bytes,
+            disk_free_bytes=vitals.disk_free_bytes,
+            store_bytes=vitals.store_bytes,
+            connections=vitals.connections,
+            lock_waits=vitals.lock_waits,
+            behind=vitals.behind,
+            buckets=list(map(sub, now.buckets, before.buckets)),
+        )
+        node.history.add(sample)

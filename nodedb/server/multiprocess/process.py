@@ -1,0 +1,160 @@
+"""A process under a supervisor: a member like any other, whose clients are handed to it."""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+import socket
+from typing import TYPE_CHECKING, Final
+
+from nodedb.pgwire.driver import PgWireServer
+from nodedb.runtime.tasks import Supervisor
+from nodedb.server.multiprocess import message as m
+from nodedb.server.multiprocess.admission import Staffer
+from nodedb.server.multiprocess.channel import NoteChannel
+from nodedb.server.multiprocess.connection_counts import ADMITTED, ENDED, OPEN, Census, OwnCensus
+from nodedb.server.multiprocess.layout import FIRST_PROCESS
+from nodedb.server.node.client_port import offer_tls
+from nodedb.server.node.node import NodeServer
+from sql.errors import TooManyConnections
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from nodedb.pgwire.config import PgWireSettings
+    from nodedb.pgwire.driver import _ClientProtocol
+    from nodedb.pgwire.outbox import ClientOutbox
+    from nodedb.runtime.config import NodeConfig
+    from nodedb.server.multiprocess.process_slot import Seat
+    from nodedb.session.context.api import SessionFactory
+
+_LOGGER: Final = logging.getLogger("nodedb.machine")
+
+
+class MachineProcess(NodeServer):
+    """One process of a node; made on its loop."""
+
+    def __init__(
+        self, seat: Seat, config: NodeConfig, read_config: Callable[[], NodeConfig]
+    ) -> None:
+        super().__init__(config, read_config=read_config)
+        self._seat = seat
+        self._census = OwnCensus(Census(seat.census), seat.number)
+        self._channel = NoteChannel(socket.socket(fileno=seat.channel), self._on_note)
+        self._tasks = Supervisor("clients")
+        self._has_left = False
+        self._http.port = seat.http_port
+        self._phases.on_enter = lambda phase: self._channel.send(m.ReachedPhase(phase))
+
+    async def serve(self) -> int:
+        """Run; the supervisor prints the ready line."""
+        try:
+            return await self.run(self._on_ready)
+        finally:
+            await self._tasks.stop()
+
+    def _on_ready(self, line: str) -> None:
+        assert self._member is not None
+        machine_id = self.metadata.cluster.machine_of(self.node_id)
+        self._services.node_id = lambda: machine_id
+        if self._seat.number == FIRST_PROCESS:
+            issue = self._services.issue_token if self._config.cluster_secret_file else None
+            self._staffer = Staffer(self._member, self.metadata, issue, self._channel.send)
+        self._channel.send(m.BeganServing(line))
+
+    def _on_note(self, note: m.Note, connection: socket.socket | None) -> None:
+        match note:
+            case m.Knock():
+                self._channel.send(m.Present())
+            case m.TakeClient():
+                self._tasks.start("client", self._take(connection, is_sql=note.is_sql))
+            case m.Staffing():
+                self._staffer.follow(note)
+            case _:
+                raise AssertionError(note)
+
+    async def _take(self, connection: socket.socket | None, *, is_sql: bool) -> None:
+        """Serve a connection; None if this process had no descriptor left for it."""
+        if connection is not None:
+            try:
+                return await (self.sql if is_sql else self._http).take(connection)
+            except OSError:
+                connection.close()
+        self._census.own[ENDED] += is_sql
+        return None
+
+    # The ports are the supervisor's.
+
+    @contextlib.contextmanager
+    def _answering_http(self) -> Iterator[None]:
+        yield
+
+    async def _open_sql(self) -> None:
+        self.sessions.census = self._census
+        self.sql = _CountedServer(self.sessions, self._sql_settings(), self._outbox, self._census)
+        offer_tls(self.sql, self._config, self._clock)
+        self.sql.start_behind(self._seat.sql_port)
+
+    # The end
+
+    def _on_decommissioned(self) -> None:
+        self._has_left = True
+        super()._on_decommissioned()
+
+    def _on_foreign(self, sentence: str) -> None:
+        """Leave it to the first process whether the node stops: this one may have been retired."""
+        if self._seat.number == FIRST_PROCESS:
+            super()._on_foreign(sentence)
+        else:
+            _LOGGER.warning("%s", sentence)
+            self._on_decommissioned()
+
+    def become_unready(self) -> None:
+        """Have the other processes drain too."""
+        self._channel.send(m.BeganDrain(is_alone=self._has_left))
+        super().become_unready()
+
+    def stop_listening(self) -> None:
+        """Have the supervisor close the port."""
+        self._channel.send(m.StoppedListening())
+        super().stop_listening()
+
+    def connection_count(self) -> int:
+        """Count the whole node's clients: their transactions need the groups that are led here."""
+        return super().connection_count() + (0 if self._has_left else self._census.elsewhere(OPEN))
+
+
+class _CountedServer(PgWireServer):
+    """A front end that shares ``max_connections`` with those of the other processes."""
+
+    def __init__(
+        self,
+        factory: SessionFactory,
+        settings: PgWireSettings,
+        outbox: ClientOutbox,
+        census: OwnCensus,
+    ) -> None:
+        super().__init__(factory, settings, outbox)
+        self._census = census
+
+    def enter(self, protocol: _ClientProtocol) -> None:
+        super().enter(protocol)
+        self._publish()
+
+    def admit(self, protocol: _ClientProtocol) -> None:
+        # Written before the others are read: of two that want the last place one sees the other.
+        wanted = self._census.own[ADMITTED] = self.connection_count + 1
+        try:
+            if wanted + self._census.elsewhere(ADMITTED) > self.settings.max_connections:
+                raise TooManyConnections("sorry, too many clients already")
+            super().admit(protocol)
+        finally:
+            self._publish()
+
+    def forget(self, protocol: _ClientProtocol, *, was_admitted: bool) -> None:
+        self._census.own[ENDED] += protocol in self.protocols
+        super().forget(protocol, was_admitted=was_admitted)
+        self._publish()
+
+    def _publish(self) -> None:
+        self._census.own[OPEN], self._census.own[ADMITTED] = self.open_count, self.connection_count

@@ -1,0 +1,1 @@
+"""Assembles a node from its parts, starts it and stops it."""

@@ -1,0 +1,205 @@
+"""What a node makes of its log and its engine: the groups' replicas, and transactions over them."""
+
+from __future__ import annotations
+
+import os
+import secrets
+from typing import TYPE_CHECKING
+
+from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
+from cluster.metadata.oracle import TimestampOracle, pack_timestamp
+from cluster.raft.message import Configuration
+from nodedb.kv.group import DataGroup
+from nodedb.kv.keys import TIMESTAMP_MAX
+from nodedb.kv.metadata.state import MetadataState
+from nodedb.kv.replication.removal import floor_of
+from nodedb.kv.replication.replicator import Replicator
+from nodedb.runtime.clock import (
+    Clock,
+    LineClock,
+    boot_seconds,
+)
+from nodedb.runtime.memory import (
+    node_memory,
+)
+from nodedb.server.member.first_groups import founding_configuration
+from nodedb.server.member.tuning import agreed_config, raft_config
+from nodedb.session.variables.settings import node_setting
+from nodedb.storage.long_values import LONG_VALUES_VERSION
+from nodedb.txn.checks import ALL_CHECKS, checks_of
+from nodedb.txn.manager import TransactionManager
+from nodedb.txn.mvcc_gc import REPLICATED_TTL_SECONDS_MIN, Collection, Horizon, LeaderVersions
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from cluster.membership.core import Started
+    from nodedb.kv.fault_points import PassPlace
+    from nodedb.kv.leader.leaseholder import Leaseholder
+    from nodedb.runtime.config import NodeConfig
+    from nodedb.runtime.errors import StorageError
+    from nodedb.runtime.tasks import LoopSchedule
+    from nodedb.server.http.phases import StartPhases
+    from nodedb.server.member.links import RaftLinks
+    from nodedb.storage.lmdb_engine import LmdbEngine
+    from nodedb.storage.wal import Wal
+
+
+class NodeData:
+    """``started`` and ``links`` are those of a member of a cluster, else None."""
+
+    def __init__(
+        self,
+        config: NodeConfig,
+        wal: Wal,
+        engine: LmdbEngine,
+        clock: Clock,
+        schedule: LoopSchedule,
+        *,
+        node_id: int,
+        started: Started | None,
+        links: RaftLinks | None,
+        promise_ms: int,
+        phases: StartPhases,
+        on_fatal: Callable[[StorageError], None],
+        pass_place: PassPlace,
+    ) -> None:
+        """Read the log back into the groups."""
+        self._config = config
+        self._wal = wal
+        self._engine = engine
+        self._clock = clock
+        self._schedule = schedule
+        self._started = started
+        self._collection_of: dict[int, Collection] = {}
+        self.metadata = MetadataState(engine)
+        self.replicator = Replicator(
+            wal,
+            engine,
+            schedule,
+            on_fatal,
+            pass_place,
+            node_id=node_id,
+            config=agreed_config(
+                self.metadata.cluster,
+                raft_config(config, promise_ms),
+            ),
+            now=boot_seconds,
+            seed=secrets.randbits(32),
+            outside=links,
+        )
+        self.group = DataGroup(FIRST_DATA_GROUP, engine)
+        self.groups: dict[int, DataGroup] = {FIRST_DATA_GROUP: self.group}
+        founding = None if started is None else founding_configuration(started)
+        self.replicator.start_group(METADATA_GROUP, self.metadata, founding)
+        phases.enter("data_groups_replay")
+        self.replicator.start_group(FIRST_DATA_GROUP, self.group, founding)
+        if started is not None:
+            for group_id in sorted(self._groups_at_start(started)):
+                if group_id > FIRST_DATA_GROUP:
+                    self.open_group(group_id)
+        oracle = TimestampOracle(
+            max(self.metadata.timestamp_window, self.group.last_timestamp, pack_timestamp(1))
+        )
+        memory = node_memory(config.memory_bytes)
+        self.transactions = TransactionManager(
+            group=self.group,
+            replicator=self.replicator,
+            oracle=oracle,
+            clock=clock,
+            schedule=schedule,
+            checks=checks_of(os.environ) if config.fault_injection else ALL_CHECKS,
+            memory=memory,
+            bytes_max=memory.transaction_bytes,
+            snapshot_age_seconds_max=node_setting(config.variables, "max_snapshot_age") / 1000,
+            outcome_of=None if started is None else self.metadata.refusal,
+        )
+        self.transactions.may_write_chunks = self._has_long_values
+        self.transactions.scatter_ids()
+        self.line_clock = LineClock(clock)
+        self.transactions.timestamps.follow(self.line_clock)
+        ttl_seconds = config.gc_ttl_seconds
+        self.horizon = Horizon()
+        self._amid_round: set[Collection] = set()
+        self.collections = [
+            Collection(
+                self.transactions,
+                clock,
+                schedule,
+                ttl_seconds,
+                line_at=self._line_at,
+                horizon=self.horizon,
+                amid_round=self._amid_round,
+            )
+        ]
+
+    def _groups_at_start(self, started: Started) -> set[int]:
+        """Return the groups that this node had; others are opened when it hears of them."""
+        cluster = self.metadata.cluster
+        if cluster.has_lives:
+            return set(filter(self.has_log, cluster.groups))
+        if cluster.groups or not started.identity.is_founder:
+            return set(cluster.groups)
+        return {group.group_id for group in started.routing.groups}
+
+    def has_log(self, group_id: int) -> bool:
+        """Tell whether anything of a group is here, open or not."""
+        return bool(self._wal.last_index(group_id) or self._engine.applied(group_id)[0])
+
+    def open_group(self, group_id: int) -> DataGroup:
+        """Start this node's replica of a data group that is not the first one."""
+        assert self._started is not None
+        record = self.metadata.cluster.groups.get(group_id)
+        configuration = founding_configuration(self._started)
+        if floor_of(self._engine, group_id).index:
+            configuration = Configuration((), ())
+        elif record is not None and record.founders:
+            # All who are to vote begin alike; others hear from the log who is in the group.
+            is_founder = self.replicator.node_id in record.founders
+            configuration = Configuration(record.founders if is_founder else (), ())
+        machine = self.groups[group_id] = DataGroup(group_id, self._engine)
+        self.replicator.start_group(group_id, machine, configuration)
+        return machine
+
+    def close_group(self, group_id: int) -> None:
+        """Let go of a group whose replica was removed."""
+        group = self.groups.pop(group_id)
+        group.kept.clear()
+        group.watermark = TIMESTAMP_MAX  # Whoever still reads it must not take it for empty.
+        collection = self._collection_of.pop(group_id)
+        collection.stop()
+        self.collections.remove(collection)
+
+    def reload_group(self, group_id: int) -> None:
+        """Have a group's machine read its state again: a snapshot has replaced it."""
+        machine = self.replicator.replicas[group_id].machine
+        assert isinstance(machine, (MetadataState, DataGroup))
+        machine.reload()
+
+    def collect_in(self, leader: Leaseholder) -> None:
+        """Collect garbage in a group as far as nobody reads it; the first one has that already."""
+        if leader.group.group_id == FIRST_DATA_GROUP:
+            return
+        collection = self._collection_of[leader.group.group_id] = Collection(
+            LeaderVersions(leader.group, self.replicator, leader.readable_from),
+            self._clock,
+            self._schedule,
+            max(self._config.gc_ttl_seconds, REPLICATED_TTL_SECONDS_MIN),
+            line_at=self._line_at,
+            horizon=self.horizon,
+            amid_round=self._amid_round,
+        )
+        self.collections.append(collection)
+        collection.schedule_rounds()
+
+    def _has_long_values(self) -> bool:
+        cluster = self.metadata.cluster
+        return not cluster.cluster_id or cluster.cluster_version >= LONG_VALUES_VERSION
+
+    def _line_at(self, clock_ms: int) -> int:
+        return self.line_clock.line.at(clock_ms)
+
+    async def collect_garbage(self) -> None:
+        """Collect everything the watermark allows, now (VACUUM)."""
+        for collection in list(self.collections):
+            await collection.collect_now()

@@ -1,0 +1,74 @@
+"""Carries out what ``POST /debug/fault`` plants: in the transport, SWIM, the clock and the disk."""
+
+from __future__ import annotations
+
+from random import Random
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from cluster.transport.faults import DIRECTIONS, EVERY_PEER, FaultCommand, FaultPolicy
+from nodedb.kv.fault_points import kill_self
+from nodedb.runtime.clock import FaultClock
+from nodedb.server.http.faults import DelayedLink, Faults, LossyLink
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from nodedb.kv.fault_points import OperationStep
+    from nodedb.kv.replication.fault_log import FaultDirectory
+    from nodedb.runtime.clock import Clock
+
+
+class NodeFaults:
+    """The faults of one node. Implements ``nodedb.server.http.faults.FaultController``."""
+
+    def __init__(self, clock: Clock) -> None:
+        self.policy = FaultPolicy(Random())
+        self.directory: FaultDirectory | None = None
+        self.transfer: Callable[[int, int], None] | None = None
+        """Hands the lead of a group (its id) to a node (its id); None on a node by itself."""
+        self._clock = clock
+        self._planted = Faults()
+        self._passings = 0
+
+    def set_faults(self, faults: Faults) -> None:
+        """Replace what was planted. Raises ValueError for what this node cannot do."""
+        clock, directory = self._clock, self.directory
+        if faults.clock_offset_ms and not isinstance(clock, FaultClock):
+            raise ValueError("this node's clock cannot be set")
+        if faults.disk_full and directory is None:
+            raise ValueError("this node's disk cannot be filled")
+        if faults.transfer and self.transfer is None:
+            raise ValueError("this node has nobody to hand a lead to")
+        if isinstance(clock, FaultClock):
+            clock.offset_us = faults.clock_offset_ms * 1000
+        if directory is not None:
+            directory.is_full = faults.disk_full
+        commands = [FaultCommand("heal", EVERY_PEER, 0.0, DIRECTIONS)]
+        for link in (*faults.cut, *faults.delay, *faults.drop):
+            directions = DIRECTIONS if link.direction == "both" else (link.direction,)
+            action, amount = "cut", 0.0
+            if isinstance(link, DelayedLink):
+                action, amount = "delay", link.seconds
+            elif isinstance(link, LossyLink):
+                action, amount = "drop", link.probability
+            commands.append(FaultCommand(action, link.peer, amount, directions))
+        self.policy.apply(commands)
+        for step in faults.transfer:
+            assert self.transfer is not None
+            self.transfer(step.group, step.target)
+        self._planted = msgspec.structs.replace(faults, transfer=())
+        self._passings = 0
+
+    def pass_step(self, step: OperationStep) -> None:
+        """Pass a step of an operation, or die there."""
+        planned = self._planted.kill_at
+        if planned is not None and planned.step == step:
+            self._passings += 1
+            if self._passings == planned.passing:
+                kill_self(0)
+
+    def faults(self) -> Faults:
+        """Return what is planted."""
+        return self._planted

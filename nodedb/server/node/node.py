@@ -1,0 +1,694 @@
+"""One node: builds the subsystems in order, starts, drains and stops them.
+
+Order of start: HTTP (answering "starting"), store, engine, log, membership (with ``--join``, or a
+store that belongs to a cluster), groups (replay), catalog (bootstrap on an empty store), sessions,
+SQL. A fault in any of them ends the start with an error that names it; what was opened is closed
+again in reverse order. A fatal storage error later stops the node at once, without acknowledging
+anything more.
+
+The end is a drain (``nodedb.server.drain``), begun by SIGTERM, over HTTP, or by
+``nodedb node drain``.
+
+What only a member of a cluster, TLS or HTTP needs is imported where it is first used: a node by
+itself starts sooner.
+"""
+# ruff: noqa: PLC0415
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import dataclasses
+import logging
+import os
+import secrets
+import signal
+from typing import TYPE_CHECKING, Any, Final, Literal
+
+from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
+from cluster.membership.core import StartFailed
+from cluster.metadata.command import encode_command
+from cluster.transport.api import TransportError
+from cluster.transport.credentials.driver import CredentialsError
+from cluster.transport.methods import EXECUTE
+from nodedb.kv.fault_points import PassPlace, fault_points, pass_no_step, pass_none
+from nodedb.kv.replication.fault_log import FaultDirectory, FaultFlusher
+from nodedb.pgwire.auth import make_scram_secret
+from nodedb.pgwire.buffers import ClientBuffers
+from nodedb.pgwire.driver import PgWireServer
+from nodedb.pgwire.executor import FAULT_FORWARD, ExecutorHost, forward_to_itself
+from nodedb.pgwire.outbox import ClientOutbox
+from nodedb.runtime import preemption, stack
+from nodedb.runtime.clock import (
+    Clock,
+    FaultClock,
+    SystemClock,
+    boot_seconds,
+    processor_seconds,
+)
+from nodedb.runtime.config.node_config import RELOADED_SETTINGS, Address, changed_settings
+from nodedb.runtime.errors import CertificateError, StorageError, StorageFull
+from nodedb.runtime.file_descriptors import take_budget
+from nodedb.runtime.log import set_node
+from nodedb.runtime.memory import (
+    MemoryReturn,
+    fitting_map_bytes,
+    memory_releaser,
+    private_bytes,
+)
+from nodedb.runtime.tasks import LoopSchedule, loop_result
+from nodedb.runtime.tracing import Tracer
+from nodedb.server.cron.scheduler import Scheduler
+from nodedb.server.disk_space import RoomKeeper
+from nodedb.server.drain import Drain, DrainSettings, drain_settings
+from nodedb.server.http.health import why_not_ready
+from nodedb.server.http.phases import StartPhases
+from nodedb.server.http.services import HttpServices, MoveRefused
+from nodedb.server.http.tokens import TokenIssuer
+from nodedb.server.member.links import RaftLinks
+from nodedb.server.member.processor import ProcessorWatch
+from nodedb.server.member.temporary_schemas import TemporarySchemas
+from nodedb.server.member.timekeeping import Timekeeping
+from nodedb.server.metrics import MetricsRegistry
+from nodedb.server.monitoring.measuring import VitalsMeter
+from nodedb.server.monitoring.monitor import NodeMonitor
+from nodedb.server.node.bootstrap import first_command, needs_founding, standalone_identity
+from nodedb.server.node.client_port import listen_to_clients, port_settings
+from nodedb.server.node.data import NodeData
+from nodedb.server.node.faults import NodeFaults
+from nodedb.server.node.http_port import NodeHttp
+from nodedb.server.node.workers import attach_workers
+from nodedb.server.reload import Reloads, file_stamps
+from nodedb.session.manager import SessionManager
+from nodedb.session.statements.admin.leaving import go_or_stay
+from nodedb.session.variables.node_defaults import session_defaults
+from nodedb.storage.disk_jobs import DiskThread
+from nodedb.storage.free_space import DirectoryBeside
+from nodedb.storage.lmdb_engine import MAP_RESERVE_BYTES_DEFAULT, LmdbEngine
+from nodedb.storage.local_socket import remove_local_socket
+from nodedb.storage.membership_file import MembershipFile
+from nodedb.storage.snapshot_receive import DIRECTORY_NAME, SnapshotInbox
+from nodedb.storage.snapshot_source import SnapshotSources
+from nodedb.storage.store import StoreDirectory
+from nodedb.storage.temporary_files import TemporaryFiles
+from nodedb.storage.timed_flusher import TimedFlusher
+from nodedb.storage.wal import InlineFlusher, Wal
+from sql.ast.utility import MoveNode
+from sql.errors import SqlError
+from sql.functions.text_search.files import read_files_with
+from sql.system_catalogs import virtual_tables
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from cluster.membership.catalog import Identity
+    from cluster.membership.core import Started
+    from cluster.metadata.command import JoinTokenTransition
+    from cluster.metadata.outcome import Outcome
+    from nodedb.pgwire.config import PgWireSettings
+    from nodedb.runtime.config import NodeConfig
+    from nodedb.server.member.activity import Activity
+    from nodedb.server.member.joining import Entrance
+    from nodedb.server.member.member import ClusterMember
+    from nodedb.storage.log_file import LogDirectory
+
+_LOGGER: Final = logging.getLogger("nodedb")
+START_FAILURES: Final = (
+    StorageError,
+    ValueError,
+    StartFailed,
+    CertificateError,
+    CredentialsError,
+    SqlError,
+)
+"""What ends a start, or a node, with a sentence for the operator."""
+
+
+class NodeServer:
+    """A running node. ``run`` returns the exit status."""
+
+    def __init__(
+        self,
+        config: NodeConfig,
+        clock: Clock | None = None,
+        read_config: Callable[[], NodeConfig] | None = None,
+    ) -> None:
+        """Make a node of its settings; ``read_config`` reads them again at SIGHUP."""
+        self._config = config
+        self._read_config = read_config
+        real = clock or SystemClock()
+        self._clock = FaultClock(real) if config.fault_injection and clock is None else real
+        self._fatal: StorageError | None = None
+        self._closers: list[Callable[[], None]] = []
+        self._phases = StartPhases()
+        self._reloads = Reloads()
+        self._certificate_stamps = file_stamps(config.certs_dir)
+        self._drain = Drain(drain_settings(config), self, self._clock)
+        self._faults = NodeFaults(self._clock) if config.fault_injection else None
+        self._member: ClusterMember | None = None
+        self._activity: Activity | None = None
+        self._entrance: Entrance | None = None
+        self._started: Started | None = None
+        self._standalone: Identity | None = None
+        self._exit_reason = ""
+        self.node_id = config.node_id or 1
+        self._descriptors = take_budget(config.max_connections)
+        self._http = NodeHttp(config, self._make_services(), self._clock, self._descriptors.http)
+
+    async def run(self, announce: Callable[[str], None]) -> int:
+        """Start, announce readiness, serve until told to stop, drain.
+
+        Raises StorageError, OSError, StartFailed, CredentialsError on a failed start.
+        """
+        loop = asyncio.get_running_loop()
+        for signal_number in (signal.SIGTERM, signal.SIGINT):
+            loop.add_signal_handler(
+                signal_number, self._drain.start, signal.Signals(signal_number).name
+            )
+        loop.add_signal_handler(signal.SIGHUP, self._reloads.run)
+        try:
+            stack.widen()
+            preemption.start()
+            if await self._start_unless_stopped(LoopSchedule(loop)):
+                announce(self._ready_line())
+                await self._drain.run()
+                await self._stop()
+        except BaseException as error:
+            self._phases.fail(str(error))
+            raise
+        finally:
+            await self._leave()
+            self._close()
+            preemption.stop()
+        if self._fatal is not None:
+            raise self._fatal
+        if self._exit_reason:
+            raise StorageError(self._exit_reason)
+        return 0
+
+    def request_stop(self) -> None:
+        """Begin to drain; harmless when repeated."""
+        self._drain.start("asked to stop")
+
+    async def _start_unless_stopped(self, schedule: LoopSchedule) -> bool:
+        """Start; False when a signal ended the start, which may wait for other nodes."""
+        loop = asyncio.get_running_loop()
+        starting = loop.create_task(self._start(schedule))
+        stopping = loop.create_task(self._drain.started())
+        await asyncio.wait((starting, stopping), return_when=asyncio.FIRST_COMPLETED)
+        stopping.cancel()
+        if not starting.done():
+            starting.cancel()
+        with contextlib.suppress(asyncio.CancelledError):
+            await starting
+        return not starting.cancelled()
+
+    # Start
+
+    async def _start(self, schedule: LoopSchedule) -> None:
+        self._outbox = ClientOutbox(schedule.first, self._clock.monotonic)
+        config = self._config
+        with self._answering_http():
+            self._phases.enter("wal_recovery")
+            pass_place = fault_points(os.environ) if config.fault_injection else None
+            self._open_storage(schedule, pass_place)
+            self._standalone = standalone_identity(config, self.store, self.engine, self.wal)
+            if self._standalone is not None:
+                self.node_id = self._standalone.node_id
+            is_alone = not config.is_clustered and (
+                self._standalone is not None or not self._is_member()
+            )
+            if is_alone:
+                self._open_groups(schedule, pass_place)
+        await self._http.start()
+        if not is_alone:
+            await self._enter_cluster()
+            self._open_groups(schedule, pass_place)
+        self._open_sessions(schedule)
+        timekeeping = Timekeeping(
+            self.transactions, self.metadata, self._clock, self.data.line_clock, schedule
+        )
+        timekeeping.run()
+        self._processor = ProcessorWatch(self._clock, schedule, processor_seconds)
+        self._processor.run()
+        if self._entrance is not None:
+            await self._take_part(schedule, timekeeping)
+        else:
+            self.sessions.schema_changes.resume()
+            self._scheduler.resume()
+            TemporarySchemas(self.sessions).run()
+            if config.fault_injection and os.environ.get(FAULT_FORWARD):
+                forward_to_itself(self.sessions, self._sql_settings())
+        await self._start_sql()
+        if self._member is not None:
+            assert self._entrance is not None
+            self._member.serve(self._entrance.addresses(self.sql.port, self._http.port))
+        self.data.collections[0].schedule_rounds()
+        self.room.run(self.data.collections, self._member)
+        self.sessions.load.run()
+        self._scheduler.backups.run()
+        self.sessions.auto_analyze.run()
+        self.transactions.memory.watch(schedule)
+        release = memory_releaser()
+        if release is not None:
+            MemoryReturn(schedule, private_bytes, self.data.group.kept.idle_first(release)).run()
+        self._register_reloads()
+        self._start_monitor()
+        if config.has_http:
+            self._add_collectors()
+        self._phases.finish()
+
+    def _add_collectors(self) -> None:
+        from nodedb.server.node.collectors import add_collectors
+
+        add_collectors(
+            self.metrics,
+            sessions=self.sessions,
+            workers=self._workers,
+            scheduler=self._scheduler,
+            wal=self.wal,
+            room=self.room,
+            processor=self._processor,
+            sql=self.sql,
+            member=self._member,
+            files=self._monitor.meter.certificates,
+        )
+
+    def _start_monitor(self) -> None:
+        meter = VitalsMeter(
+            self.sessions,
+            self._config,
+            room=self.room,
+            processor=self._processor,
+            descriptors=self._descriptors,
+            sql=self.sql,
+            why_not_ready=lambda: why_not_ready(self._services),
+            flush_seconds=self._flusher.recent_seconds,
+        )
+        self._monitor = NodeMonitor(self.sessions, self._config.store, meter)
+        self._monitor.run(has_joined=self._started is not None and self._started.kind == "join")
+
+    def _answering_http(self) -> contextlib.AbstractContextManager[None]:
+        return self._http.answering_early()
+
+    def _is_member(self) -> bool:
+        """Tell whether the store belongs to a node of a cluster, whatever the settings say."""
+        saved = MembershipFile(self.store).load()
+        return saved.topology is not None
+
+    async def _enter_cluster(self) -> None:
+        """Find this node's membership, listening for peers from now on."""
+        from nodedb.server.member.joining import Entrance
+
+        self._phases.enter("cluster_catalog_open")
+        entrance = self._entrance = Entrance(
+            self._config,
+            self.store,
+            now=boot_seconds,
+            faults=None if self._faults is None else self._faults.policy,
+            handshakes_max=self._descriptors.rpc,
+            on_phase=lambda label, detail: _LOGGER.info("%s: %s", label, detail),
+            alone=self._standalone,
+            wall_ms=lambda: self._clock.wall_us() // 1000,
+        )
+        self._started = await entrance.find()
+        self.node_id = self._started.identity.node_id
+
+    def _open_groups(self, schedule: LoopSchedule, pass_place: PassPlace | None) -> None:
+        """Read the log back into the groups, and make the first catalog of an empty store."""
+        set_node(self.node_id)
+        self._phases.enter("raft_metadata_replay")
+        started, entrance = self._started, self._entrance
+        self._links = (
+            None
+            if entrance is None
+            else RaftLinks(entrance.transport, self._address_of, self.node_id)
+        )
+        self.data = NodeData(
+            self._config,
+            self.wal,
+            self.engine,
+            self._clock,
+            schedule,
+            node_id=self.node_id,
+            started=started,
+            links=self._links,
+            promise_ms=0 if entrance is None else entrance.file.promise_ms(),
+            phases=self._phases,
+            on_fatal=self._on_fatal,
+            pass_place=pass_place or pass_none,
+        )
+        self.metadata, self.replicator = self.data.metadata, self.data.replicator
+        self.transactions = self.data.transactions
+        self._closers.append(self.replicator.close)
+        self.room = RoomKeeper(self.engine, self.wal, self.replicator, schedule, self._config)
+        if needs_founding(self.metadata, started):
+            self._found()
+        if not self.store.manifest.cluster_id:
+            self.store.set_cluster_id(secrets.token_hex(8))
+
+    def _address_of(self, node_id: int) -> str | None:
+        return None if self._member is None else self._member.address_of(node_id)
+
+    def _open_sessions(self, schedule: LoopSchedule) -> None:
+        config = self._config
+        tracer = None
+        if config.otlp_endpoint:
+            tracer = Tracer(config.otlp_endpoint, self.node_id, self._clock)
+            self._closers.append(tracer.close)
+        memory = self.transactions.memory
+        self._client_buffers = ClientBuffers(config.client_buffer_bytes, memory.ensure)
+        if (directory := config.text_search_dir) is not None:
+            read_files_with(lambda name: (directory / name).read_bytes())
+        self.sessions = SessionManager(
+            transactions=self.transactions,
+            metadata=self.metadata,
+            virtual_tables=virtual_tables(),
+            schedule=schedule,
+            clock=self._clock,
+            make_scram_secret=make_scram_secret,
+            collect_garbage=self.data.collect_garbage,
+            defaults=session_defaults(config, self.transactions.memory, config.sql_addr.port),
+            node_id=self.node_id,
+            rpc_address=str(config.advertise_rpc or config.rpc_addr),
+            connections_max=self._descriptors.sessions,
+            connections_reserved=config.superuser_reserved_connections,
+            tracer=tracer,
+            temporary_files=TemporaryFiles(config.store, config.disk_reserve_bytes, self.node_id),
+            room=self.room,
+        )
+        self._workers = attach_workers(self.sessions, config, schedule, memory)
+        self._closers += [each.close for each in self._workers]
+        self._scheduler = Scheduler(self.sessions)
+        self.sessions.store_cluster_id = self.store.manifest.cluster_id
+        self._services.cluster = self.sessions.cluster
+        self._services.room = self.room.report
+
+    async def _take_part(self, schedule: LoopSchedule, timekeeping: Timekeeping) -> None:
+        """Become an active member: replicate, elect, and wait for the catalog."""
+        from nodedb.server.member.activity import TRY_PERIOD_SECONDS, Activity
+        from nodedb.server.member.data_groups import DataGroups
+        from nodedb.server.member.member import ClusterMember
+        from nodedb.server.member.session_wiring import join_sessions
+
+        self._phases.enter("warm_peers")
+        assert self._entrance is not None
+        assert self._started is not None
+        assert self._links is not None
+        sessions = self.sessions
+        sessions.cluster_secret = self._entrance.secret
+        directory = os.path.join(self.store.path, DIRECTORY_NAME)
+        member = self._member = ClusterMember(
+            config=self._config,
+            entrance=self._entrance,
+            started=self._started,
+            links=self._links,
+            replicator=self.replicator,
+            transactions=self.transactions,
+            metadata=self.metadata,
+            engine=self.engine,
+            sources=SnapshotSources(self.engine, lambda: secrets.randbits(64)),
+            inbox=SnapshotInbox(
+                DirectoryBeside(directory, self.engine.tail_bytes),
+                disk_reserve_bytes=self._config.disk_reserve_bytes,
+            ),
+            clock=self._clock,
+            schedule=schedule,
+            faults=None if self._faults is None else self._faults.policy,
+            reload_group=self.data.reload_group,
+            on_foreign=self._on_foreign,
+            on_decommissioned=self._on_decommissioned,
+            trouble=lambda: self._processor.trouble,
+        )
+        member.leadership.on_begin.append(timekeeping.step)
+        groups = DataGroups(
+            member,
+            self.data,
+            self.transactions,
+            self.metadata,
+            schedule,
+            lambda: sessions.latency.count,
+            sessions.stale_reads.reach_newest_by,
+            member.follower_reads.closed_in,
+            pass_no_step if self._faults is None else self._faults.pass_step,
+        )
+        join_sessions(sessions, self._scheduler, member, groups)
+        self.data.horizon.lives = member.lives
+        groups.start()
+        if self._faults is not None:
+            self._faults.transfer = member.placing.transfer
+            member.placing.pass_step = self._faults.pass_step
+        self._services.cluster = member.view
+
+        async def order(command: JoinTokenTransition) -> Outcome | None:
+            index: int = await loop_result(member.propose_metadata(command))
+            return self.metadata.outcome(index)
+
+        self._services.issue_token = TokenIssuer(self._entrance.secret, order, self._clock)
+        self._services.move_node = self._move_node
+        self._activity = Activity(
+            sessions, member.transport, member.address_of, member.view.leaving
+        )
+        member.supervisor.repeat("lost peers", TRY_PERIOD_SECONDS, self._activity.try_lost_peers)
+        self.executors = ExecutorHost(sessions, self._sql_settings())
+        member.transport.on_stream(EXECUTE, self.executors.serve)
+        await member.start()
+        self._phases.enter("health_loop_start")
+        await member.catalog_is_there()
+
+    async def _move_node(
+        self,
+        word: Literal["decommission", "recommission"],
+        node_id: int,
+        is_dry_run: bool,  # noqa: FBT001  a service's shape
+    ) -> str:
+        """Do for the HTTP port what ALTER CLUSTER ... NODE does."""
+        try:
+            told: str = await loop_result(
+                go_or_stay(self.sessions, MoveNode(word, node_id, is_dry_run))
+            )
+        except (SqlError, TransportError) as error:
+            raise MoveRefused(str(error)) from error
+        return told
+
+    def _on_decommissioned(self) -> None:
+        """Leave at once: no group answers this node any more, so its clients go elsewhere."""
+        self._drain.configure(DrainSettings(transactions_seconds=0.0))
+        self._drain.start("this node was decommissioned")
+
+    def _on_foreign(self, sentence: str) -> None:
+        """Stop: this store's cluster is not the one that the seeds are members of."""
+        _LOGGER.critical("%s", sentence)
+        self._exit_reason = sentence
+        self._drain.stop_now()
+
+    def _open_storage(self, schedule: LoopSchedule, pass_place: PassPlace | None) -> None:
+        config = self._config
+        threads = DiskThread("log", schedule.post), DiskThread("engine", schedule.post)
+        self._closers += [thread.close for thread in threads]
+        self.store = StoreDirectory(str(config.store))
+        self._closers.append(self.store.close)
+        engine_applied: list[LmdbEngine] = []
+        directory: LogDirectory = self.store.log_directory()
+        faulty = None if pass_place is None else FaultDirectory(directory, pass_place)
+        flusher = InlineFlusher() if pass_place is None else FaultFlusher(pass_place)
+        self._flusher = TimedFlusher(flusher, self._clock.monotonic)
+        self.wal = Wal(
+            faulty or directory,
+            segment_bytes=config.wal_segment_bytes,
+            flusher=self._flusher,
+            compact_limit=lambda group_id: engine_applied[0].recyclable_applied(group_id),  # noqa: PLW0108  bound later
+        )
+        if faulty is not None:
+            faulty.is_recovering = False
+            if self._faults is not None:
+                self._faults.directory = faulty
+        self._closers.append(self.wal.close)
+        self.engine = LmdbEngine(
+            self.store.engine_path,
+            map_bytes=fitting_map_bytes(config.map_bytes),
+            map_reserve_bytes=fitting_map_bytes(MAP_RESERVE_BYTES_DEFAULT, parts=16),
+            disk_reserve_bytes=config.disk_reserve_bytes,
+            fsynced_index=self.wal.durable_index,
+        )
+        engine_applied.append(self.engine)
+        self._closers.append(self.engine.close)
+        self.wal.jobs.errands, self.engine.jobs.errands = threads
+
+    def _found(self) -> None:
+        """Give a store its first catalog, or member, durably, before anybody connects."""
+        command = first_command(self._config, self._entrance, self._started, self.metadata)
+        waiter = self.replicator.propose(METADATA_GROUP, encode_command(command), command)
+        self.replicator.flush()
+        if self._fatal is not None:
+            raise self._fatal
+        if waiter.error is not None:
+            raise StorageFull(f"the first catalog cannot be written: {waiter.error}")
+        if self._standalone is not None:
+            # The log of a node by itself may have entries that are too long for peers: those who
+            # join get a snapshot.
+            self.replicator.commit()
+            self.replicator.commit()
+
+    def _sql_settings(self) -> PgWireSettings:
+        secret = (self._entrance and self._entrance.secret) or self.store.manifest.store_id.encode()
+        return port_settings(self._config, self._descriptors, self._client_buffers, secret)
+
+    async def _open_sql(self) -> None:
+        config = self._config
+        self.sql = PgWireServer(self.sessions, self._sql_settings(), self._outbox)
+        await listen_to_clients(self.sql, config, self._clock)
+        self._closers.append(lambda: remove_local_socket(config.store))
+
+    async def _start_sql(self) -> None:
+        await self._open_sql()
+        self._renew_defaults()
+        self.sessions.front_end, self.sql.offers_tls = self.sql, self.sessions.offers_tls
+        self.sessions.tls_facts = self.sql.tls_facts
+        self._http.open_console(self.sessions, self.sql)
+
+    def _renew_defaults(self) -> None:
+        memory, self.sessions.config = self.transactions.memory, self._config
+        self.sessions.set_defaults(session_defaults(self._config, memory, self.sql.port))
+
+    def _register_reloads(self) -> None:
+        """Say what SIGHUP reads again."""
+        if self._read_config is not None:
+            read_config = self._read_config
+            self._reloads.register("settings", lambda: self._take_settings(read_config()))
+        if (directory := self._config.certs_dir) is not None:
+            from nodedb.server.node.certificate_renewal import CertificateRenewal
+
+            renewal = CertificateRenewal(
+                directory, lambda: self._config, self._clock, self.sessions, self.sql, self._member
+            )
+            self._reloads.register("certificates", renewal.reload)
+            renewal.watch(self._certificate_stamps)
+
+    def _take_settings(self, config: NodeConfig) -> str:
+        """Take over what may change in a running node; says what did, and what needs a restart."""
+        changed = changed_settings(self._config, config)
+        taken = {name: getattr(config, name) for name in changed if name in RELOADED_SETTINGS}
+        self._config = dataclasses.replace(self._config, **taken)
+        self._renew_defaults()
+        self._drain.configure(drain_settings(self._config))
+        self.sql.settings = self._sql_settings()
+        texts = [f"{name} is {value}" for name, value in taken.items()]
+        return "; ".join(texts + [f"{n} needs a restart" for n in changed if n not in taken])
+
+    def _make_services(self) -> HttpServices:
+        config = self._config
+        self.metrics = MetricsRegistry()
+        self._services = HttpServices(
+            phases=self._phases,
+            drain=self._drain,
+            metrics=self.metrics,
+            node_id=lambda: self.node_id,
+            cluster_id=lambda: self.store.manifest.cluster_id,
+            info=self._info,
+            connection_count=lambda: len(self.sessions.sessions),
+            durable_index=lambda: self.wal.durable_index(FIRST_DATA_GROUP),
+            store=str(config.store),
+            trusts_this_machine=config.insecure,
+            admin_token=lambda: config.http_admin_token or "",
+            faults=self._faults,
+            debug_enabled=config.debug,
+            raft_detail=self._raft_detail,
+        )
+        return self._services
+
+    def _info(self) -> dict[str, Any]:
+        """Return what an operator needs to let another node join this one."""
+        return (
+            self._entrance.info(self.sql.port, self._http.port)
+            if self._entrance
+            else {
+                "node_id": self.node_id,
+                "cluster_id": self.store.manifest.cluster_id,
+                "store_id": self.store.manifest.store_id,
+            }
+        )
+
+    def _raft_detail(self, group_id: int) -> dict[str, Any] | None:
+        replica = self.replicator.replicas.get(group_id)
+        return None if replica is None else replica.describe(boot_seconds())
+
+    def _ready_line(self) -> str:
+        config = self._config
+        sql = config.advertise_sql or Address(config.sql_addr.host, self.sql.port)
+        http = config.advertise_http or Address(config.http_addr.host, self._http.port)
+        rpc = str(config.advertise_rpc or config.rpc_addr)
+        if self._entrance is not None:
+            rpc = self._entrance.identity.address
+        return (
+            f"ready sql=postgresql://nodedb@{sql}/nodedb http=http://{http} rpc={rpc} "
+            f"node={self.node_id} cluster={self.store.manifest.cluster_id}"
+        )
+
+    # Drain; implements ``nodedb.server.drain.DrainTarget``
+
+    def become_unready(self) -> None:
+        """Tell the cluster; health says 503 from now on, because the drain has begun."""
+        if self._activity is not None and self._entrance is not None:
+            self._activity.tell_draining(self._entrance.incarnation)
+
+    def stop_listening(self) -> None:
+        """Take no new client connections."""
+        self.sessions.is_draining = True
+        self.sql.stop_listening()
+
+    def end_sessions_when_idle(self) -> None:
+        """End idle sessions, the others at the end of their transaction."""
+        self.sql.end_sessions_when_idle()
+
+    def end_sessions_now(self) -> None:
+        """End every session, amid its statement if need be."""
+        self.sql.end_sessions_now()
+
+    def hand_over_leases(self) -> None:
+        """Ask for the transfer of each group led here."""
+        if self._member is not None:
+            self._member.hand_over()
+
+    def connection_count(self) -> int:
+        """Return how many client connections are still open."""
+        return self.sql.open_count
+
+    def lease_count(self) -> int:
+        """Return how many groups are led here that have another live voter."""
+        return 0 if self._member is None else self._member.lease_count()
+
+    # Stop
+
+    def _on_fatal(self, error: StorageError) -> None:
+        """Stop without another acknowledgement: the log or the engine failed."""
+        _LOGGER.critical("fatal storage error, stopping: %s", error)
+        self._fatal = error
+        self._drain.stop_now()
+
+    async def _stop(self) -> None:
+        """Everything that still has to be said, after the drain."""
+        self._monitor.stop(self._drain.progress().reason, self._fatal or self._exit_reason)
+        self.sessions.auto_analyze.stop()
+        self._scheduler.stop()
+        if self._fatal is None:
+            self.sessions.schema_changes.stop()
+            self.sessions.sequences.write_back()
+        await self.sql.close()
+        if self._member is not None and self._fatal is None:
+            await loop_result(self._member.lives.resign())
+
+    async def _leave(self) -> None:
+        """Stop listening and talking, also after a start that failed."""
+        with contextlib.suppress(OSError):
+            if self._member is not None:
+                await self._member.stop()
+            elif self._entrance is not None:
+                await self._entrance.transport.close()
+        await self._http.close()
+
+    def _close(self) -> None:
+        while self._closers:
+            close = self._closers.pop()
+            with contextlib.suppress(StorageError):
+                close()

@@ -1,0 +1,39 @@
+"""The processes that hold derived copies of a node's tables: columns, and graphs of vectors."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from nodedb.derived.columns.driver import start_worker
+from nodedb.derived.columns.pool import ColumnWorkers
+from nodedb.derived.vectors.driver import start_graph
+from nodedb.derived.vectors.graphs import VectorGraphs
+
+if TYPE_CHECKING:
+    from nodedb.runtime.config import NodeConfig
+    from nodedb.runtime.memory import NodeMemory
+    from nodedb.runtime.schedule import Schedule
+    from nodedb.session.manager import SessionManager
+
+
+def attach_workers(
+    sessions: SessionManager,
+    config: NodeConfig,
+    schedule: Schedule,
+    memory: NodeMemory,
+) -> tuple[ColumnWorkers, VectorGraphs]:
+    """Let sessions have them started; the node closes both at its end."""
+    workers = ColumnWorkers(
+        schedule,
+        count_max=config.column_workers,
+        node_memory_bytes=memory.limit_bytes,
+        start=start_worker,
+    )
+    sessions.column_workers = workers if workers.count_max else None
+    graphs = sessions.vector_graphs = VectorGraphs(
+        schedule,
+        node_memory_bytes=memory.limit_bytes,
+        start=start_graph,
+        catalog=lambda: sessions.metadata.catalog,
+    )
+    return workers, graphs

@@ -1,0 +1,703 @@
+"""A session's transaction block, implicit or explicit; savepoints of rows, locks, DDL, settings.
+
+States as ReadyForQuery shows them: idle ``I``, in a block ``T``, failed block ``E``. An implicit
+transaction (a statement outside BEGIN, or all statements of one simple query) is ``I`` to the
+client and ends at Sync.
+
+Source: PostgreSQL docs, "Message Flow", "Transactions"; BEGIN, SAVEPOINT, ROLLBACK TO reference
+pages.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Final, Literal, Protocol
+
+from nodedb.derived.feed.replaced import write_replacements
+from nodedb.runtime.errors import LeaderChanged
+from nodedb.session.context.advisory_locks import SessionLockOwner
+from nodedb.session.context.block_marks import CallbackMark, SavepointMark
+from nodedb.session.context.database_statistics import DatabaseStatistics, SessionTimes
+from nodedb.session.context.portals import Portals
+from nodedb.txn.counts import undo_writes
+from nodedb.txn.global_locks.message import COMMIT_MODE, NOTIFY_COMMIT
+from nodedb.txn.liveness.calls import in_background, started
+from nodedb.txn.prepared_rows import LONG_BYTES
+from sql.catalog.changes import Author, CatalogOverlay, IdAllocator
+from sql.errors import (
+    InFailedSqlTransaction,
+    InvalidSavepointSpecification,
+    NoActiveSqlTransaction,
+    StatementCompletionUnknown,
+)
+from sql.executor.foreign_keys import Deferrable, DeferredChecks
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from nodedb.kv.completions import CompletionRecord
+    from nodedb.kv.metadata.state import MetadataState
+    from nodedb.runtime.waiter import Interrupts, Waiter
+    from nodedb.session.context.foreign_work import ForeignWork
+    from nodedb.session.variables.settings import Settings
+    from nodedb.txn.manager import TransactionManager
+    from nodedb.txn.participants import Part
+    from nodedb.txn.rows.store import StatementStore
+    from nodedb.txn.transaction import Transaction
+    from sql.catalog.descriptor import Index, Table
+
+PLAIN_WRITES_MAX: Final = 256
+"""A transaction of more writes is committed by a coroutine, which lets others in between."""
+BlockState = Literal["idle", "implicit", "open", "failed"]
+
+
+class CommitNews(Protocol):
+    """A transaction's notifications, for all processes; one at a time in the cluster."""
+
+    async def foretell(self) -> None:
+        """Say that they may come, before the commit. Raises 40001, 57P03."""
+
+    async def tell(self) -> None:
+        """Have them delivered."""
+
+    async def call_off(self, *, may_have_committed: bool) -> None:
+        """Say that they will not come."""
+
+
+class TransactionBlock:
+    """One session's transaction state."""
+
+    __slots__ = (
+        "_all_deferred",
+        "_allocate_id",
+        "_commit_waiter",
+        "_deferred_by_id",
+        "_interrupts",
+        "_manager",
+        "_metadata",
+        "_portals",
+        "_process_id",
+        "_savepoints",
+        "_settings",
+        "announce",
+        "author",
+        "before_commit",
+        "catalog_index",
+        "completes",
+        "deferred",
+        "executor_state",
+        "first_catalog",
+        "foreign",
+        "gateway_timestamp",
+        "has_snapshot",
+        "is_handed_over",
+        "lasting_count",
+        "on_commit",
+        "on_each_commit",
+        "on_rollback",
+        "overlay",
+        "point_store",
+        "read_timestamp",
+        "started_at",
+        "state",
+        "statistics",
+        "times",
+        "transaction",
+        "was_gateway",
+    )
+
+    def __init__(
+        self,
+        manager: TransactionManager,
+        metadata: MetadataState,
+        allocate_id: IdAllocator,
+        settings: Settings,
+        process_id: int,
+        interrupts: Interrupts,
+        *,
+        portals: Portals | None = None,
+        author: Callable[[], Author] = Author,
+        statistics: DatabaseStatistics | None = None,
+    ) -> None:
+        """Begin idle. ``portals`` end with savepoints, ``author`` says who commits.
+
+        ``statistics`` is where transactions are counted as they end.
+        """
+        self._manager = manager
+        self._metadata = metadata
+        self._allocate_id = allocate_id
+        self._settings = settings
+        self._process_id = process_id
+        self._interrupts = interrupts
+        self._portals = Portals() if portals is None else portals
+        self.author = author
+        self.statistics = statistics or DatabaseStatistics()
+        self.times = SessionTimes(self.statistics)
+        self.state: BlockState = "idle"
+        self.executor_state: BlockState = "idle"
+        """The state of the block that the session has open at another node."""
+        self.transaction: Transaction | None = None
+        self.point_store: StatementStore | None = None
+        """For the fast path: its statements read the newest rows, or the one snapshot."""
+        self.overlay: CatalogOverlay | None = None
+        self.first_catalog = metadata.catalog
+        """The catalog shortly before the transaction took its snapshot, and no newer."""
+        self.started_at = 0
+        self.deferred = DeferredChecks(self._is_deferred)
+        self._all_deferred: bool | None = None
+        self._deferred_by_id: dict[int, bool] = {}
+        self._savepoints: list[SavepointMark] = []
+        self.before_commit: list[Callable[[], None]] = []
+        """What adds to the transaction's writes at its end."""
+        self.on_commit: list[Callable[[], None]] = []
+        self.announce: CommitNews | None = None
+        self.foreign: ForeignWork | None = None
+        """The transactions at foreign servers that follow this one."""
+        self.on_each_commit: Callable[[Transaction], None] | None = None
+        """Adds to every transaction that ``commit`` ends: a schedule's run records itself."""
+        self.on_rollback: list[Callable[[], None]] = []
+        self.has_snapshot = False
+        """A statement of the transaction has read or written: its characteristics are settled."""
+        self.is_handed_over = False
+        """The fast path began the transaction and left its one statement to the ordinary path."""
+        self._commit_waiter: Waiter[int] | None = None
+        self.completes: Callable[[], CompletionRecord | None] | None = None
+        """Set while a forwarded request runs that commits by itself, at the end of its batch.
+
+        Gives what is recorded with the commit; None once it has been.
+        """
+        self.read_timestamp = 0
+        """Where the transaction reads in the past, at this timestamp; 0: it does not."""
+        self.gateway_timestamp = 0
+        """Its name and snapshot if it may write though another node coordinates; 0: it may not."""
+        self.was_gateway = False
+        """A transaction has had such a timestamp since the session's last stale read."""
+        self.catalog_index = 0
+        """The newest catalog change that it has committed."""
+        self.lasting_count = 0
+        """Transactions that have ended with something that running them again would repeat."""
+
+    def ensure_transaction(self, now: int) -> Transaction:
+        """Return the running transaction, starting an implicit one if there is none."""
+        transaction, settings = self.transaction, self._settings
+        if transaction is None:
+            transaction = self.transaction = self._manager.begin(self._process_id, self._interrupts)
+            transaction.defers = self._is_index_deferred
+            if self.read_timestamp or self.gateway_timestamp:
+                transaction.snapshot = self.read_timestamp or self.gateway_timestamp
+                transaction.is_gateway = self.gateway_timestamp > 0
+            self.first_catalog = self._metadata.catalog
+            self.started_at = now
+            self.has_snapshot = self.is_handed_over = False
+            if self.state == "idle":
+                self.state = "implicit"
+        elif transaction.life != self._manager.life:
+            self._follow_life(transaction)
+        transaction.lock_timeout_ms = settings.lock_timeout_ms
+        transaction.log_waits_ms = settings.log_waits_ms
+        if transaction.bytes_max != settings.transaction_bytes_max:
+            transaction.limit(settings.transaction_bytes_max)
+        if settings.is_snapshot or transaction.is_snapshot or self.read_timestamp:
+            self.follow_isolation()
+            if not transaction.snapshot:
+                self.first_catalog = self._metadata.catalog
+        return transaction
+
+    def begin(self, now: int) -> bool:
+        """BEGIN; False when a block is open already (the caller warns).
+
+        An implicit transaction becomes the block's.
+        """
+        if self.state in ("open", "failed"):
+            return False
+        self.ensure_transaction(now)
+        self.state = "open"
+        self.times.begin_block()
+        return True
+
+    def read_at(self, timestamp: int) -> None:
+        """Have the transaction, or the next one, see all that was committed up to a timestamp.
+
+        The caller knows that this replica has it, and lets the transaction write nothing.
+        """
+        self.read_timestamp = timestamp
+        if self.transaction is not None:
+            self.transaction.snapshot = timestamp
+            self.follow_isolation()
+
+    def write_at_gateway(self, timestamp: int) -> None:
+        """Have the next transaction write rows though another node coordinates.
+
+        Nobody else has the timestamp, and nothing is about to change the tables since
+        (``nodedb.txn.before_v9.gateway_transactions``).
+        """
+        assert self.transaction is None
+        self.gateway_timestamp = timestamp
+        self.was_gateway = True
+
+    def enter_present(self) -> None:
+        """Take back where the next transaction was to begin, if none has."""
+        if self.state == "idle":
+            self.read_timestamp = self.gateway_timestamp = 0
+
+    @property
+    def client_state(self) -> BlockState:
+        """The state of the block that the client is in, wherever that runs."""
+        return self.state if self.executor_state == "idle" else self.executor_state
+
+    @property
+    def is_placed(self) -> bool:
+        """Tell whether the transaction has a timestamp that another node has given."""
+        return self.read_timestamp > 0 or self.gateway_timestamp > 0
+
+    def _follow_life(self, transaction: Transaction) -> None:
+        """Let a transaction that has done nothing go on in another life; 40001 for others.
+
+        What reads in the past needs no leader.
+        """
+        if self.is_touched and not self.read_timestamp:
+            self._manager.check_life(transaction)
+        transaction.life = self._manager.life
+        self.point_store = None
+
+    @property
+    def part(self) -> Part | None:
+        """What the transaction has in the data groups, where there are several."""
+        return None if self.transaction is None else self.transaction.part
+
+    @property
+    def may_repeat(self) -> bool:
+        """Tell whether what runs may be run again from its start, where it was outside a block."""
+        transaction = self.transaction
+        is_alone = self.state in ("idle", "implicit")
+        return is_alone and (transaction is None or not transaction.has_other_effects)
+
+    @property
+    def is_touched(self) -> bool:
+        """Tell whether the transaction has done more than set variables and compute expressions.
+
+        Then it belongs to this node, and to the life in which it began.
+        """
+        transaction = self.transaction
+        return transaction is not None and bool(
+            transaction.held
+            or transaction.has_lost_locks
+            or (transaction.snapshot and transaction.is_snapshot)
+            or transaction.writes
+            or transaction.encoded
+            or transaction.cleared
+            or transaction.has_other_effects
+            or self._savepoints
+            or self.overlay is not None
+            or self.on_commit
+            or self.before_commit
+            or self.foreign is not None
+        )
+
+    def adopt(self, started_at: int, *, has_snapshot: bool) -> None:
+        """Go on with an untouched block of another node; its modes are variables, already set."""
+        assert self.state == "idle", self.state
+        self.ensure_transaction(started_at)
+        self.state = "open"
+        self.times.begin_block()
+        self.has_snapshot = has_snapshot
+
+    def begin_failed(self, now: int) -> None:
+        """Be in a failed block: the one at another node is lost, the client has to end it."""
+        self.begin(now)
+        self.fail()
+
+    def abandon(self) -> None:
+        """Go idle without an outcome: what this block stood for ends elsewhere."""
+        if self.transaction is not None:
+            self._manager.rollback(self.transaction)
+            self.transaction = None
+        self._finish(committed=False)
+
+    def follow_isolation(self) -> None:
+        """Take note of the isolation level just set.
+
+        The running transaction learns it before its first statement.
+        """
+        transaction, settings = self.transaction, self._settings
+        if transaction is not None:
+            is_as_of = self.read_timestamp > 0
+            transaction.is_snapshot = settings.is_snapshot or is_as_of
+            transaction.is_validated = (
+                settings.is_serializable and not settings.is_read_only and not is_as_of
+            )
+
+    def ensure_overlay(self) -> CatalogOverlay:
+        """Return the transaction's catalog changes, over the newest catalog."""
+        if self.overlay is None:
+            self.overlay = CatalogOverlay(self._metadata.catalog, self._allocate_id)
+        else:
+            self.overlay.rebase(self._metadata.catalog)
+        return self.overlay
+
+    def mark_callbacks(self) -> CallbackMark:
+        """Remember how many callbacks there are, for ``undo_callbacks``."""
+        return CallbackMark(len(self.before_commit), len(self.on_commit), len(self.on_rollback))
+
+    def check_usable(self) -> None:
+        """Raise InFailedSqlTransaction (25P02) in a failed block."""
+        if self.state == "failed":
+            raise InFailedSqlTransaction(
+                "current transaction is aborted, commands ignored until end of transaction block"
+            )
+
+    def note_other_effects(self) -> None:
+        """Note that the running statement does what cannot be taken back."""
+        if self.transaction is not None:
+            self.transaction.has_other_effects = True
+
+    def validate(self) -> None:
+        """Fail (40001) if COMMIT would, as things stand: a serializable transaction's reads."""
+        transaction = self.transaction
+        if transaction is not None and transaction.reads is not None and transaction.writes:
+            self._manager.validate(transaction)
+
+    def restart(self) -> None:
+        """Take the implicit transaction back to its beginning, where it has read nothing yet."""
+        assert self.transaction is not None
+        self.undo_callbacks(CallbackMark(0, 0, 0))
+        self._drop_foreign()
+        self._manager.restart(self.transaction)
+        self.transaction.counts.clear()
+        self.point_store = None
+        self.overlay = None
+        self.deferred = DeferredChecks(self._is_deferred)
+        self._settings.rollback_to(0)
+
+    async def commit(self) -> int:
+        """Commit what there is and go idle; returns the metadata index of DDL, or 0.
+
+        A failed block is rolled back. The caller has run the deferred checks. On an error nothing
+        was committed and the block is idle.
+        """
+        if self.state == "failed":
+            self.rollback()
+            return 0
+        transaction, overlay = self.transaction, self.overlay
+        index = 0
+        announcer: SessionLockOwner | None = None
+        if transaction is not None:
+            try:
+                for callback in self.before_commit:
+                    callback()
+                if overlay is not None and overlay.replacements:
+                    await write_replacements(self._manager, self._metadata, overlay, transaction)
+                if self.on_each_commit is not None:
+                    self.on_each_commit(transaction)
+                if transaction.cleared and overlay is not None and not overlay.is_changed:
+                    # No entry says that these ids were used: after a restart others get them.
+                    transaction.forget_cleared()
+                await self._manager.prepare_commit(transaction)
+                if self.foreign is not None:
+                    self.validate()  # What is known to fail does so before anybody commits.
+                    await self.foreign.commit()
+                change = None
+                if overlay is not None and overlay.is_changed:
+                    change = partial(self._catalog_change, overlay)
+                has_rows = transaction.has_rows
+                is_numbered_here = (has_rows or change is not None) and not transaction.is_gateway
+                if is_numbered_here and self._manager.timestamps.is_ahead:
+                    await self._manager.timestamps.ready(self._interrupts)
+                if transaction.life != self._manager.life:
+                    self._follow_life(transaction)
+                if self.completes is not None:
+                    transaction.completion = self.completes()
+                if self.announce is not None:
+                    announcer = SessionLockOwner(self._process_id)
+                    await self._manager.table_locks.take(
+                        transaction, NOTIFY_COMMIT, COMMIT_MODE, owner=announcer
+                    )
+                    await self._interrupts.wait(started(self.announce.foretell()))
+                index = await self._manager.commit(transaction, change)
+            except BaseException as error:
+                news, self.announce = self.announce, None
+                if news is not None and announcer is not None:
+                    is_open = isinstance(error, StatementCompletionUnknown)
+                    telling = news.call_off(may_have_committed=is_open)
+                    in_background(self._announce(announcer, telling))
+                self.rollback()
+                raise
+        callbacks = self.on_commit
+        self._finish(committed=True)
+        for callback in callbacks:
+            callback()
+        if index:
+            self.catalog_index = index
+        if announcer is not None and self.announce is not None:
+            news, self.announce = self.announce, None
+            await self._announce(announcer, news.tell())
+        return index
+
+    async def _announce(self, announcer: SessionLockOwner, telling: Awaitable[None]) -> None:
+        try:
+            await telling
+        finally:
+            self._manager.table_locks.release_all(announcer)
+
+    def is_plain(self) -> bool:
+        """Tell whether committing it means rows alone: nothing to check, to call or to publish."""
+        transaction, overlay = self.transaction, self.overlay
+        return (
+            transaction is not None
+            and not transaction.cleared
+            and not self.has_waiting_checks()
+            and len(transaction.writes) <= PLAIN_WRITES_MAX
+            and transaction.byte_count <= LONG_BYTES
+            and not self.on_commit
+            and self.foreign is None
+            and not self._manager.timestamps.is_ahead
+            and (overlay is None or not overlay.is_changed)
+        )
+
+    def commit_rows(self) -> Waiter[int] | None:
+        """Begin to commit a plain transaction; None when it is over already, having no rows.
+
+        Otherwise ``finish_commit`` follows when the waiter is done. On an error nothing was
+        committed and the block is idle.
+        """
+        assert self.transaction is not None
+        if self.completes is not None:
+            self.transaction.completion = self.completes()
+        try:
+            self._commit_waiter = self._manager.commit_rows(self.transaction)
+        except BaseException:
+            self.rollback()
+            raise
+        if self._commit_waiter is None:
+            self._finish(committed=True)
+        return self._commit_waiter
+
+    def finish_commit(self, failure: BaseException | None) -> None:
+        """End the block whose rows are decided. Raises what the commit failed with.
+
+        ``failure`` is what whoever awaited the waiter of ``commit_rows`` took out of it.
+        """
+        waiter, transaction = self._commit_waiter, self.transaction
+        assert waiter is not None
+        assert transaction is not None
+        self._commit_waiter = None
+        error = failure if failure is not None else waiter.error
+        self._manager.end_commit(transaction, error)
+        if error is not None:
+            self.rollback()
+            raise error
+        self._finish(committed=True)
+
+    def _catalog_change(self, overlay: CatalogOverlay) -> bytes | None:
+        """Check DDL against the newest catalog.
+
+        No other session runs between this and the proposal. The check is a last resort: what the
+        statements touched is locked.
+        """
+        error = overlay.conflict(self._metadata.catalog)
+        if error is not None:
+            raise error
+        overlay.rebase(self._metadata.catalog)
+        change = overlay.changes(self.author())
+        return None if change is None else change.encode(self._manager.recent_timestamp())
+
+    def rollback(self) -> None:
+        """Forget everything and go idle."""
+        if self.transaction is not None:
+            self._manager.rollback(self.transaction)
+        for callback in reversed(self.on_rollback):
+            callback()
+        self._finish(committed=False)
+
+    def _drop_foreign(self) -> None:
+        foreign, self.foreign = self.foreign, None
+        if foreign is not None:
+            foreign.undo(0)
+
+    def _finish(self, *, committed: bool) -> None:
+        if self.foreign is not None:
+            self._drop_foreign()
+        if isinstance(self._interrupts.pending, LeaderChanged):
+            self._interrupts.clear()  # It was meant for the transaction that ends here.
+        if self.transaction is not None:
+            if committed or self.transaction.has_other_effects:
+                self.lasting_count += 1
+            if committed:
+                self.statistics.commits += 1
+            else:
+                self.statistics.rollbacks += 1
+            if self.transaction.counts:
+                self.statistics.end_transaction(self.transaction.counts, committed=committed)
+        self.state = "idle"
+        self.transaction = self.point_store = None
+        self.started_at = 0
+        self.read_timestamp = self.gateway_timestamp = 0
+        self.overlay = None
+        if len(self.deferred):
+            self.deferred = DeferredChecks(self._is_deferred)
+        self._all_deferred = None
+        if self._deferred_by_id:
+            self._deferred_by_id = {}
+        if self._savepoints:
+            self._savepoints.clear()
+        if self.before_commit:
+            self.before_commit = []
+        # New lists, for the caller of commit goes on with the old ones.
+        if self.on_commit:
+            self.on_commit = []
+        if self.on_rollback:
+            self.on_rollback = []
+        self._settings.end_transaction(committed=committed)
+
+    def fail(self) -> None:
+        """Fail after an error: an open block waits for ROLLBACK, an implicit one is over."""
+        if self.state in ("idle", "implicit"):
+            self.rollback()
+            return
+        self.state = "failed"
+        transaction = self.transaction
+        assert transaction is not None
+        if self._savepoints:
+            self._restore(self._savepoints[-1])
+        else:
+            self.undo_callbacks(CallbackMark(0, 0, 0))
+            self._drop_foreign()
+            self._manager.rollback(transaction)
+            self.overlay = None
+            self._settings.rollback_to(0)
+
+    # Deferred constraints
+
+    def _is_deferred(self, key: Deferrable) -> bool:
+        return self._defers(key.id, initially=key.initially_deferred)
+
+    def _is_index_deferred(self, index: Index) -> bool:
+        return self._defers(index.constraint_id, initially=index.initially_deferred)
+
+    def _defers(self, constraint_id: int, *, initially: bool) -> bool:
+        chosen = self._deferred_by_id.get(constraint_id, self._all_deferred)
+        return initially if chosen is None else chosen
+
+    def has_waiting_checks(self) -> bool:
+        """Tell whether deferred constraints have something to check before COMMIT."""
+        if len(self.deferred):
+            return True
+        transaction = self.transaction
+        return transaction is not None and bool(transaction.deferred or transaction.unchecked)
+
+    def set_constraints(self, ids: list[int] | None, *, deferred: bool) -> None:
+        """SET CONSTRAINTS for the constraints of these OIDs; None means ALL."""
+        if ids is None:
+            self._all_deferred = deferred
+            self._deferred_by_id.clear()
+        else:
+            self._deferred_by_id.update(dict.fromkeys(ids, deferred))
+
+    # Savepoints
+
+    def savepoint(self, name: str) -> None:
+        """SAVEPOINT. Raises NoActiveSqlTransaction (25P01) outside a block."""
+        if self.state != "open":
+            raise NoActiveSqlTransaction("SAVEPOINT can only be used in transaction blocks")
+        self.begin_subtransaction(name)
+
+    def begin_subtransaction(self, name: str = "") -> int:
+        """Set a savepoint in any transaction, and return its position; a program's has no name."""
+        assert self.transaction is not None
+        self._savepoints.append(
+            SavepointMark(
+                name,
+                self.transaction.mark(),
+                None if self.overlay is None else self.overlay.mark(),
+                self._settings.mark(),
+                len(self.transaction.cleared),
+                self.deferred.mark(),
+                (self._all_deferred, self._deferred_by_id.copy()),
+                self.mark_callbacks(),
+                self._portals.made_count,
+                self.transaction.counts.copy(),
+            )
+        )
+        return len(self._savepoints) - 1
+
+    def end_subtransaction(self, position: int, *, keep: bool) -> None:
+        """Remove a savepoint and those behind it, with or without what was done since."""
+        if keep:
+            self._settings.release(self._savepoints[position].settings)
+            if self.foreign is not None:
+                self.foreign.release(position + 1)
+        else:
+            self._restore(self._savepoints[position])
+        del self._savepoints[position:]
+
+    def release(self, name: str) -> None:
+        """RELEASE SAVEPOINT. Raises InvalidSavepointSpecification (3B001)."""
+        if self.state not in ("open", "failed"):
+            raise NoActiveSqlTransaction("RELEASE SAVEPOINT can only be used in transaction blocks")
+        self.end_subtransaction(self._find(name), keep=True)
+
+    async def undo_in_turns(self, name: str) -> None:
+        """Take back many of the writes since a savepoint, if there is one, for ``rollback_to``."""
+        marks = [each.mark for each in self._savepoints if each.name == name]
+        if marks and self.state == "open" and self.transaction is not None:
+            await self._manager.undo_in_turns(self.transaction, marks[-1])
+
+    def rollback_to(self, name: str) -> None:
+        """ROLLBACK TO SAVEPOINT: the savepoint stays."""
+        if self.state not in ("open", "failed"):
+            raise NoActiveSqlTransaction(
+                "ROLLBACK TO SAVEPOINT can only be used in transaction blocks"
+            )
+        position = self._find(name)
+        del self._savepoints[position + 1 :]
+        self._restore(self._savepoints[position])
+        self.state = "open"
+
+    def _restore(self, savepoint: SavepointMark) -> None:
+        assert self.transaction is not None
+        self._portals.undo(savepoint.portals)
+        undo_writes(self.transaction.counts, savepoint.counts)
+        if self.foreign is not None:
+            self.foreign.undo([each is savepoint for each in self._savepoints].index(True) + 1)
+        self.undo_callbacks(savepoint.callbacks)
+        self._manager.rollback_to(self.transaction, savepoint.mark, release_locks=True)
+        del self.transaction.cleared[savepoint.cleared :]
+        self.deferred.restore(savepoint.deferred)
+        self._all_deferred = savepoint.deferral[0]
+        self._deferred_by_id = savepoint.deferral[1].copy()
+        if self.overlay is not None:
+            if savepoint.overlay is None:
+                self.overlay = None
+            else:
+                self.overlay.rollback(savepoint.overlay)
+        self._settings.rollback_to(savepoint.settings)
+
+    def undo_callbacks(self, mark: CallbackMark) -> None:
+        """Go back to a mark: forget what commit would do, undo what a rollback undoes."""
+        del self.before_commit[mark.before_commit :]
+        del self.on_commit[mark.on_commit :]
+        while len(self.on_rollback) > mark.on_rollback:
+            self.on_rollback.pop()()
+
+    @property
+    def depth(self) -> int:
+        """How many savepoints are open."""
+        return len(self._savepoints)
+
+    @property
+    def in_subtransaction(self) -> bool:
+        """Tell whether a savepoint is open."""
+        return bool(self._savepoints)
+
+    def has_fresh_rows(self, table: Table) -> bool:
+        """Tell whether a table was made or emptied since the last savepoint, or since BEGIN."""
+        before: object = self._metadata.catalog.get(table.id)
+        if self._savepoints and (mark := self._savepoints[-1].overlay) is not None:
+            before = mark.puts.get(table.id, before)
+        return getattr(before, "storage_id", 0) != table.storage_id
+
+    def _find(self, name: str) -> int:
+        for position in range(len(self._savepoints) - 1, -1, -1):
+            if self._savepoints[position].name == name:
+                return position
+        raise InvalidSavepointSpecification(f'savepoint "{name}" does not exist')

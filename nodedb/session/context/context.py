@@ -1,0 +1,476 @@
+"""What runs statements knows of its session, and nothing of how they come and where they go.
+
+Who it acts for, its variables, its transaction block, its prepared statements and portals, and the
+catalog as the next statement sees it. What happens with them is decided by functions that take a
+``SessionContext``, each in the module of its job; ``nodedb.session.session`` joins them for the
+front end.
+"""
+
+from __future__ import annotations
+
+import random
+from typing import TYPE_CHECKING, Any, Final
+
+from nodedb.runtime.clock import sql_timestamp
+from nodedb.runtime.memory import STEP_BYTES
+from nodedb.runtime.waiter import Interrupts
+from nodedb.session.context.advisory_locks import AdvisoryLocks
+from nodedb.session.context.api import Notice, ResultColumn
+from nodedb.session.context.block import TransactionBlock
+from nodedb.session.context.node_services import NodeServices
+from nodedb.session.context.portals import Portals
+from nodedb.session.context.prepared import PreparedNames, PreparedStatement
+from nodedb.session.context.sequence_values import SequenceValues
+from nodedb.session.context.time_slice import TimeSlice
+from nodedb.session.context.timeouts import Timeouts
+from nodedb.session.variables.settings import Settings
+from nodedb.storage.temporary_files import SessionFiles
+from sql.access.session_catalog import SessionCatalog
+from sql.catalog.changes import Author
+from sql.catalog.snapshot import CatalogSnapshot
+from sql.errors import AdminShutdown, NoActiveSqlTransaction, QueryCanceled, ReadOnlySqlTransaction
+from sql.executor.foreign_keys import DEFERRED
+from sql.functions.context import ExecutionContext, MemoryBudget
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from nodedb.runtime.tracing import TraceSpan
+    from nodedb.runtime.waiter import Waiter
+    from nodedb.session.context.api import Notification
+    from nodedb.session.context.client import ClientIdentity
+    from nodedb.session.context.database_statistics import DatabaseStatistics
+    from nodedb.session.context.foreign_work import ForeignSide
+    from nodedb.session.context.forwarding import Forwarding
+    from nodedb.session.context.node_services import FrontEnd
+    from nodedb.session.context.prepared import ExplainedFilling, NestedUtility, OpenedPlan
+    from nodedb.session.context.replication_progress import SenderProgress
+    from nodedb.session.plans.plan_cache import PreparedPlan
+    from nodedb.txn.leadership import Leadership
+    from sql.catalog.descriptor import Table
+    from sql.errors import SqlError
+    from sql.functions.context import SessionServices
+    from sql.types.base import Datum
+
+_NO_CATALOG: Final = CatalogSnapshot()
+
+
+class SessionContext:
+    """One session's state."""
+
+    __slots__ = (
+        "_catalog",
+        "_catalog_key",
+        "_new_temporary_file",
+        "advisory_locks",
+        "block",
+        "channels",
+        "channels_version",
+        "checkpoint",
+        "client",
+        "database_id",
+        "end_without_client",
+        "ends_batch",
+        "executor",
+        "explained",
+        "foreign_sides",
+        "has_on_commit_tables",
+        "held_snapshots",
+        "in_multi_statement",
+        "injected_count",
+        "interrupts",
+        "is_closed",
+        "is_pipelined",
+        "is_running",
+        "is_sleeping",
+        "leadership",
+        "nested",
+        "node",
+        "notices",
+        "notifications",
+        "numbered_transaction",
+        "on_end",
+        "on_request_end",
+        "opened_plans",
+        "point_context",
+        "point_vshard",
+        "portals",
+        "prepared",
+        "process_id",
+        "progress",
+        "query_start",
+        "query_text",
+        "random",
+        "reads_newest",
+        "restriction",
+        "row_count",
+        "seen_timestamp",
+        "sender",
+        "sequence_values",
+        "services",
+        "session_user_id",
+        "settings",
+        "state_change",
+        "tables_in_work",
+        "time_slice",
+        "timeouts",
+        "trace",
+        "uncounted_bytes",
+        "user_id",
+        "work_start",
+    )
+
+    def __init__(
+        self,
+        node: NodeContext,
+        client: ClientIdentity,
+        defaults: dict[str, str],
+        *,
+        make_services: Callable[[SessionContext], SessionServices],
+        statistics: DatabaseStatistics,
+        leadership: Leadership,
+        executor: FrontEnd | None = None,
+        interrupts: Interrupts | None = None,
+    ) -> None:
+        """Begin with what the client has proved; ``executor`` for a client of another node.
+
+        Then it is the way to that client. ``defaults`` are the variables to begin with,
+        ``make_services`` gives what SQL functions reach.
+        """
+        self.node = node
+        self.client = client
+        self.leadership = leadership
+        self.executor = executor
+        self.process_id = client.process_id
+        self.database_id = client.database_id
+        self.session_user_id = client.user_id
+        self.user_id = client.user_id
+        self.restriction = ""
+        """Within what it acts as another role, which it cannot leave (``roles.acting_as``)."""
+        self.settings = settings = Settings(defaults, is_superuser=self._is_superuser)
+        self.interrupts = interrupts or Interrupts()
+        self.portals = Portals()
+        self.block = TransactionBlock(
+            node.transactions,
+            node.metadata,
+            node.allocate_id,
+            settings,
+            client.process_id,
+            self.interrupts,
+            portals=self.portals,
+            author=self._author,
+            statistics=statistics,
+        )
+        is_shared = executor is not None or node.forwarding is not None
+        self.prepared: dict[str, PreparedStatement] = PreparedNames() if is_shared else {}
+        self.advisory_locks = AdvisoryLocks(
+            node.transactions, client.database_id, client.process_id
+        )
+        self.uncounted_bytes = -STEP_BYTES
+        """Above 0 it is time to count what the session holds (``session.context.holdings``)."""
+        self.sequence_values = SequenceValues()
+        self.foreign_sides: dict[str, ForeignSide] = {}
+        self.held_snapshots: dict[object, tuple[int, float]] = {}
+        """By open large object: the timestamp that it reads at, and since when (monotonic)."""
+        self.random = random.Random(client.secret_key)
+        self.timeouts = Timeouts(node.schedule, self.interrupts, self.end)
+        self.time_slice = TimeSlice(
+            node.clock, node.schedule, self.interrupts, node.transactions.memory
+        )
+        self.checkpoint = self.time_slice.checkpoint
+        """To be awaited every now and then by what takes long."""
+        files = node.temporary_files
+        self._new_temporary_file = (
+            None if files is None else SessionFiles(files, settings, statistics).open
+        )
+        self._catalog: SessionCatalog | None = None
+        self._catalog_key: object = None
+        self.point_context: ExecutionContext | None = None
+        """What point statements use again and again, while the catalog stays."""
+
+        # For the client.
+        self.notices: list[Notice] = []
+        self.notifications: list[Notification] = []
+        self.channels: dict[str, None] = {}
+        """What it listens to, here or by its executor."""
+        self.channels_version = 0
+        self.seen_timestamp = 0
+        """What it has read or written elsewhere: no stale read shows less."""
+        self.sender: SenderProgress | None = None
+        """Of a replication connection."""
+        self.is_closed = False
+        self.end_without_client: Callable[[SqlError], None] | None = None
+        """Ends a session that no front end knows: a schedule's."""
+        self.on_end: list[Waiter[bool]] = []
+        """Whoever waits for the end of this session."""
+
+        # The running request; see ``nodedb.session.request``.
+        self.query_start = self.state_change = client.connected_at
+        self.query_text = ""
+        self.is_running = False
+        self.work_start = 0.0
+        """When the statement began, on the monotonic clock."""
+        self.on_request_end: list[Callable[[], None]] = []
+        """Called once, when the request is over in whatever way."""
+        self.trace: TraceSpan | None = None
+        """Of the client's request that is running, if it is traced."""
+
+        # The running statement.
+        self.in_multi_statement = False
+        """Whether others of the same text follow it, or may follow in its transaction."""
+        self.is_pipelined = False
+        """Whether this extended-query batch has run statements in the transaction before."""
+        self.ends_batch = True
+        """Whether nothing but Sync follows the statement: then it is a transaction of its own."""
+        self.nested: NestedUtility | None = None
+        """Set while it is DDL or a utility statement of a program."""
+        self.explained: ExplainedFilling | None = None
+        self.row_count = 0
+        self.point_vshard = -1
+        """The vshard of the one row that it is about, -1 for none."""
+        self.opened_plans: list[OpenedPlan] = []
+        """What it executes, if plans are logged."""
+        self.progress: dict[str, dict[str, int | str]] = {}
+        """Its rows of ``pg_stat_progress_*``, by the end of that name."""
+        self.is_sleeping = False
+        """It waits in pg_sleep."""
+        self.tables_in_work: tuple[Table, ...] = ()
+        """Whose rows DDL is reading or making: a function that it calls leaves them alone."""
+        self.reads_newest = False
+        """Whether statements look past the transaction's snapshot: those a schema change runs."""
+
+        # Transactions.
+        self.has_on_commit_tables = False
+        self.injected_count = 0
+        """Blocks in a row that have failed under ``nodedb.inject_retry_errors``."""
+        self.numbered_transaction = 0
+        """The last one whose number was asked for."""
+
+        self.services = make_services(self)
+        settings.format.clock = self._transaction_start
+
+    @property
+    def is_stale_read(self) -> bool:
+        """Tell whether the transaction reads in the past, for which this replica is good enough."""
+        return self.block.read_timestamp > 0
+
+    @property
+    def forwarding(self) -> Forwarding | None:
+        """The way to the node that serves the rows, None if this one always does."""
+        return None if self.executor is not None else self.node.forwarding
+
+    @property
+    def is_in_block(self) -> bool:
+        """Tell whether the transaction goes on after the statement: in a block or a program."""
+        return self.block.state == "open" or self.nested is not None
+
+    def _is_superuser(self) -> bool:
+        """Tell whether the current role may set everything."""
+        role = self.node.metadata.catalog.role_by_id(self.user_id)
+        return role is not None and role.superuser
+
+    # The client
+
+    @property
+    def front_end(self) -> FrontEnd | None:
+        """The way to the client."""
+        return self.node.front_end if self.executor is None else self.executor
+
+    def notice(
+        self, severity: str, sqlstate: str, message: str, detail: str = "", hint: str = ""
+    ) -> None:
+        """Queue a notice unless client_min_messages hides it."""
+        if self.shows(severity):
+            self.notices.append(Notice(severity, sqlstate, message, detail, hint))
+
+    def shows(self, severity: str) -> bool:
+        """Tell whether the client wants notices of a severity."""
+        return _NOTICE_RANK[severity] >= _NOTICE_RANK[self.settings.client_min_messages.upper()]
+
+    def forget_program_notices(self) -> None:
+        """Drop what programs have said in a statement that is run again."""
+        self.notices[:] = [notice for notice in self.notices if notice.report is None]
+
+    def finish_request(self) -> None:
+        """Call what waits for the end of the request."""
+        while self.on_request_end:
+            self.on_request_end.pop()()
+
+    def notify_front_end(self) -> None:
+        """Something is pending for the client, which may be idle."""
+        front_end = self.front_end
+        if front_end is not None and not self.is_running:
+            front_end.deliver_asynchronous(self.process_id)
+
+    def cancel(self, message: str = "canceling statement due to user request") -> None:
+        """Cancel the running statement, if any."""
+        if self.is_running:
+            self.interrupts.interrupt(QueryCanceled(message))
+
+    def terminate(self) -> None:
+        """End the session on somebody's command."""
+        self.end(AdminShutdown("terminating connection due to administrator command"))
+
+    def end(self, reason: SqlError) -> None:
+        """End the session: its statement fails and the front end closes the connection."""
+        front_end = self.front_end
+        if self.end_without_client is not None:
+            self.end_without_client(reason)
+        elif front_end is not None:
+            front_end.terminate(self.process_id, reason)
+
+    # Time
+
+    def now(self) -> int:
+        """Return the wall clock as a SQL timestamp."""
+        return sql_timestamp(self.node.clock.wall_us())
+
+    def _transaction_start(self) -> int:
+        """Return what the text ``now`` means. Raises 25P01 before the request has its time.
+
+        The quick paths, which read parameters before, then leave the statement to the ordinary one.
+        """
+        if not (self.block.started_at or self.is_running):
+            raise NoActiveSqlTransaction("there is no transaction in progress")
+        return self.block.started_at or self.query_start
+
+    # The catalog
+
+    def catalog(self) -> SessionCatalog:
+        """Return the catalog as the next statement sees it."""
+        overlay = self.block.overlay
+        snapshot = (
+            self.block.ensure_overlay().snapshot
+            if overlay is not None and overlay.is_changed
+            else self.node.metadata.catalog
+        )
+        key = (
+            id(snapshot),
+            snapshot.schema_version,
+            self.user_id,
+            self.database_id,
+            self.settings.search_path_version,
+        )
+        if (
+            self._catalog is None
+            or key != self._catalog_key
+            or self._catalog.all_databases is not snapshot
+        ):
+            self._catalog = SessionCatalog(
+                snapshot,
+                database_id=self.database_id,
+                user_id=self.user_id,
+                search_path=self.settings.search_path,
+                session_id=self.process_id,
+                virtual_tables=self.node.virtual_tables,
+                is_replica=self.settings.is_replica,
+                applies_policies=self.settings.applies_policies,
+            )
+            self._catalog_key = key
+            self.point_context = None
+        return self._catalog
+
+    def forget_catalog(self) -> None:
+        """Drop what is kept of it: nothing more is run."""
+        self.point_context = None
+        self._catalog = self._catalog_key = None
+        self.block.first_catalog = _NO_CATALOG
+
+    # What statements ask for
+
+    def check_writable(self, what: str) -> None:
+        """Refuse writes in a read-only transaction (25006)."""
+        if self.settings.is_read_only or self.settings.as_of:
+            raise ReadOnlySqlTransaction(f"cannot execute {what} in a read-only transaction")
+
+    def check_leader(self, what: str) -> None:
+        """Refuse what only the leader can do in a transaction that reads from a replica (25006)."""
+        if self.is_stale_read and not self.leadership.may_serve:
+            raise ReadOnlySqlTransaction(
+                f"cannot execute {what} in a transaction that reads from a replica"
+            )
+
+    def check_room(self, byte_count: int) -> None:
+        """Raise OutOfMemory (53200) unless one value may take so much while it is computed."""
+        MemoryBudget(self.settings.query_memory_bytes, self.node.transactions.memory).check(
+            byte_count
+        )
+
+    def make_context(self, parameters: tuple[Datum, ...], store: Any) -> ExecutionContext:
+        """Return an execution context over a store."""
+        context = ExecutionContext(
+            parameters=parameters,
+            catalog=self.catalog(),
+            format_context=self.settings.format,
+            session=self.services,
+            store=store,
+            memory=MemoryBudget(
+                self.settings.query_memory_bytes,
+                self.node.transactions.memory,
+                self._new_temporary_file,
+                self.node.transactions.disposal.free,
+            ),
+            clock=self.now,
+            statement_timestamp=self.query_start,
+            transaction_timestamp=self.block.started_at or self.query_start,
+            rng=self.random,
+            checkpoint=self.checkpoint,
+        )
+        context.cache[DEFERRED] = self.block.deferred
+        return context
+
+    def result_columns(self, plan: PreparedPlan) -> tuple[ResultColumn, ...] | None:
+        """Return a plan's columns.
+
+        The same object each time, so the front end can keep its encoder.
+        """
+        if plan.columns is None and (plan.bound.kind == "select" or plan.bound.has_returning):
+            plan.columns = tuple(
+                ResultColumn(c.name, c.type, c.typmod, c.table_oid, c.column_number)
+                for c in plan.bound.columns
+            )
+        return plan.columns
+
+    # Transactions; see ``nodedb.session.statements.transaction_control.committing`` too.
+
+    def end_command(self) -> None:
+        """Let what follows in the same statement see what was written so far."""
+        transaction = self.block.ensure_transaction(self.query_start)
+        self.node.transactions.end_statement(transaction)
+
+    def rollback(self) -> None:
+        """Roll the running transaction back."""
+        if self.portals:
+            self.portals.end_transaction(committed=False)
+        self.block.rollback()
+
+    def trace_transaction(self) -> None:
+        """Have what the transaction asks data groups for be parts of the running request."""
+        transaction = self.block.transaction
+        if transaction is not None and transaction.part is not None:
+            transaction.part.trace = self.trace
+
+    def _author(self) -> Author:
+        """Return who commits, for the audit of catalog changes: the role that logged in."""
+        client = self.client
+        role = self.node.metadata.catalog.role_by_id(client.user_id)
+        name = role.name if role is not None else str(client.user_id)
+        return Author(name, client.process_id, client.address, self.now())
+
+
+NodeContext = NodeServices[SessionContext]
+"""What runs statements knows of its node."""
+
+_NOTICE_RANK: Final = {
+    "DEBUG5": 0,
+    "DEBUG4": 0,
+    "DEBUG3": 0,
+    "DEBUG2": 0,
+    "DEBUG1": 0,
+    "DEBUG": 0,
+    "LOG": 1,
+    "NOTICE": 2,
+    "INFO": 9,
+    "WARNING": 3,
+    "ERROR": 4,
+}

@@ -1,0 +1,124 @@
+"""What the sessions of a node share to reach the node that serves the rows."""
+
+from __future__ import annotations
+
+import contextlib
+import secrets
+from typing import TYPE_CHECKING, Final
+
+from cluster.transport.methods import EXECUTE
+from nodedb.runtime.errors import LeaderChanged
+from nodedb.runtime.waiter import Waiter
+from nodedb.session.peers.message import Prime, RequestName, encode_prime
+from nodedb.session.peers.retry import PAUSE_SECONDS_MIN, Retry
+from nodedb.txn.leadership import LeadershipWatch
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable
+
+    from cluster.transport.api import Stream, Transport
+    from nodedb.kv.metadata.state import MetadataState
+    from nodedb.runtime.clock import Clock
+    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.waiter import Interrupts
+    from nodedb.session.context.client import ClientIdentity
+    from nodedb.session.peers.message import SessionState
+    from nodedb.txn.leadership import Leadership
+
+CATALOG_WAIT_SECONDS_MAX: Final = 5.0
+"""How long a client's answer waits until this node has the catalog that its statement made."""
+
+
+ORIGIN_BITS: Final = 63
+"""A run of a node is told from all others by so many bits at random."""
+
+
+class Forwarding:
+    """The way to executors, and the budget for finding one."""
+
+    def __init__(
+        self,
+        leadership: Leadership,
+        transport: Transport,
+        metadata: MetadataState,
+        schedule: Schedule,
+        clock: Clock,
+    ) -> None:
+        self.leadership = leadership
+        self.transport = transport
+        self.schedule = schedule
+        self.clock = clock
+        self.watch = LeadershipWatch(leadership)
+        self.retry = Retry(leadership, self.watch, schedule, clock)
+        self.is_closing = False
+        """No transaction begins at this leader: every process is about to coordinate."""
+        self.batch_count = 0
+        """Batches that other nodes have answered."""
+        self._origin = secrets.randbits(ORIGIN_BITS)
+        self._request_count = 0
+        self._timestamp = 0
+        """The newest that an executor has told of."""
+        self._metadata = metadata
+        self._waiting: dict[int, Waiter[None]] = {}
+        self._next_key = 0
+        metadata.on_catalog_change.append(lambda _: self._wake_all())
+
+    def open(self, address: str, client: ClientIdentity, state: SessionState) -> Awaitable[Stream]:
+        """Open a stream to an executor that goes on with a session's state."""
+        prime = Prime(
+            client.process_id,
+            client.user_id,
+            client.database_id,
+            client.peer,
+            client.connected_at,
+            state,
+            client.server_address,
+        )
+        return self.transport.open_stream(address, EXECUTE, encode_prime(prime))
+
+    def new_request(self, last_timestamp: int) -> RequestName:
+        """Name a batch that has not been sent yet; ``last_timestamp`` is of this node's replica."""
+        self._request_count += 1
+        return RequestName(self._origin, self._request_count, max(last_timestamp, self._timestamp))
+
+    def note_timestamp(self, timestamp: int) -> None:
+        """Note what has been committed before any request to come."""
+        self._timestamp = max(self._timestamp, timestamp)
+
+    async def wait_for_catalog(self, index: int, interrupts: Interrupts) -> None:
+        """Wait until this node has applied a catalog change, so that its client sees its own.
+
+        Not for ever: a node that is cut off from the metadata group shows what it has.
+        """
+        deadline = self.clock.monotonic() + CATALOG_WAIT_SECONDS_MAX
+        while self._metadata.catalog.schema_version < index:
+            left = deadline - self.clock.monotonic()
+            if left <= 0:
+                return
+            await self._wait(left, interrupts)
+
+    async def wait_while_closing(self, interrupts: Interrupts) -> None:
+        """Wait until transactions may begin again, here or elsewhere."""
+        while self.is_closing:
+            with contextlib.suppress(LeaderChanged):
+                await self._wait(PAUSE_SECONDS_MIN, interrupts)
+
+    async def _wait(self, seconds: float, interrupts: Interrupts) -> None:
+        waiter: Waiter[None] = Waiter()
+        key = self._next_key
+        self._next_key += 1
+        self._waiting[key] = waiter
+        timer = self.schedule.later(seconds, lambda: _wake(waiter))
+        try:
+            await interrupts.wait(waiter)
+        finally:
+            timer.cancel()
+            self._waiting.pop(key, None)
+
+    def _wake_all(self) -> None:
+        for waiter in list(self._waiting.values()):
+            waiter.set_result(None)
+
+
+def _wake(waiter: Waiter[None]) -> None:
+    waiter.set_result(None)

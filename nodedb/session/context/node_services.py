@@ -1,0 +1,411 @@
+"""What the sessions of a node share: its parts, its counters, and the list of each other.
+
+Sessions are made elsewhere (``nodedb.session.manager``). Here they are only kept and found, so
+their type is a parameter, and no more is known of it than ``ListedSession`` says.
+"""
+
+from __future__ import annotations
+
+import gc
+import secrets
+from collections import defaultdict
+from typing import TYPE_CHECKING, Final, Generic, Protocol, TypeVar
+
+from cluster.ids import METADATA_GROUP
+from cluster.metadata.command import encode_command
+from nodedb.backup.status import BackupBoard
+from nodedb.derived.feed.slots import Slots
+from nodedb.derived.feed.source import JournalSource
+from nodedb.derived.index_build.build import BuildServices
+from nodedb.derived.index_build.manager import SchemaChanges
+from nodedb.kv.replication.log_retention import no_room
+from nodedb.runtime.clock import sql_timestamp
+from nodedb.runtime.health.alerts import AlertBook
+from nodedb.runtime.health.events import EventLog
+from nodedb.runtime.health.history import History
+from nodedb.runtime.health.vitals import Vitals
+from nodedb.runtime.latency import Latency
+from nodedb.session.context.cluster_view import SoloClusterView
+from nodedb.session.context.database_statistics import DatabaseStatistics
+from nodedb.session.context.forwarding import Forwarding
+from nodedb.session.context.notifications import ChannelUser, NotificationHub
+from nodedb.session.context.statement_statistics import StatementStatistics
+from nodedb.session.context.vshard_load import VshardCounters
+from nodedb.session.peers.signals import Signal
+from nodedb.session.plans.plan_cache import PlanCache
+from nodedb.session.plans.process_ids import ProcessIds, node_of
+from nodedb.session.variables.client_socket import SocketOwner
+from nodedb.txn.leadership import AlwaysLeader
+from nodedb.txn.sequences import Sequences
+from nodedb.txn.stale_reads import StaleReads
+from sql.access.session_catalog import SessionCatalog
+from sql.catalog.changes import IdAllocator
+from sql.catalog.descriptor import Database, Schema
+from sql.planner.tables import table_access
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from cluster.metadata.command import Command
+    from cluster.transport.api import Transport
+    from nodedb.derived.columns.pool import ColumnWorkers
+    from nodedb.derived.vectors.graphs import VectorGraphs
+    from nodedb.kv.metadata.state import MetadataState
+    from nodedb.runtime.clock import Clock
+    from nodedb.runtime.config import NodeConfig
+    from nodedb.runtime.fibers import BackgroundRoutines
+    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.tracing import Tracer
+    from nodedb.runtime.waiter import Interrupts, Waiter
+    from nodedb.session.context.client import ClientIdentity
+    from nodedb.session.context.cluster_view import ClusterView
+    from nodedb.session.context.replication_progress import DecodedCounts
+    from nodedb.session.context.reports import Colleagues, LogCounts
+    from nodedb.session.peers.signals import Signals
+    from nodedb.storage.temporary_files import TemporaryFiles
+    from nodedb.txn.leadership import Leadership
+    from nodedb.txn.liveness.process import Lives
+    from nodedb.txn.manager import TransactionManager
+    from sql.access.session_catalog import VirtualTables
+    from sql.catalog.descriptor import Table
+    from sql.catalog.snapshot import CatalogSnapshot
+    from sql.errors import (
+        SqlError,
+    )
+    from sql.executor.store import TableAccess
+    from sql.types.base import Row
+
+DROPPED_DATABASES_MAX: Final = 64
+"""Left to the garbage collector, which by itself seldom looks at what has lived as long."""
+ROOM_CHECK_SECONDS: Final = 0.1
+"""What is written meanwhile fits into the reserves that the check keeps."""
+BULLETIN_CHECK_SECONDS: Final = 0.01
+"""For the word of other nodes, which takes ten times as long to come."""
+WRITTEN_BYTES_MAX: Final = 64 * 1024 * 1024
+"""What clients write between two checks at the most."""
+
+
+class FrontEnd(SocketOwner, Protocol):
+    """What sessions ask of the server their clients are connected to."""
+
+    def deliver_asynchronous(self, process_id: int) -> None:
+        """Send what a session has pending for its idle client."""
+
+    def terminate(self, process_id: int, error: SqlError) -> bool:
+        """End a session's connection with a FATAL error."""
+
+    def client_waits(self) -> dict[int, str]:
+        """Return which sessions wait for their clients: ClientRead or ClientWrite by session."""
+
+
+class StoreRoom(Protocol):
+    """The room of the node's store (``nodedb.server.disk_space``)."""
+
+    def describe(self) -> str:
+        """Return a few words for operators."""
+
+    def begin_rewrite(self) -> Waiter[None]:
+        """Give the disk what the store does not use (VACUUM FULL)."""
+
+
+class ListedSession(ChannelUser, Protocol):
+    """What it takes to find the session that works for a client, and to cancel its statement."""
+
+    client: ClientIdentity
+    executor: FrontEnd | None
+    is_running: bool
+
+    def cancel(self) -> None:
+        """Cancel the running statement, if any."""
+
+    def terminate(self) -> None:
+        """End it."""
+
+
+SessionT = TypeVar("SessionT", bound=ListedSession)
+
+
+class NodeServices(Generic[SessionT]):
+    """One node, as its sessions see it."""
+
+    __slots__ = (
+        "_database_ids",
+        "_dropped_count",
+        "_process_ids",
+        "_room_until",
+        "alerts",
+        "allocate_id",
+        "backups",
+        "clock",
+        "cluster",
+        "cluster_secret",
+        "colleagues",
+        "collect_garbage",
+        "column_workers",
+        "config",
+        "decoded",
+        "error_count",
+        "events",
+        "executor_leadership",
+        "executors",
+        "forwarding",
+        "front_end",
+        "history",
+        "is_draining",
+        "latency",
+        "leadership",
+        "lives",
+        "load",
+        "log_zeros",
+        "make_scram_secret",
+        "metadata",
+        "node_id",
+        "notifications",
+        "plans",
+        "propose_metadata",
+        "restart_count",
+        "room",
+        "rpc_address",
+        "schedule",
+        "schema_changes",
+        "sequences",
+        "sessions",
+        "signals",
+        "slots",
+        "stale_reads",
+        "started_us",
+        "statement_statistics",
+        "statistics",
+        "store_cluster_id",
+        "temporary_files",
+        "tls_facts",
+        "tracer",
+        "transactions",
+        "vector_graphs",
+        "virtual_tables",
+        "vitals",
+    )
+
+    def __init__(
+        self,
+        *,
+        transactions: TransactionManager,
+        metadata: MetadataState,
+        virtual_tables: VirtualTables,
+        schedule: Schedule,
+        clock: Clock,
+        make_scram_secret: Callable[[str], str],
+        collect_garbage: Callable[[], Awaitable[None]],
+        node_id: int,
+        rpc_address: str,
+        tracer: Tracer | None,
+        temporary_files: TemporaryFiles | None,
+        room: StoreRoom | None,
+    ) -> None:
+        """Begin without sessions, clients and other nodes.
+
+        ``tracer`` is there where statements are traced, ``temporary_files`` where queries may put
+        what does not fit in their memory, ``room`` where the store has a file.
+        """
+        self.transactions = transactions
+        self.metadata = metadata
+        self.virtual_tables = virtual_tables
+        self.schedule = schedule
+        self.clock = clock
+        self.started_us = clock.wall_us()
+        self.make_scram_secret = make_scram_secret
+        self.collect_garbage = collect_garbage
+        self.plans = PlanCache()
+        self.sequences = Sequences(transactions)
+        self.notifications = NotificationHub(clock)
+        self.statement_statistics = StatementStatistics()
+        self.tracer = tracer
+        self.allocate_id = IdAllocator(metadata.catalog)
+        metadata.on_catalog_change.append(self.allocate_id.observe)
+        self._database_ids = {each.id for each in metadata.catalog.all(Database)}
+        self._dropped_count = 0
+        metadata.on_catalog_change.append(self._forget_dropped_databases)
+        self.sessions: dict[int, SessionT] = {}
+        self.statistics: defaultdict[int, DatabaseStatistics] = defaultdict(DatabaseStatistics)
+        """By database."""
+        self.log_zeros: dict[str, LogCounts] = {}
+        """Where the figures of pg_stat_wal and its like stood at their last reset."""
+        self.node_id = node_id
+        self.rpc_address = rpc_address
+        self.store_cluster_id = ""
+        """A node by itself has the id in its store only; it keeps it when it founds a cluster."""
+        self.leadership: Leadership = AlwaysLeader()
+        """Whether this node serves rows; see ``forward_by``."""
+        self.executor_leadership: Leadership = self.leadership
+        self.lives: Lives | None = None
+        """Of a member of a cluster; in use where ``transactions.has_lives``."""
+        self.stale_reads = StaleReads(transactions.group, metadata)
+        self.forwarding: Forwarding | None = None
+        self.executors: dict[int, SessionT] = {}
+        """Sessions that run statements for clients of other nodes, by process id."""
+        self.signals: Signals | None = None
+        """The way to sessions of other nodes, to cancel or end them; None without a cluster."""
+        self.colleagues: Colleagues | None = None
+        """Who else is to be asked about sessions and load; None without a cluster."""
+        self.config: NodeConfig | None = None
+        """The settings in force, once the node serves."""
+        self.cluster_secret = b""
+        self.column_workers: ColumnWorkers | None = None
+        self.vector_graphs: VectorGraphs | None = None
+        self.room = room
+        self.temporary_files = temporary_files
+        self.cluster: ClusterView = SoloClusterView(transactions, metadata, node_id, rpc_address)
+        """What SHOW tells of the cluster; a member's node puts its own view here."""
+        self.propose_metadata: Callable[[Command], Awaitable[int]] = self._propose_here
+        """Have a command applied by the metadata group; gives its index, once applied here."""
+        source = JournalSource(transactions, metadata, self.stale_reads)
+        self.slots = Slots(source, lambda command: self.propose_metadata(command))  # noqa: PLW0108
+        self.is_draining = False
+        self.latency = Latency()
+        self.load = VshardCounters(self.latency, clock, schedule)
+        self.decoded: dict[tuple[str, int], DecodedCounts] = {}
+        """What was read here of slots, by their ``name`` and ``created``."""
+        self.events = EventLog(clock, node_id)
+        self.alerts = AlertBook(clock, node_id)
+        self.backups = BackupBoard()
+        self.history = History(node_id)
+        self.vitals: Callable[[], Vitals] = lambda: Vitals(
+            node_id=node_id, at_us=clock.wall_us(), reasons=("the node is starting",)
+        )
+        """Measures the process, once ``nodedb.server.monitoring`` runs."""
+        self.error_count = 0
+        self.restart_count = 0
+        self.front_end: FrontEnd | None = None
+        self.tls_facts: Callable[[], dict[int, Row]] = dict  # columns of pg_stat_ssl by session
+        self._room_until = 0.0
+        self._process_ids = ProcessIds(node_id)
+        self.schema_changes = SchemaChanges(
+            BuildServices(
+                transactions,
+                metadata,
+                schedule,
+                self._access_of,
+                lambda: sql_timestamp(clock.wall_us()),
+                self.background_routines,
+            ),
+            self.take_process_id,
+        )
+
+    async def _propose_here(self, command: Command) -> int:
+        """Propose to the metadata group as its only voter does."""
+        replicator = self.transactions.replicator
+        return await replicator.propose(METADATA_GROUP, encode_command(command), command)
+
+    def _forget_dropped_databases(self, catalog: CatalogSnapshot) -> None:
+        """Free what they have left in memory, and end who came in while they were dropped."""
+        before, self._database_ids = self._database_ids, {db.id for db in catalog.all(Database)}
+        if dropped := before - self._database_ids:
+            self.plans.forget_plans()
+            self._dropped_count += len(dropped)
+            if self._dropped_count >= DROPPED_DATABASES_MAX:
+                self._dropped_count = 0
+                self.schedule.soon(_collect_all)
+            for session in self.sessions.values():
+                if session.client.database_id in dropped:
+                    self.schedule.soon(session.terminate)
+
+    def take_process_id(self) -> int:
+        """Return the number of a new session, or of what works like one in the background."""
+        return self._process_ids.take(self.sessions)
+
+    def forward_by(
+        self,
+        leadership: Leadership,
+        transport: Transport,
+        executor_leadership: Leadership | None = None,
+    ) -> None:
+        """Have sessions that begin from now on forward to the leader what this node may not serve.
+
+        ``executor_leadership`` is what this node's executors go by; another one only in tests.
+        """
+        self.leadership = leadership
+        self.executor_leadership = executor_leadership or leadership
+        self.forwarding = Forwarding(
+            leadership, transport, self.metadata, self.schedule, self.clock
+        )
+
+    def _access_of(self, table: Table) -> TableAccess:
+        """Compile a table's index expressions for work that no session does."""
+        return table_access(self.catalog_for(table), table)
+
+    def background_routines(self, process_id: int, interrupts: Interrupts) -> BackgroundRoutines:
+        """Return what runs users' functions for such work; who makes sessions provides it."""
+        raise NotImplementedError
+
+    def catalog_for(self, table: Table) -> SessionCatalog:
+        """Return the catalog of a table's owner, for work that no session does."""
+        schema = self.metadata.catalog.get(table.schema_id)
+        assert isinstance(schema, Schema), table
+        return SessionCatalog(
+            self.metadata.catalog,
+            database_id=schema.database_id,
+            user_id=table.owner,
+            virtual_tables=self.virtual_tables,
+        )
+
+    def ensure_room(self) -> None:
+        """Refuse what needs space when the disk or the map is full (53100).
+
+        Asks the system but ten times a second while there is more than may be written meanwhile.
+        """
+        now = self.clock.monotonic()
+        if now >= self._room_until:
+            lack = self.cluster.lack_of_room()
+            if lack:
+                raise no_room(lack)
+            if lack is not None:
+                self._room_until = now + BULLETIN_CHECK_SECONDS
+                return
+            left = self.transactions.replicator.ensure_room(0)
+            if left > WRITTEN_BYTES_MAX:
+                self._room_until = now + ROOM_CHECK_SECONDS
+
+    def find_session(self, process_id: int) -> SessionT | None:
+        """Return who works for a client: the session itself, or the executor for one elsewhere."""
+        executor, session = self.executors.get(process_id), self.sessions.get(process_id)
+        if executor is None or session is None:
+            return session if executor is None else executor
+        is_engaged = executor.is_running or executor.block.state != "idle"
+        return executor if is_engaged or executor.query_start >= session.query_start else session
+
+    def all_sessions(self) -> list[SessionT]:
+        """Return who works for each client that is known here, as ``find_session``."""
+        process_ids = dict.fromkeys((*self.sessions, *self.executors))
+        found = [self.find_session(process_id) for process_id in process_ids]
+        return [session for session in found if session is not None]
+
+    def client_waits(self) -> dict[int, str]:
+        """Return which sessions wait for their clients: ClientRead or ClientWrite by session."""
+        waits = {} if self.front_end is None else self.front_end.client_waits()
+        for process_id, executor in self.executors.items():
+            if executor.executor is not None and self.find_session(process_id) is executor:
+                waits.pop(process_id, None)
+                waits |= executor.executor.client_waits()
+        return waits
+
+    def cancel(self, process_id: int, secret_key: int) -> None:
+        """Cancel the session's running statement if the key fits, wherever in the cluster it is."""
+        session = self.sessions.get(process_id)
+        if session is None and node_of(process_id) != self.node_id and self.signals is not None:
+            self.signals.send(node_of(process_id), Signal(process_id, "cancel", secret_key))
+        if session is not None and secrets.compare_digest(
+            session.client.secret_key.to_bytes(4, "big"), secret_key.to_bytes(4, "big")
+        ):
+            session.cancel()
+
+    def forget(self, session: SessionT) -> None:
+        """Forget a session that is over."""
+        known = self.sessions if session.executor is None else self.executors
+        if known.get(session.process_id) is session:
+            del known[session.process_id]
+            self.slots.end_session(session.process_id)
+        self.notifications.forget(session)
+
+
+def _collect_all() -> None:
+    gc.collect()

@@ -1,0 +1,38 @@
+"""How far a session's COPY, ANALYZE or VACUUM has come (``pg_stat_progress_*``)."""
+
+from __future__ import annotations
+
+from contextlib import contextmanager
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from nodedb.session.context.context import SessionContext
+
+
+def begin_progress(
+    session: SessionContext, view: str, **columns: int | str
+) -> dict[str, int | str]:
+    """Show a row in a view until ``end_progress`` or the request's end; returns it, to change."""
+    progress = session.progress
+    if progress.clear not in session.on_request_end:
+        session.on_request_end.append(progress.clear)
+    progress[view] = columns
+    return columns
+
+
+def end_progress(session: SessionContext, view: str) -> None:
+    """Show it no more."""
+    session.progress.pop(view, None)
+
+
+@contextmanager
+def in_progress(
+    session: SessionContext, view: str, **columns: int | str
+) -> Iterator[dict[str, int | str]]:
+    """Show a row within a block."""
+    try:
+        yield begin_progress(session, view, **columns)
+    finally:
+        end_progress(session, view)

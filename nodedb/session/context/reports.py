@@ -1,0 +1,295 @@
+"""What a node tells the others of itself when they ask: its sessions, transactions and load.
+
+Reports are bounded: ``SESSIONS_MAX`` sessions, with ``TEXTS_BYTES_MAX`` bytes of statements.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol
+
+import msgspec
+
+from cluster.rebalance.free_space import StoreUse
+from nodedb.backup.status import BackupsReport
+from nodedb.runtime.health.alerts import NodeAlert
+from nodedb.runtime.health.events import NodeEvent
+from nodedb.runtime.health.history import HistorySample
+from nodedb.runtime.health.vitals import Vitals
+from nodedb.session.context.replication_progress import DecodedCounts, SenderProgress
+from nodedb.txn.exported import SnapshotCatalog, SnapshotFacts
+from nodedb.txn.relocation_status import RelocationStatus
+from nodedb.txn.wait_graph import WaitReport
+from nodedb.txn.written_rows import Written
+
+if TYPE_CHECKING:
+    from nodedb.runtime.waiter import Interrupts
+
+SESSIONS_MAX: Final = 10_000
+TEXTS_BYTES_MAX: Final = 16 * 1024 * 1024
+SLICE_SESSIONS: Final = 200
+"""Described in one turn of the loop: a few milliseconds."""
+Subject = Literal[
+    "sessions",
+    "locks",
+    "databases",
+    "load",
+    "replication",
+    "replication's reset",
+    "written",
+    "statements",
+    "statements' history",
+    "statements' reset",
+    "snapshot",
+    "snapshot's catalog",
+    "objects",
+    "log",
+    "progress",
+    "reset",
+    "sizes",
+    "health",
+    "history",
+    "events",
+    "waits",
+    "texts",
+    "backups",
+    "settings",
+]
+
+
+class ActivityRow(NamedTuple):
+    """A row of pg_stat_activity; the fields are its columns."""
+
+    datid: int
+    datname: str | None
+    pid: int
+    leader_pid: int | None
+    usesysid: int
+    usename: str | None
+    application_name: str
+    client_addr: Any
+    """Its text in a report, an inet in the view."""
+    client_hostname: str | None
+    client_port: int | None
+    backend_start: int | None
+    xact_start: int | None
+    query_start: int | None
+    state_change: int | None
+    wait_event_type: str | None
+    wait_event: str | None
+    state: str | None
+    backend_xid: int | None
+    backend_xmin: int | None
+    query_id: int | None
+    query: str
+    backend_type: str | None
+
+
+class SessionsReport(msgspec.Struct, frozen=True, array_like=True):
+    """The sessions that a node knows: those of its clients, and those it works for.
+
+    ``served`` are of the second kind: their clients are at other nodes, which report them too.
+    """
+
+    node_id: int
+    own: list[ActivityRow]
+    served: list[ActivityRow]
+    left_out: int
+    """How many there are beyond ``SESSIONS_MAX``."""
+
+
+class DatabaseCounts(NamedTuple):
+    """What a node has counted of a database since its start; sessions are its own clients'."""
+
+    database_id: int
+    backends: int
+    commits: int
+    rollbacks: int
+    deadlocks: int
+    sessions: int
+    figures: dict[str, int | float] = {}  # noqa: RUF012  nobody changes it
+    """The other columns of pg_stat_database."""
+    reset_at: int = 0
+
+
+class ObjectCounts(NamedTuple):
+    """What a node has counted of a database's objects, by the kinds of ``nodedb.txn.counts``."""
+
+    counts: dict[int, dict[int, int]]
+    """By OID and kind; to be added up."""
+    latest: list[tuple[int, int, int]]
+    """OID, kind, and a value of which the highest holds: mostly a time."""
+
+
+class LogCounts(NamedTuple):
+    """Columns of pg_stat_wal or its like, and since when they are counted."""
+
+    figures: dict[str, int | float]
+    since: int
+
+
+class ProgressRow(NamedTuple):
+    """What a session is amid (``nodedb.session.context.progress``)."""
+
+    view: str
+    process_id: int
+    database_id: int
+    user_id: int
+    columns: dict[str, int | str]
+
+
+class Stored(NamedTuple):
+    """What a node's replica of a data group holds, by vshard."""
+
+    group_id: int
+    is_leader: bool
+    keys: list[int]
+    bytes: list[int]
+
+
+class LoadReport(msgspec.Struct, frozen=True, array_like=True):
+    """A node's requests by vshard (``nodedb.session.context.vshard_load``), and what it stores."""
+
+    totals: list[int]
+    seconds: float
+    recent: dict[int, int]
+    stored: list[Stored]
+    node_id: int = 0
+    cpu_share: float = 0.0
+    """Of one core, lately."""
+    relocation: RelocationStatus | None = None
+    """Of the node that moves vshards."""
+    store_use: StoreUse = StoreUse()
+
+
+class StatementTimes(NamedTuple):
+    """How often a statement was planned, or run, and how long that took."""
+
+    calls: int
+    total_ms: float
+    min_ms: float
+    max_ms: float
+    sum_of_squares: float
+
+
+class CountedStatement(NamedTuple):
+    """What a node has counted of one shape of statement."""
+
+    key: tuple[int, int, bool, int]
+    """Role, database, whether a client has sent it, the shape's id."""
+    text: str
+    planning: StatementTimes
+    execution: StatementTimes
+    rows: int
+
+
+class StatementsHistory(NamedTuple):
+    """How often a node has dropped the least called statements, and since when it counts."""
+
+    shrink_count: int
+    since_us: int
+
+
+class ReplicationReport(msgspec.Struct, frozen=True, array_like=True):
+    """A node's senders by session, and its counts by the slot's ``name`` and ``created``."""
+
+    senders: dict[int, SenderProgress]
+    decoded: list[tuple[str, int, DecodedCounts]]
+
+
+class HealthReport(msgspec.Struct, frozen=True):
+    """How a process is, and what it runs."""
+
+    vitals: Vitals
+    alerts: list[NodeAlert]
+    version: str
+    build: str
+
+
+class SessionWait(NamedTuple):
+    """What a session waits for, in the words of pg_locks, and the sessions in its way."""
+
+    process_id: int
+    locktype: str
+    mode: str
+    relation_id: int
+    since_us: int
+    blockers: list[int]
+
+
+class WaitsReport(msgspec.Struct, frozen=True):
+    """Where one process has all locks, its ``waits``; else its ``part`` of the cluster's."""
+
+    waits: list[SessionWait]
+    part: WaitReport | None
+
+
+class CountedText(NamedTuple):
+    """What a node has counted of a statement, with the extension pg_stat_statements or without."""
+
+    user_id: int
+    database_id: int
+    text: str
+    query_id: int
+    times: StatementTimes
+    rows: int
+    p99_ms: float | None
+
+
+class PeerAnswer(NamedTuple):
+    """What another node has answered; ``payload`` None: nothing, for the reason given."""
+
+    node_id: int
+    address: str
+    payload: bytes | None
+    reason: str = ""
+    is_older: bool = False
+    """It has answered, but its release has no such report."""
+    asked_us: int = 0
+    round_trip_us: int = 0
+
+
+class Colleagues(Protocol):
+    """The other nodes of the cluster."""
+
+    async def ask(
+        self, subject: Subject, interrupts: Interrupts, arguments: tuple[int, ...] = ()
+    ) -> list[PeerAnswer]:
+        """Ask all of them at once; an answer for each, after ``DEADLINE_SECONDS`` at the latest."""
+
+    async def ask_quickly(
+        self, subject: Subject, interrupts: Interrupts, arguments: tuple[int, ...] = ()
+    ) -> list[PeerAnswer]:
+        """Do the same, but hardly wait for who is taken for dead or was silent the last time."""
+
+
+def type_of(subject: Subject) -> Any:
+    """Return what a report about a subject is decoded as."""
+    return _TYPES[subject]
+
+
+_TYPES: Final[dict[Subject, Any]] = {
+    "sessions": SessionsReport,
+    "locks": list[tuple[Any, ...]],
+    "databases": list[DatabaseCounts],
+    "load": LoadReport,
+    "replication": ReplicationReport,
+    "replication's reset": None,
+    "written": dict[int, Written],
+    "statements": list[CountedStatement],
+    "statements' history": StatementsHistory,
+    "statements' reset": None,
+    "snapshot": SnapshotFacts | None,
+    "snapshot's catalog": SnapshotCatalog | None,
+    "objects": ObjectCounts,
+    "log": dict[str, LogCounts],
+    "progress": list[ProgressRow],
+    "reset": None,
+    "sizes": dict[int, list[int]],
+    "health": HealthReport,
+    "history": list[HistorySample],
+    "events": list[NodeEvent],
+    "waits": WaitsReport,
+    "backups": BackupsReport,
+    "texts": list[CountedText],
+    "settings": list[tuple[str, str | None, bool]],
+}

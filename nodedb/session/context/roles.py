@@ -1,0 +1,151 @@
+"""As whom a session acts: SET ROLE, SET SESSION AUTHORIZATION, and owners of stored expressions."""
+
+from __future__ import annotations
+
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Final
+
+from sql.access import acl
+from sql.errors import InsufficientPrivilege, InvalidParameterValue
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from nodedb.session.context.context import SessionContext
+    from sql.catalog.descriptor import Role, Table
+    from sql.catalog.snapshot import CatalogSnapshot
+
+DEFINER: Final = "security-definer function"
+MAINTENANCE: Final = "security-restricted operation"
+"""An owner's code runs on somebody else's command, and may leave nothing in that one's session."""
+
+
+def set_role(session: SessionContext, name: str | None, *, local: bool = False) -> None:
+    """SET ROLE: "none" is the session user, None the role that the session started with.
+
+    Errors: 22023, 42501.
+    """
+    _check_unrestricted(session, "role")
+    if name is not None:
+        check_role(session, name)
+    session.settings.set("role", name, local=local, internal=True)
+
+
+def start_as(session: SessionContext, name: str) -> None:
+    """Have a new session act as a role, to which RESET ROLE goes back. Errors: 22023, 42501."""
+    check_role(session, name)
+    session.settings.set_default("role", name)
+
+
+def set_session_authorization(
+    session: SessionContext, name: str | None, *, local: bool = False
+) -> None:
+    """SET SESSION AUTHORIZATION; None goes back to how the session started, SET ROLE included.
+
+    Errors: 22023, 42501.
+    """
+    _check_unrestricted(session, "session_authorization")
+    settings = session.settings
+    if name is not None:
+        name = check_session_authorization(session, name).name
+    settings.set("session_authorization", name, local=local, internal=True)
+    settings.set("role", None if name is None else "none", local=local, internal=True)
+
+
+def check_session_authorization(session: SessionContext, name: str) -> Role:
+    """Return the role if SET SESSION AUTHORIZATION may take it. Errors: 22023, 42501."""
+    snapshot = session.catalog().snapshot
+    role = _existing(snapshot, name)
+    if role.id != session.client.user_id and not acl.is_superuser(snapshot, session.client.user_id):
+        raise InsufficientPrivilege(f'permission denied to set session authorization "{name}"')
+    return role
+
+
+def check_role(session: SessionContext, name: str) -> None:
+    """Raise unless SET ROLE may take the role, or "none". Errors: 22023, 42501."""
+    if name == "none":
+        return
+    snapshot = session.catalog().snapshot
+    if not _may_act_as(session, snapshot, _existing(snapshot, name)):
+        raise InsufficientPrivilege(f'permission denied to set role "{name}"')
+
+
+def _check_unrestricted(session: SessionContext, name: str) -> None:
+    if session.restriction:
+        raise InsufficientPrivilege(f'cannot set parameter "{name}" within {session.restriction}')
+
+
+def _existing(snapshot: CatalogSnapshot, name: str) -> Role:
+    role = snapshot.role(name)
+    if role is None:
+        raise InvalidParameterValue(f'role "{name}" does not exist')
+    return role
+
+
+def _may_act_as(session: SessionContext, snapshot: CatalogSnapshot, role: Role) -> bool:
+    member_id = session.session_user_id
+    return acl.is_superuser(snapshot, member_id) or role.id in acl.memberships(
+        snapshot, member_id, session.database_id
+    )
+
+
+def follow_variables(session: SessionContext) -> None:
+    """Follow the variables role and session_authorization, which were set or rolled back.
+
+    They hold names, and a name may belong to another role by now: whom the session may not become
+    it does not become this way either.
+    """
+    snapshot = session.catalog().snapshot
+    session.session_user_id = session.client.user_id
+    if acl.is_superuser(snapshot, session.client.user_id):
+        session_user = snapshot.role(session.settings.get("session_authorization"))
+        if session_user is not None:
+            session.session_user_id = session_user.id
+    name = session.settings.get("role")
+    role = None if name == "none" else snapshot.role(name)
+    if role is None or not _may_act_as(session, snapshot, role):
+        session.user_id = session.session_user_id
+    else:
+        session.user_id = role.id
+    is_superuser = acl.is_superuser(snapshot, session.user_id)
+    session.settings.set_default("is_superuser", "on" if is_superuser else "off")
+    session.settings.search_path_version += 1
+
+
+@contextmanager
+def acting_as(
+    session: SessionContext, role_id: int, restriction: str = MAINTENANCE
+) -> Iterator[None]:
+    """Have statements run with another role's privileges, as its ``current_user``."""
+    before, mark = (session.user_id, session.restriction), session.settings.mark()
+    session.user_id = role_id
+    if session.restriction != MAINTENANCE:
+        session.restriction = restriction
+    waiting_count = len(session.block.deferred)
+    try:
+        yield
+        if restriction == MAINTENANCE and len(session.block.deferred) > waiting_count:
+            # At COMMIT it would run with the privileges of the session's own role.
+            raise InsufficientPrivilege(f"cannot fire deferred trigger within {MAINTENANCE}")
+    finally:
+        session.user_id, session.restriction = before
+        session.point_context = None
+        if restriction == MAINTENANCE:
+            session.settings.rollback_to(mark)
+
+
+@contextmanager
+def as_owner_of(session: SessionContext, table: Table) -> Iterator[None]:
+    """Run a table's stored expressions on somebody else's command (ADR 0099).
+
+    They run as the table's owner, in a restricted operation, and in the table's database. Names in
+    the bodies of their functions are found there along the session's search path, in which
+    ``$user`` is the owner. Bind them inside the context too, for binding inlines functions.
+    """
+    own_database = session.database_id
+    session.database_id = session.catalog().all_databases.database_of(table) or own_database
+    try:
+        with acting_as(session, table.owner):
+            yield
+    finally:
+        session.database_id = own_database

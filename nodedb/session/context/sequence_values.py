@@ -1,0 +1,100 @@
+"""What currval and lastval return in a session: the values that it has drawn from sequences."""
+
+from __future__ import annotations
+
+from contextlib import contextmanager
+from typing import TYPE_CHECKING
+
+from nodedb.session.peers.message import SequenceState
+from sql.errors import ObjectNotInPrerequisiteState
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from nodedb.runtime.waiter import Interrupts
+    from nodedb.txn.sequences import SequenceHome
+    from sql.catalog.descriptor import Sequence
+
+
+class SequenceValues:
+    """The last value of each sequence that the session has used."""
+
+    __slots__ = ("_ahead", "_cached", "_expected", "_last", "_values", "version")
+
+    def __init__(self) -> None:
+        self._values: dict[int, int] = {}
+        self._last: int | None = None
+        self._cached: dict[int, Iterator[int]] = {}
+        self._expected: dict[int, int] = {}
+        """By sequence: how many values the running batch has still to ask for."""
+        self._ahead: dict[int, Iterator[int]] = {}
+        self.version = 0
+        """Grows whenever what currval or lastval returns may have changed."""
+
+    async def draw(self, sequence: Sequence, home: SequenceHome, interrupts: Interrupts) -> int:
+        """Return a shared sequence's next value; the rest of a CACHE stays with the session."""
+        storage_id, step = sequence.storage_id or sequence.id, sequence.increment
+        stock = self._cached if sequence.cache > 1 else self._ahead
+        for value in stock.get(storage_id, ()):
+            return value
+        expected = self._expected.get(sequence.id, 0)
+        first, count = await home.draw(sequence, max(sequence.cache, expected), interrupts)
+        if expected:
+            self._expected[sequence.id] = expected - count
+        if count > 1:
+            stock[storage_id] = iter(range(first + step, first + count * step, step))
+        return first
+
+    @contextmanager
+    def drawing(self, sequence_ids: tuple[int, ...], rows: int) -> Iterator[None]:
+        """Have a batch's first ``draw`` ask for all of its values; an error leaves a gap."""
+        if self._expected:  # A subquery of such a batch.
+            yield
+            return
+        self._expected = {each: rows * sequence_ids.count(each) for each in sequence_ids}
+        try:
+            yield
+        finally:
+            self._expected, self._ahead = {}, {}
+
+    def drop_cached(self, sequence: Sequence) -> None:
+        """Give up the values that the session has in store."""
+        self._cached.pop(sequence.storage_id or sequence.id, None)
+        self._expected, self._ahead = {}, {}
+
+    def note(self, sequence: Sequence, value: int) -> None:
+        """Note a value that was drawn, or set."""
+        self._values[sequence.id] = value
+        self._last = sequence.id
+        self.version += 1
+
+    def current(self, sequence: Sequence) -> int:
+        """Return the last value of a sequence. Raises ObjectNotInPrerequisiteState (55000)."""
+        value = self._values.get(sequence.id)
+        if value is None:
+            raise ObjectNotInPrerequisiteState(
+                f'currval of sequence "{sequence.name}" is not yet defined in this session'
+            )
+        return value
+
+    @property
+    def last(self) -> tuple[int, int] | None:
+        """The sequence that was used last, by its OID, and its value; None before the first."""
+        return None if self._last is None else (self._last, self._values[self._last])
+
+    def forget(self) -> None:
+        """DISCARD SEQUENCES."""
+        self._values.clear()
+        self._cached.clear()
+        self._last = None
+        self.version += 1
+
+    def export(self) -> SequenceState:
+        """Return all of it, for the session's next node."""
+        return SequenceState(self._values.copy(), self._last or 0)
+
+    def restore(self, state: SequenceState) -> None:
+        """Have currval and lastval return what they did on another node."""
+        self._values = state.values
+        self._last = state.last or None
+        self.version += 1

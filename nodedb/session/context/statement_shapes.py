@@ -1,0 +1,109 @@
+"""A statement as the extension pg_stat_statements knows it: without the values of its constants.
+
+Only words are read. Two statements are one if they have the same words, whatever their case, their
+spaces, comments and constants; PostgreSQL compares analysed trees.
+"""
+
+from __future__ import annotations
+
+from functools import lru_cache
+from hashlib import blake2b
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from nodedb.runtime.statement_text import without_passwords
+from sql.parser.lexer import tokenize
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+SHAPES_MAX: Final = 256
+_PLANNED: Final = frozenset(
+    ("select", "insert", "update", "delete", "merge", "with", "with_la", "values", "table", "(")
+)
+_NUMBERS: Final = frozenset(("ICONST", "FCONST", "PARAM"))
+_VALUES: Final = _NUMBERS | {"SCONST", "BCONST"}
+_WORDS: Final = frozenset(("true", "false", "null"))
+_BEFORE_SIGN: Final = frozenset(
+    """( [ , = < > <= >= <> + - * / % ^ OP select where and or not when then else between limit
+    offset having on""".split()  # noqa: SIM905  a list of them has a line for each
+)
+_WITH_MODIFIERS: Final = frozenset(
+    """bit char character dec decimal float interval numeric second time timestamp varchar varying
+    current_time current_timestamp localtime localtimestamp""".split()  # noqa: SIM905  as above
+)
+_AFTER_SORTING: Final = frozenset(
+    ("limit", "offset", "fetch", "having", "window", "union", "intersect", "except", "returning")
+)
+_AFTER_POSITION: Final = _AFTER_SORTING | {
+    *(",", ")", ";", "EOF", "asc", "desc", "nulls", "nulls_la", "order", "using", "for")
+}
+
+
+class StatementShape(NamedTuple):
+    """``text`` has parameters for the constants, unless it is of a utility statement."""
+
+    text: str
+    query_id: int
+    is_utility: bool
+    verb: str
+    """Its first word."""
+    name: str
+    """Its second, which for EXECUTE names a prepared statement."""
+
+
+@lru_cache(SHAPES_MAX)
+def shape_of(text: str) -> StatementShape:
+    """Return the shape of a text, which may have been cut."""
+    text = without_passwords(text)
+    tokens = tokenize(text)
+    kinds = tokens.kinds[: tokens.kinds.index("EOF") + 1]
+    starts, ends = tokens.starts, tokens.ends
+    inside = [at for at, kind in enumerate(kinds) if kind not in (";", "EOF")]
+    if not inside:
+        return StatementShape("", 0, is_utility=True, verb="", name="")
+    first, last = inside[0], inside[-1]
+    words = [text[starts[at] : ends[at]] for at in range(last + 1)]
+    verb = kinds[first]
+    is_planned = verb in _PLANNED and not (verb == "select" and "into" in kinds)
+    is_planned |= verb == "prepare" and "as" in kinds
+    # Comments before it stay: applications say in them where a statement comes from.
+    offset = ends[first - 1] if first else 0
+    parts: list[str] = []
+    alike = [word if word[:1] in "'\"$" else word.lower() for word in words]
+    parameters = (word[1:10] for word, kind in zip(words, kinds, strict=False) if kind == "PARAM")
+    number = max(map(int, parameters), default=0)
+    for begin, at in _constants(kinds) if is_planned else ():
+        alike[begin], alike[at] = "", "?"
+        if kinds[at] != "PARAM":
+            number += 1
+            parts += text[offset : starts[begin]], f"${number}"
+            offset = ends[at]
+    shown = "".join((*parts, text[offset : ends[last]])).strip()
+    digest = blake2b(" ".join(filter(None, alike[first:])).encode(), digest_size=8).digest()
+    name = alike[first + 1] if last > first else ""
+    if name.startswith('"'):
+        name = name[1:-1].replace('""', '"')
+    return StatementShape(shown, int.from_bytes(digest, signed=True), not is_planned, verb, name)
+
+
+def _constants(kinds: Sequence[str]) -> Iterator[tuple[int, int]]:
+    """Give the first and the last token of each constant or parameter; the first may be a sign."""
+    places = [""]
+    """For each open parenthesis: whether numbers in it are modifiers, or positions of columns."""
+    for at, kind in enumerate(kinds):
+        before = kinds[at - 1]
+        if kind == "(":
+            is_type = before in _WITH_MODIFIERS or (at > 1 and kinds[at - 2] == "::")
+            places.append("modifiers" if is_type else "")
+        elif kind == ")" and len(places) > 1:
+            places.pop()
+        elif kind == "by" or kind in _AFTER_SORTING:
+            places[-1] = "positions" if kind == "by" else ""
+        elif kind in _WORDS:
+            if before not in (".", "as", "is") and (before != "not" or kinds[at - 2] != "is"):
+                yield at, at
+        elif kind in _VALUES and places[-1] != "modifiers":
+            is_position = places[-1] and before in ("by", ",") and kinds[at + 1] in _AFTER_POSITION
+            if kind != "ICONST" or not is_position:
+                has_sign = kind in _NUMBERS and before == "-" and kinds[at - 2] in _BEFORE_SIGN
+                yield at - has_sign, at

@@ -1,0 +1,263 @@
+"""What a statement checks, locks and waits for before it touches rows."""
+
+from __future__ import annotations
+
+from contextlib import contextmanager
+from typing import TYPE_CHECKING
+
+from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_SHARE
+from nodedb.runtime.errors import LeaderChanged
+from nodedb.session.peers.retry import HERE, budget_seconds
+from nodedb.session.plans.key_relations import written_tables
+from nodedb.session.plans.placement import Placement
+from nodedb.txn.global_locks.message import CATALOG_COMMIT
+from sql.errors import ObjectInUse, ObjectNotInPrerequisiteState, SerializationFailure
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from nodedb.session.context.context import SessionContext
+    from nodedb.session.plans.plan_cache import PreparedPlan
+    from nodedb.txn.transaction import Transaction
+    from sql.catalog.descriptor import Table
+    from sql.functions.context import ExecutionContext
+    from sql.types.base import Datum
+
+
+def table_mode(plan: PreparedPlan) -> int:
+    """Return the table lock a plan's statement takes."""
+    if plan.is_read_only:
+        return ACCESS_SHARE
+    return ROW_EXCLUSIVE if plan.is_writing else ROW_SHARE
+
+
+async def new_context(
+    session: SessionContext,
+    parameters: tuple[Datum, ...],
+    plan: PreparedPlan | None,
+    *,
+    will_run: bool = True,
+) -> ExecutionContext:
+    """Prepare one execution: privileges, room, table locks, snapshot.
+
+    EXPLAIN alone does not run its plan.
+    """
+    transaction = session.block.ensure_transaction(session.query_start)
+    if plan is not None:
+        if not plan.checked_privileges:
+            plan.check_privileges(session.catalog())
+        if not plan.is_read_only and will_run:
+            if plan.bound.kind != "delete":
+                session.node.ensure_room()
+            if session.settings.is_read_only and not plan.writes_only_temporary(session.catalog()):
+                session.check_writable(plan.written_name)
+        # COPY has the plan of an INSERT, but no values for it.
+        has_values = len(parameters) >= len(plan.bound.parameters)
+        await lock_relations(session, plan, parameters if has_values else None)
+    if session.node.transactions.has_lives and _needs_timestamp(session, transaction, plan):
+        if plan is not None and plan.reads_rows_and_catalog:
+            await _catch_up_between_changes(session, transaction)
+        else:
+            await session.node.transactions.catch_up(session.interrupts)
+    if plan is not None:
+        # Asked after every wait, in the turn that takes the snapshot (PROTOCOL rule 37).
+        if plan.placement is not Placement.HERE and not session.leadership.may_serve:
+            await wait_until_served(session)
+        if session.block.read_timestamp:
+            check_definitions(session, plan)
+    if plan is not None and plan.materialized and will_run:
+        check_materialized(session, plan, transaction)
+    if transaction.is_snapshot and transaction.catalog is None:
+        transaction.catalog = session.node.metadata.catalog
+    store = session.node.transactions.statement_store(transaction)
+    if session.trace is not None:
+        session.trace_transaction()
+    context = session.make_context(parameters, store.newest() if session.reads_newest else store)
+    if plan is not None:
+        context.relations = plan.lock_relations
+    return context
+
+
+async def _catch_up_between_changes(session: SessionContext, transaction: Transaction) -> None:
+    """Return in a step in which the newest catalog is that of the next snapshot."""
+    manager = session.node.transactions
+    await manager.table_locks.take(transaction, CATALOG_COMMIT, ACCESS_SHARE)
+    try:
+        await manager.catch_up(session.interrupts)
+        await wait_until_served(session)
+    finally:
+        manager.table_locks.release(transaction, CATALOG_COMMIT, ACCESS_SHARE)
+
+
+def _needs_timestamp(
+    session: SessionContext, transaction: Transaction, plan: PreparedPlan | None
+) -> bool:
+    """Tell whether a statement takes a snapshot; without a plan it may want the newest rows."""
+    if session.block.read_timestamp:
+        return False
+    if plan is None or session.reads_newest:
+        return True
+    if transaction.is_snapshot:
+        return not transaction.snapshot
+    return plan.placement is not Placement.HERE
+
+
+def check_not_in_use(session: SessionContext, table: Table, command: str) -> None:
+    """Refuse a command on a table that an open cursor or a calling statement uses (55006)."""
+    is_used = session.nested is not None and table.id in session.nested.used_relations
+    # ON COMMIT does its work before the transaction's cursors are closed.
+    if not is_used and not table.on_commit:
+        is_used = any(
+            table.id in portal.prepared.plan.lock_relations
+            for portal in session.portals.values()
+            if portal.pace is not None and portal.prepared.plan and not portal.was_committed
+        )
+    if is_used:
+        raise _in_use(table, command)
+
+
+@contextmanager
+def working_on(session: SessionContext, table: Table) -> Iterator[None]:
+    """Keep programs from changing a table while DDL computes expressions over its rows."""
+    before = session.tables_in_work
+    session.tables_in_work = (*before, table)
+    try:
+        yield
+    finally:
+        session.tables_in_work = before
+
+
+def check_not_in_work(session: SessionContext, plan: PreparedPlan) -> None:
+    """Refuse a program's write that such DDL would lose, or leave unchecked (55006)."""
+    written = {each.id for each in written_tables(plan.bound, session.catalog().snapshot, {*"awd"})}
+    written |= set(plan.lock_relations) - set(plan.bound.relations)  # By foreign keys' actions.
+    for table in session.tables_in_work:
+        if table.id in written:
+            raise _in_use(table, "write to")
+
+
+def _in_use(table: Table, command: str) -> ObjectInUse:
+    return ObjectInUse(
+        f'cannot {command} "{table.name}" because it is being used by active queries'
+        " in this session"
+    )
+
+
+async def wait_until_served(session: SessionContext) -> None:
+    """Return in a turn in which this node may serve rows.
+
+    Raises LeaderChanged (40001) when the running transaction's leader is no more, and
+    CannotConnectNow (57P03) when that stays unknown for too long.
+    """
+    if session.block.is_placed:
+        return
+    forwarding = session.forwarding
+    while not session.leadership.may_serve:
+        transaction, manager = session.block.transaction, session.node.transactions
+        if not manager.life or (transaction and transaction.life != manager.life):
+            raise LeaderChanged
+        if forwarding is None:
+            # For another node's client: the leases ran out while the groups slept, or a change
+            # of definitions is about to show. If the lead is lost, the leader's term ends with it.
+            await session.interrupts.wait(session.leadership.changed())
+            continue
+        await forwarding.retry.until_served(
+            _here_only,
+            leadership=session.leadership,
+            budget_seconds=budget_seconds(session.settings.statement_timeout_ms),
+            interrupts=session.interrupts,
+        )
+
+
+def check_definitions(session: SessionContext, plan: PreparedPlan) -> None:
+    """Refuse to read in the past what was defined otherwise then (PROTOCOL rule 49; 55000)."""
+    timestamp = session.block.read_timestamp
+    changed = session.node.metadata.changed
+    for relation_id in plan.bound.relations:
+        if changed.newest_of((relation_id,)) > timestamp:
+            relation = session.catalog().snapshot.get(relation_id)
+            name = "" if relation is None else relation.name
+            raise ObjectNotInPrerequisiteState(
+                f'relation "{name}" has been changed since the time that is to be read',
+                hint="Definitions are kept only as they are now: read a later time.",
+            )
+
+
+def check_materialized(
+    session: SessionContext, plan: PreparedPlan, transaction: Transaction
+) -> None:
+    """Refuse to read materialized views without rows (55000), or whose rows are all too new.
+
+    That is 40001: a refresh leaves nothing for a snapshot older than itself, and the view would
+    look empty. One between BEGIN and the snapshot counts too: nobody has noted when that was.
+    """
+    has_snapshot = transaction.is_snapshot and transaction.snapshot > 0
+    for view in plan.materialized:
+        assert view.stored_query is not None, view.id
+        if not view.stored_query.is_populated:
+            raise ObjectNotInPrerequisiteState(
+                f'materialized view "{view.name}" has not been populated',
+                hint="Use the REFRESH MATERIALIZED VIEW command.",
+            )
+        before = session.block.first_catalog.table(view.id)
+        now = session.node.metadata.catalog.table(view.id)
+        if (
+            has_snapshot
+            and now is not None
+            and now.storage_id == view.storage_id  # Else our own transaction has refreshed it.
+            and (before is None or before.storage_id != now.storage_id)
+        ):
+            raise SerializationFailure("could not serialize access due to concurrent update")
+
+
+async def lock_relations(
+    session: SessionContext, plan: PreparedPlan, parameters: Sequence[Datum] | None = None
+) -> bool:
+    """Lock the plan's tables in the mode its statement needs, until the transaction ends.
+
+    Tells whether it had to wait: who held them may have changed them. A statement whose
+    ``parameters`` are known does not lock the partitions that these rule out.
+    """
+    if plan.placement is Placement.HERE and not (
+        session.leadership.leader_term or session.node.transactions.has_lives
+    ):
+        return False  # The locks are the leader's; one here would tie the block to this node.
+    has_waited, reach, relations = False, plan.plan.reach, plan.lock_relations
+    if reach is not None and parameters is not None and plan.is_read_only:
+        relations = reach.relations(parameters)
+    elif reach is not None and parameters is not None and plan.bound.kind != "select":
+        relations = reach.relations(parameters) + plan.key_relations
+    mode = table_mode(plan)
+    transaction = session.block.transaction
+    assert transaction is not None
+    locks = session.node.transactions.locks
+    for relation_id in relations:
+        if not locks.try_acquire(transaction, relation_id, mode):
+            await session.node.transactions.wait_for_lock(transaction, relation_id, mode)
+            has_waited = True
+    for relation_id in plan.checked_relations:
+        if not locks.try_acquire(transaction, relation_id, ROW_SHARE):
+            await session.node.transactions.wait_for_lock(transaction, relation_id, ROW_SHARE)
+            has_waited = True
+    return has_waited
+
+
+async def has_waited_for(session: SessionContext, plan: PreparedPlan) -> bool:
+    """Wait, at Parse or Bind, for who is changing a plan's tables: it would not run as it is.
+
+    What was described would not be what is sent, so PostgreSQL locks this early too.
+    """
+    mode = table_mode(plan)
+    is_free = session.node.transactions.locks.is_free
+    reach = plan.plan.reach  # No partition has a say in what the columns are.
+    described = plan.lock_relations if reach is None else reach.always
+    if all(is_free(relation_id, mode) for relation_id in described):
+        return False
+    session.block.ensure_transaction(session.query_start)
+    return await lock_relations(session, plan)
+
+
+async def _here_only(target: str, _seconds: float) -> None:
+    """Succeed if it is this node that serves the rows; LeaderChanged when another one does."""
+    if target != HERE:
+        raise LeaderChanged

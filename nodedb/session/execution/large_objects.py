@@ -1,0 +1,75 @@
+"""How a session gets at the rows of large objects: table locks, a command, a snapshot."""
+
+from __future__ import annotations
+
+from contextlib import contextmanager
+from typing import TYPE_CHECKING
+
+from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE
+from nodedb.runtime.errors import LeaderChanged
+from nodedb.session.execution import admission
+from nodedb.txn.rows.routed_keys import RoutedKeys
+from nodedb.txn.rows.store import StatementStore
+from sql.executor.large_objects import ObjectRows
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from nodedb.session.context.context import SessionContext
+    from sql.catalog.large_objects import ObjectStore
+
+
+@contextmanager
+def own_command(session: SessionContext) -> Iterator[None]:
+    """Amid a statement, see all that the transaction has written, and be seen by what follows."""
+    transaction = session.block.ensure_transaction(session.query_start)
+    if transaction.is_gateway:
+        raise LeaderChanged  # It was let in for one row: the coordinator runs it again.
+    transaction.enter_nested()
+    try:
+        yield
+    finally:
+        transaction.leave_nested()
+
+
+async def newest_rows(
+    session: SessionContext, tables: ObjectStore, *, to_write: bool = True
+) -> ObjectRows:
+    """Return the objects as they are now, whatever the transaction's snapshot."""
+    await _lock(session, tables, ROW_EXCLUSIVE if to_write else ACCESS_SHARE)
+    return ObjectRows(tables, (await _next_store(session)).newest(), session.checkpoint)
+
+
+async def snapshot_rows(
+    session: SessionContext, tables: ObjectStore, caller: StatementStore | None
+) -> tuple[ObjectRows, int]:
+    """Return the objects at the calling statement's timestamp, and that.
+
+    Without a caller it is that of a statement that begins now.
+    """
+    await _lock(session, tables, ACCESS_SHARE)
+    timestamp = (caller or await _next_store(session)).timestamp
+    manager, transaction = session.node.transactions, session.block.transaction
+    assert transaction is not None
+    router, command = manager.router, transaction.command
+    routed = None if router is None else RoutedKeys(router, transaction, timestamp, command)
+    store = StatementStore(manager, transaction, timestamp, command, None, routed)
+    return ObjectRows(tables, store, session.checkpoint), timestamp
+
+
+async def _next_store(session: SessionContext) -> StatementStore:
+    transaction = session.block.ensure_transaction(session.query_start)
+    manager = session.node.transactions
+    if manager.has_lives and not session.block.read_timestamp:
+        await manager.catch_up(session.interrupts)
+    await admission.wait_until_served(session)
+    session.block.has_snapshot = True
+    return manager.statement_store(transaction)
+
+
+async def _lock(session: SessionContext, tables: ObjectStore, mode: int) -> None:
+    transaction = session.block.ensure_transaction(session.query_start)
+    manager = session.node.transactions
+    for table in (tables.objects, tables.pages):
+        if not manager.locks.try_acquire(transaction, table.id, mode):
+            await manager.wait_for_lock(transaction, table.id, mode)

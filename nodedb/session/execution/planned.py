@@ -1,0 +1,104 @@
+"""Executing planned statements: queries and DML, for clients and for other parts of a session."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from nodedb.session.execution import admission, as_of, plan_log, point, preparing, restart, rows
+from sql.executor.explain import count_rows
+from sql.executor.instead import RuleNode
+from sql.functions.long_calls import TakesLong
+from sql.planner.codegen import value_function
+
+if TYPE_CHECKING:
+    from nodedb.session.context.api import Result
+    from nodedb.session.context.context import SessionContext
+    from nodedb.session.context.prepared import ExplainedFilling, Portal, PreparedStatement
+    from nodedb.session.plans.plan_cache import PreparedPlan
+    from sql.binder.bound import BoundExpr
+    from sql.functions.context import ExecutionContext
+    from sql.types.base import Datum
+
+
+async def run(session: SessionContext, portal: Portal) -> Result:
+    """Run a portal's plan to its first rows, or go on with them."""
+    if not portal.finished:
+        prepared = portal.prepared
+        plan = await enter_statement(session, prepared)
+        if (plan.plan.point or plan.plan.route) and session.settings.explain_min_duration_ms < 0:
+            try:
+                result = await point.run(session, plan, portal.parameters)
+            except TakesLong:
+                result = None  # Operators may be suspended amid an expression.
+            if result is not None:
+                portal.finished = True
+                portal.position = len(result.rows) + 1
+                return result
+            preparing.plan(session, prepared)
+        context = await open_portal(session, portal)
+        if portal.is_simple_query and prepared.plan is not None:
+            root = prepared.plan.plan.root
+            if isinstance(root, RuleNode) and root.selected:
+                return await rows.rows_of_rules(session, portal, root, context)
+    return await rows.next_rows(session, portal)
+
+
+async def enter_statement(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan:
+    """Note that a planned statement begins to read or write; returns its plan, still good."""
+    plan = prepared.plan
+    if plan is None or prepared.plan_snapshot is not session.node.metadata.catalog:
+        # Bound before a schema change: no lock kept the tables as they were.
+        plan = preparing.plan(session, prepared)
+    restart.inject_error(session)
+    if as_of.text_of(session, prepared.statement):
+        await as_of.enter(session, prepared.statement)
+    session.block.has_snapshot = True
+    return plan
+
+
+async def open_portal(
+    session: SessionContext,
+    portal: Portal,
+    source: PreparedStatement | None = None,
+    *,
+    explained: ExplainedFilling | None = None,
+) -> ExecutionContext:
+    """Begin executing a portal's plan, or that of ``source``, a statement much the same.
+
+    Or another one, if its tables changed while it waited for them.
+    """
+    source = source or portal.prepared
+    plan = source.plan
+    assert plan is not None
+    session.block.ensure_transaction(session.query_start)
+    if not plan.checked_privileges:
+        plan.check_privileges(session.catalog())
+    while await admission.lock_relations(session, plan, portal.parameters):
+        if session.portals.get(portal.name) is not portal:
+            # A simple query: nobody was told of its columns.
+            source.plan = source.columns = None
+        plan = preparing.plan(session, source)
+    context = await admission.new_context(session, portal.parameters, plan)
+    suited = preparing.suited_plan(session, plan, context)
+    if session.settings.explain_min_duration_ms >= 0:
+        text = source.text if source.from_sql else session.query_text
+        is_cursor, types = portal.pace is not None, source.parameter_types
+        opened = plan_log.note_opened(session, suited, context, text, types, is_cursor=is_cursor)
+        if is_cursor:
+            portal.opened_plan = opened
+        elif opened is not None:
+            session.opened_plans.append(opened)
+    if explained is not None:
+        count_rows(context)
+        explained.opened = suited, context
+    portal.execution = suited.open(context, portal.pace)
+    portal.snapshot, portal.opened_at = context.store.timestamp, session.work_start
+    return context
+
+
+async def evaluate(session: SessionContext, bound: BoundExpr) -> Datum:
+    """Evaluate an expression without columns."""
+    function = value_function((bound,), None, single=True)
+    context = await admission.new_context(session, (), None)
+    value = function.call(context)
+    return await value if function.is_async else value

@@ -1,0 +1,356 @@
+"""The hot path: one row by its whole clustering key, read or written, without operators.
+
+The planner compiled the key, the condition and the new row into plain functions (``PointPlan``). A
+read outside any transaction needs none: it sees the newest applied state in one turn of the loop,
+which is a snapshot (PROTOCOL rules 6, 11). A row whose group another process leads is read by one
+request, and changed by one that also locks it.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from typing import TYPE_CHECKING, Any
+
+from nodedb.kv import request as r
+from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_NO_KEY_UPDATE, ROW_UPDATE
+from nodedb.runtime.waiter import Waiter
+from nodedb.session.context.api import Result
+from nodedb.session.execution import admission
+from nodedb.txn.counts import FOUND_KEYS, SCANS
+from nodedb.txn.local_groups import NotAtHand
+from nodedb.txn.table_codec import TableCodec, codec_of
+from sql.errors import SqlError
+from sql.executor.scan_counts import by_index
+from sql.functions.long_calls import TakesLong, gives_up
+
+if TYPE_CHECKING:
+    from nodedb.session.context.context import SessionContext as Session
+    from nodedb.session.plans.plan_cache import PreparedPlan
+    from nodedb.txn.rows.store import StatementStore
+    from nodedb.txn.transaction import Transaction
+    from sql.planner.physical import PointPlan
+    from sql.types.base import Datum, Row
+
+
+async def run(session: Session, plan: PreparedPlan, parameters: tuple[Datum, ...]) -> Result | None:
+    """Run a point plan; None when it has to be planned again or to take the general path."""
+    point = plan.plan.point or _point_of_partition(session, plan, parameters)
+    if point is None:
+        return None
+    if not session.block.is_placed and not session.leadership.may_serve:
+        await admission.wait_until_served(session)
+        # Definitions may have changed, and who changed them waits for no newcomer.
+        _note_unrun(session, point, parameters)
+        return None
+    session.block.has_snapshot = True
+    if session.block.read_timestamp:
+        admission.check_definitions(session, plan)
+    if not plan.checked_privileges:
+        plan.check_privileges(session.catalog())
+    if plan.plan.route is not None and not _lock_named_table(session, plan):
+        return None
+    if point.kind == "get":
+        return await _get(session, plan, point, parameters)
+    if point.needs_foreign_keys or point.make_row_async is not None:
+        _note_unrun(session, point, parameters)
+        return None
+    if session.settings.is_read_only and not point.table.temporary_session:
+        session.check_writable(point.kind.upper())
+    return await _write(session, plan, point, parameters)
+
+
+def _point_of_partition(
+    session: Session, plan: PreparedPlan, parameters: tuple[Datum, ...]
+) -> PointPlan | None:
+    route = plan.plan.route
+    assert route is not None
+    try:
+        return route.plan_of(route.find(parameters), session.catalog())
+    except SqlError:
+        return None  # It is for operators to fail, if it comes to that.
+
+
+def _lock_named_table(session: Session, plan: PreparedPlan) -> bool:
+    """Lock the partitioned table above a point plan's; False if that has to be waited for."""
+    assert plan.plan.route is not None
+    transaction = session.block.ensure_transaction(session.query_start)
+    table_id, mode = plan.plan.route.table_id, admission.table_mode(plan)
+    return session.node.transactions.locks.try_acquire(transaction, table_id, mode)
+
+
+def _context(session: Session, parameters: tuple[Datum, ...], store: Any) -> Any:
+    """Return the session's reusable context: point functions keep nothing of it."""
+    context = session.point_context
+    if context is None or context.format is not session.settings.format:
+        context = session.point_context = session.make_context(parameters, store)
+        context.may_wait = False
+        return context
+    context.parameters = parameters
+    context.store = store
+    context.statement_timestamp = session.query_start
+    context.transaction_timestamp = session.block.started_at or session.query_start
+    return context
+
+
+def _store(session: Session) -> StatementStore | None:
+    """Return the rows as the statement sees them, in a transaction of its own if there is none.
+
+    None: that takes a timestamp which is not at hand.
+    """
+    transaction = session.block.ensure_transaction(session.query_start)
+    try:
+        store = session.node.transactions.point_store(transaction)
+    except NotAtHand:
+        return None
+    if session.trace is not None:
+        session.trace_transaction()
+    return store
+
+
+async def _fresh_store(session: Session) -> StatementStore:
+    """Return the same as of a timestamp, which is fetched unless the transaction has its one."""
+    manager = session.node.transactions
+    transaction = session.block.ensure_transaction(session.query_start)
+    if not session.block.is_placed:
+        await manager.catch_up(session.interrupts)
+    store = manager.statement_store(transaction)
+    if session.trace is not None:
+        session.trace_transaction()
+    return store
+
+
+async def _fetch(session: Session, codec: TableCodec, key: Row) -> Row | None:
+    """Read a row that is not at hand, of a table that is locked."""
+    manager, transaction = session.node.transactions, session.block.transaction
+    assert manager.router is not None
+    assert transaction is not None
+    if manager.has_lives and not transaction.is_snapshot and session.trace is None:
+        routing, encoded = manager.router.routing, codec.rows.key(key)
+        version, vshard = routing.version, codec.vshard(encoded, key)
+        asked: Waiter[r.Answer | None] = Waiter()
+        send = manager.router.coordinator.send
+        send(routing.group_at(vshard), r.Get(encoded, vshard), asked.set_result)
+        answer = await session.interrupts.wait(asked)
+        is_sure = version == routing.version and session.leadership.may_serve
+        if isinstance(answer, r.Payloads) and is_sure:
+            (payload,) = answer.payloads
+            return None if payload is None else codec.decode(payload)
+    store = _store(session) if transaction.is_snapshot else None
+    return await (store or await _fresh_store(session)).get(codec.table, key)
+
+
+@gives_up()
+async def _get(
+    session: Session, plan: PreparedPlan, point: Any, parameters: tuple[Datum, ...]
+) -> Result | None:
+    manager = session.node.transactions
+    transaction = session.block.transaction
+    locks, table_id = manager.locks, point.table.id
+    if transaction is None and (
+        session.block.is_placed or not locks.is_free(table_id, ACCESS_SHARE)
+    ):
+        transaction = session.block.ensure_transaction(session.query_start)
+    if transaction is not None and not locks.try_acquire(transaction, table_id, ACCESS_SHARE):
+        await manager.wait_for_lock(transaction, table_id, ACCESS_SHARE)
+        return None
+    store = None
+    if transaction is not None and transaction.is_snapshot:
+        store = _store(session) or await _fresh_store(session)
+    context = _context(session, parameters, store)
+    result = Result("SELECT 0", session.result_columns(plan))
+    key, row = point.make_key(context), None
+    if key is not None:
+        codec = codec_of(point.table)
+        encoded = codec.rows.key(key)
+        session.point_vshard = codec.vshard(encoded, key)
+        try:
+            payload = manager.read_row(transaction, codec, encoded, key)
+            row = None if payload is None else codec.decode(payload)
+        except NotAtHand:
+            transaction = session.block.ensure_transaction(session.query_start)
+            if not locks.try_acquire(transaction, table_id, ACCESS_SHARE):
+                return None
+            row = await _fetch(session, codec, key)
+    counted = by_index(point.table)[0], SCANS if row is None else FOUND_KEYS, 0
+    if session.block.transaction is None:
+        session.block.statistics.commits += 1
+        session.block.statistics.tally(counted).count += 1
+    else:
+        session.block.transaction.count(counted, 1)
+    if row is None:
+        return result
+    condition = point.condition
+    if condition is None or condition(row, context):
+        result.rows = (point.project(row, context),)
+        result.tag = "SELECT 1"
+    return result
+
+
+@gives_up()
+async def _write(
+    session: Session, plan: PreparedPlan, point: Any, parameters: tuple[Datum, ...]
+) -> Result | None:
+    manager = session.node.transactions
+    if point.kind != "delete":
+        session.node.ensure_room()
+    transaction = session.block.ensure_transaction(session.query_start)
+    locks = manager.locks
+    if not locks.try_acquire(transaction, point.table.id, ROW_EXCLUSIVE):
+        await manager.wait_for_lock(transaction, point.table.id, ROW_EXCLUSIVE)
+        return None
+    store = _store(session) or await _fresh_store(session)
+    context = _context(session, parameters, store)
+    kind: str = point.kind
+    undo = len(transaction.undo)
+    result = Result("INSERT 0 1", session.result_columns(plan))
+    if kind == "insert":
+        row = point.make_row(None, context)
+        await store.insert(point.access, (row,))
+        if codec_of(point.table).rowid_position < 0:
+            _note_vshard(session, point, codec_of(point.table).clustering_of(row))
+    else:
+        result.tag = f"{kind.upper()} 1"
+        key = point.make_key(context)
+        _note_vshard(session, point, key)
+        try:
+            row = None if key is None else await _change(store, point, key, context)
+        except NotAtHand:
+            return None
+        if row is None:
+            result.tag = f"{kind.upper()} 0"
+            return result
+    if point.project is not None and plan.bound.has_returning:
+        try:
+            result.rows = (point.project(row, context),)
+        except TakesLong:
+            transaction.undo_to(transaction.mark()._replace(undo=undo))  # It is written again.
+            raise
+    manager.end_statement(transaction)
+    return result
+
+
+@gives_up()
+async def write_row(store: StatementStore, point: Any, context: Any) -> Row | None:
+    """Write the row of a statement that is admitted already; see ``_change``."""
+    if point.kind == "insert":
+        row: Row = point.make_row(None, context)
+        await store.insert(point.access, (row,))
+        return row
+    key = point.make_key(context)
+    return None if key is None else await _change(store, point, key, context)
+
+
+def _note_vshard(session: Session, point: Any, key: tuple[Datum, ...] | None) -> None:
+    """Note where the one row of the statement is, for the counts by vshard."""
+    if key is not None:
+        codec = codec_of(point.table)
+        session.point_vshard = codec.vshard(codec.rows.key(key), key)
+
+
+@gives_up()
+def _note_unrun(session: Session, point: Any, parameters: tuple[Datum, ...]) -> None:
+    """Note where the row of a statement is that takes the general path; see ``note_inserted``."""
+    if point.kind != "insert":
+        with contextlib.suppress(SqlError):  # Its own to raise.
+            _note_vshard(session, point, point.make_key(_context(session, parameters, None)))
+
+
+def note_inserted(session: Session, transaction: Transaction) -> None:
+    """Note where the one row is that the statement has just inserted by the general path.
+
+    Its own key is the first that the statement has written; entries of indexes follow.
+    """
+    for key in reversed(transaction.undo):
+        command, _, vshard, _ = transaction.writes[key]
+        if command != transaction.command:
+            break
+        session.point_vshard = vshard
+
+
+@gives_up()
+def lock_mode(point: Any, row: Row, context: Any) -> int:
+    """Return how an UPDATE or DELETE has to lock a row, which depends on whether its keys change.
+
+    PostgreSQL docs, "Row-Level Locks". ROW_UPDATE is above ROW_NO_KEY_UPDATE.
+    """
+    if point.kind == "delete":
+        return ROW_UPDATE
+    if not point.key_columns:
+        return ROW_NO_KEY_UPDATE
+    if point.make_keys is None:
+        return ROW_UPDATE
+    old = tuple([row[position] for position in point.key_columns])
+    return ROW_NO_KEY_UPDATE if point.make_keys(row, context) == old else ROW_UPDATE
+
+
+def purpose_of(point: Any) -> str:
+    """Return what is done to the row, as errors call it."""
+    return "deleting" if point.kind == "delete" else "updating"
+
+
+@gives_up()
+def lock_row(
+    store: StatementStore, point: Any, codec: TableCodec, encoded: bytes, key: Row, context: Any
+) -> Row | None:
+    """Find and lock the row of an UPDATE or DELETE; () if there is none to change.
+
+    None: ``store.contended`` has to be waited for. After that it is asked again, for the newest
+    version counts, which may need a stronger lock. Raises NotAtHand, SerializationFailure (40001).
+    """
+    try:
+        payload = store.read_now(codec, encoded, key)
+    except NotAtHand:
+        mode = blind_mode(point)
+        if mode and store.is_being_committed(encoded) and not store.try_lock(encoded, mode):
+            return None
+        raise
+    if payload is None:
+        return ()
+    old = codec.decode(payload)
+    if point.condition is not None and not point.condition(old, context):
+        return ()
+    if not store.try_lock(encoded, lock_mode(point, old, context)):
+        return None
+    store.check_serializable(encoded)
+    return old
+
+
+def blind_mode(point: Any) -> int:
+    """Return how a row is locked whatever it holds; 0: it has to be looked at first."""
+    if point.condition is not None or point.key_columns:
+        return 0
+    return ROW_UPDATE if point.kind == "delete" else ROW_NO_KEY_UPDATE
+
+
+@gives_up()
+async def _change(store: StatementStore, point: Any, key: Row, context: Any) -> Row | None:
+    """Update or delete one row; returns the new (deleted: the old) one, None if there was none.
+
+    Raises NotAtHand where operators have to do it: nothing but locks has been taken then.
+    """
+    codec, purpose = codec_of(point.table), purpose_of(point)
+    encoded = codec.rows.key(key)
+    old = None
+    while old is None:
+        try:
+            old = lock_row(store, point, codec, encoded, key, context)
+        except NotAtHand:
+            mode = blind_mode(point)
+            if not mode or not await store.fetch_locked(codec, key, mode):
+                raise
+            continue
+        if old is None:
+            await store.acquire(*store.contended, purpose)
+            if not store.checks.looks_again and (seen := await store.get(point.table, key)):
+                old = seen
+            if store.has_left(encoded, purpose):
+                return None
+    store.count_scan(by_index(point.table), 1, bool(old))
+    if not old:
+        return None
+    if point.kind == "delete":
+        await store.delete(point.access, (old,))
+        return old
+    new: Row = point.make_row(old, context)
+    await store.update(point.access, (old,), (new,))
+    return new

@@ -1,0 +1,248 @@
+"""Preparing statements: finding them by name, and planning them, or finding their plans still good.
+
+A plan is good for as long as the key stays that ``plan_key`` gives: catalog, role, search path and
+whatever else changes what a text means.
+
+Others run while a long statement is planned (``nodedb.runtime.preemption``), and no lock keeps them
+from changing its tables. So those are looked at again afterwards: a plan is returned in a turn in
+which it fits them, and can be locked.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from nodedb.derived.columns.pool import SessionEngine
+from nodedb.derived.index_build import index_visibility
+from nodedb.session.context.api import ResultColumn
+from nodedb.session.context.prepared import PlannedCall, Portal, PreparedStatement
+from nodedb.session.context.statement_tracking import note_planning
+from nodedb.session.execution.result_shape import changed_result_type, has_same_shape
+from nodedb.session.plans.plan_cache import TEXT_BYTES_MAX, PlanKey, PreparedPlan, as_dml, is_dml
+from sql.ast import utility as u
+from sql.ast.ddl import CreateTableAs
+from sql.binder.procedure import bind_call
+from sql.errors import InvalidSqlStatementName
+from sql.executor.columnar import ENGINE
+from sql.planner import plan_statement
+from sql.types.catalog import VOID
+
+if TYPE_CHECKING:
+    from nodedb.session.context.context import SessionContext
+    from sql.access.session_catalog import SessionCatalog
+    from sql.catalog.snapshot import CatalogSnapshot
+    from sql.functions.context import ExecutionContext
+    from sql.planner import PhysicalPlan
+    from sql.types.base import SqlType
+
+PARAMETRIZED: Final = (u.CallProcedure, u.DeclareCursor, u.Explain)
+"""Utility statements whose query may have parameters."""
+PAUSED_ATTEMPTS_MAX: Final = 3
+"""After its tables were changed so often under it, a statement is planned while others wait."""
+
+
+def plan_key(session: SessionContext) -> tuple[object, ...] | None:
+    """Return what a plan depends on beside its text, the catalog's version first.
+
+    None while uncommitted DDL makes caching unsafe.
+    """
+    overlay = session.block.overlay
+    if overlay is not None and overlay.is_changed:
+        return None
+    catalog = session.catalog()
+    if _readable_catalog(session) is not catalog:
+        return None
+    settings = session.settings
+    return (
+        catalog.snapshot.schema_version,
+        session.database_id,
+        session.user_id,
+        settings.search_path_version if catalog.temp_schema_id else 0,
+        settings.meaning,
+        session.process_id if catalog.temp_schema_id else 0,
+    )
+
+
+def defining_query(session: SessionContext, query: u.Statement) -> Portal:
+    """Plan the query of CREATE TABLE AS or a materialized view; a program's sees its variables."""
+    portal = Portal("", PreparedStatement("", "", query, ()), (), ())
+    outer = None if session.nested is None else session.nested.portal
+    is_carried = outer is not None and getattr(outer.prepared.statement, "query", None) is query
+    if session.explained is not None and session.explained.query is query:
+        outer, is_carried = session.explained.portal, True
+    if outer is not None and is_carried:
+        portal = Portal("", outer.prepared.carrying(query), outer.parameters, ())
+    plan(session, portal.prepared)
+    return portal
+
+
+def _readable_catalog(session: SessionContext) -> SessionCatalog:
+    """Return the catalog to plan with: for an old snapshot, without indexes it cannot read."""
+    catalog, transaction = session.catalog(), session.block.transaction
+    if transaction is None or not transaction.is_snapshot or not transaction.snapshot:
+        return catalog
+    readable = index_visibility.readable_catalog(catalog.all_databases, session.block.first_catalog)
+    return catalog if readable is catalog.all_databases else catalog.over(readable)
+
+
+def plan(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan:
+    """Plan a statement, or find its plan still good."""
+    settings = session.settings
+    key = plan_key(session)
+    known = prepared.plan
+    if known is not None and key is not None and key == prepared.plan_key:
+        prepared.plan_epoch = settings.search_path_version
+        return known
+    made, key, snapshot = _plan_anew(session, prepared, key)
+    columns = session.result_columns(made)
+    if prepared.columns is not None and columns is not None and known is not None:
+        if not has_same_shape(prepared.columns, columns):
+            raise changed_result_type()
+    else:
+        prepared.columns = columns
+    if known is None or made.bound.parameters != prepared.parameter_types:
+        prepared.parameter_types = made.bound.parameters
+    prepared.plan = made
+    prepared.plan_key = key
+    prepared.plan_snapshot = None if key is None else snapshot
+    prepared.plan_epoch = settings.search_path_version
+    return made
+
+
+def plan_sent(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan:
+    """Plan a text that the client has just sent; pg_stat_statements may count that."""
+    if not session.settings.tracks_planning:
+        return plan(session, prepared)
+    started = session.node.clock.monotonic()
+    made = plan(session, prepared)
+    note_planning(session, prepared.text, started)
+    return made
+
+
+def _plan_anew(
+    session: SessionContext, prepared: PreparedStatement, key: PlanKey | None
+) -> tuple[PreparedPlan, PlanKey | None, CatalogSnapshot]:
+    """Return a plan that fits its tables as they are, and the key and catalog it was made for."""
+    assert prepared.statement is not None
+    attempts_left = 0 if prepared.is_shared else PAUSED_ATTEMPTS_MAX
+    while True:
+        snapshot = session.catalog().all_databases
+        made = session.node.plans.plan(
+            as_dml(prepared.statement),
+            prepared.text,
+            prepared.declared_types,
+            _readable_catalog(session),
+            plan_key=key,
+            fixed_parameters=prepared.fixed_parameters,
+            rules=session.settings.rules,
+            avoided=session.settings.avoided_methods,
+            names=prepared.names,
+            may_pause=attempts_left > 0,
+        )
+        if not attempts_left or made.is_good_in(session.catalog().all_databases, snapshot):
+            return made, key, snapshot
+        attempts_left -= 1
+        key = plan_key(session)
+
+
+def suited_plan(
+    session: SessionContext, prepared: PreparedPlan, context: ExecutionContext
+) -> PhysicalPlan:
+    """Return the plan that suits an execution's values, and the place where it runs."""
+    suited = prepared.plan
+    if suited.guesses:
+        mode = session.settings.get("plan_cache_mode")
+        suited = prepared.suited(context, _readable_catalog(session), mode)
+    workers = session.node.column_workers
+    if suited.columnar is None or workers is None or session.reads_newest:
+        return suited
+    # Leaders of an earlier cluster version have no change logs, and stale reads need no leader.
+    if context.store.is_routed and (
+        session.is_stale_read or not session.node.transactions.has_lives
+    ):
+        return suited
+    context.cache[ENGINE] = SessionEngine(workers, session.interrupts)
+    return suited.columnar
+
+
+def find(session: SessionContext, name: str) -> PreparedStatement:
+    """Find a prepared statement. Raises InvalidSqlStatementName (26000)."""
+    found = session.prepared.get(name)
+    if found is None:
+        if not name:
+            raise InvalidSqlStatementName("unnamed prepared statement does not exist")
+        error = InvalidSqlStatementName(f'prepared statement "{name}" does not exist')
+        error.routine = "FetchPreparedStatement"  # postgres.js prepares again by that.
+        raise error
+    if found.is_unplanned:
+        plan_restored(session, found)
+    return found
+
+
+def plan_restored(session: SessionContext, prepared: PreparedStatement) -> None:
+    """Plan a statement that came from another node; raises what planning it raises."""
+    statement = prepared.statement
+    if isinstance(statement, PARAMETRIZED):
+        prepared.parameter_types = plan_carried(session, prepared)
+    else:
+        plan_by_itself(session, prepared)
+    prepared.is_unplanned = False
+
+
+def plan_by_itself(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan:
+    """Plan a statement that PREPARE may have made.
+
+    The text of a PREPARE is not that of the statement, so nothing is cached for it.
+    """
+    text, prepared.text = prepared.text, "" if prepared.from_sql else prepared.text
+    try:
+        return plan(session, prepared)
+    finally:
+        prepared.text = text
+
+
+def plan_carried(session: SessionContext, prepared: PreparedStatement) -> tuple[SqlType, ...]:
+    """Plan the query that a statement may carry; returns the types of its parameters."""
+    query = prepared.statement
+    if isinstance(query, u.CallProcedure):
+        return plan_call(session, prepared).arguments.bound.parameters
+    if isinstance(query, u.Explain):
+        query = query.statement
+    if isinstance(query, (u.DeclareCursor, CreateTableAs)):
+        query = query.query
+    if query is None or not is_dml(query):
+        return ()
+    carried = prepared.carrying(query)
+    carried.declared_types = prepared.declared_types
+    plan(session, carried)
+    return carried.parameter_types
+
+
+def plan_call(session: SessionContext, prepared: PreparedStatement) -> PlannedCall:
+    """Plan CALL, or find its plan still good."""
+    shared_key = plan_key(session)
+    key = shared_key or session.catalog()
+    if prepared.call is not None and prepared.call.key == key:
+        return prepared.call
+    types = prepared.parameter_types or prepared.declared_types
+    # JDBC declares what it passes for output parameters as void.
+    types = tuple(None if each is VOID else each for each in types)
+    is_shared = shared_key and prepared.names is None and 0 < len(prepared.text) <= TEXT_BYTES_MAX
+    cached_as = prepared.text, types, key, prepared.fixed_parameters
+    prepared.call = session.node.plans.calls.find(cached_as) if is_shared else None
+    if prepared.call is None:
+        assert isinstance(prepared.statement, u.CallProcedure)
+        catalog = session.catalog()
+        bound = bind_call(
+            prepared.statement.call,
+            catalog,
+            types,
+            variables=None if prepared.names is None else prepared.names.variables,
+            fixed_parameters=prepared.fixed_parameters,
+        )
+        arguments = PreparedPlan(bound.arguments, plan_statement(bound.arguments, catalog), catalog)
+        columns = tuple(ResultColumn(*field) for field in bound.call.result_fields)
+        prepared.call = PlannedCall(key, bound, arguments, columns or None)
+        if is_shared:
+            session.node.plans.calls.store(cached_as, prepared.call)
+    return prepared.call

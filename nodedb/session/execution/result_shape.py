@@ -1,0 +1,37 @@
+"""Holding a statement to the columns that its client was told of."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from sql.errors import FeatureNotSupported
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from nodedb.session.context.api import Result, ResultColumn
+    from nodedb.session.context.prepared import Portal
+
+
+def check_columns(portal: Portal, result: Result) -> None:
+    """Hold a utility statement to the columns that Bind knew of; without any it gives no rows.
+
+    FETCH and EXECUTE may find another cursor or statement than was there then (0A000).
+    """
+    columns = portal.prepared.columns
+    if columns is None:
+        result.columns, result.rows, result.more = None, (), None
+    elif columns is not result.columns and not has_same_shape(columns, result.columns or ()):
+        raise changed_result_type()
+
+
+def has_same_shape(old: Sequence[ResultColumn], new: Sequence[ResultColumn]) -> bool:
+    """Tell whether a client that was told of the old columns can read rows of the new ones."""
+    return [(c.name, c.type) for c in old] == [(c.name, c.type) for c in new]
+
+
+def changed_result_type() -> FeatureNotSupported:
+    """Return the error of a statement that no longer has the columns it was prepared with."""
+    error = FeatureNotSupported("cached plan must not change result type")
+    error.routine = "RevalidateCachedQuery"  # By which drivers know to prepare again.
+    return error

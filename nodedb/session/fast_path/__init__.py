@@ -1,0 +1,1 @@
+"""The fast path: prepared statements on one row that run without a portal."""

@@ -1,0 +1,297 @@
+"""What all statements of the fast path share; and BEGIN, COMMIT and ROLLBACK."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+from nodedb.runtime.clock import POSTGRES_EPOCH_US
+from nodedb.session.context.statement_tracking import counts_for
+from nodedb.session.fast_path.specializing import OwnMethods
+from nodedb.session.statements.transaction_control import transactions
+from sql.ast.utility import Begin, TransactionModes
+from sql.errors import SerializationFailure, SqlError
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from nodedb.session.context.api import FastPathOutcome, ResultColumn
+    from nodedb.session.context.context import SessionContext as Session
+    from nodedb.session.context.prepared import PreparedStatement
+    from nodedb.session.plans.plan_cache import PreparedPlan
+    from sql.types.base import Datum, Row
+
+_PLAIN_MODES: Final = TransactionModes()
+_BLOCK_STATES: Final = ("open", "failed")
+_RECENT_MAX: Final = 64
+NO_ROWS: Final[tuple[Row, ...]] = ()
+
+
+class FastStatement(OwnMethods):
+    """One prepared statement of one session. Implements ``nodedb.session.context.api.FastPath``.
+
+    ``rows`` and ``tag`` hold the answer of the last ``run``, complete after ``finish`` where that
+    gave a waiter.
+    """
+
+    __slots__ = (
+        "_decode",
+        "_entry",
+        "_epoch",
+        "_format",
+        "_formats",
+        "_has_lives",
+        "_key",
+        "_latency",
+        "_leadership",
+        "_load",
+        "_monotonic",
+        "_node",
+        "_plan",
+        "_prepared",
+        "_row_count",
+        "_session",
+        "_snapshot",
+        "_started",
+        "_times",
+        "_wall_us",
+        "columns",
+        "rows",
+        "tag",
+    )
+
+    def __init__(
+        self, session: Session, prepared: PreparedStatement, plan: PreparedPlan | None
+    ) -> None:
+        self._session = session
+        self._node = session.node
+        self._leadership = session.leadership
+        self._monotonic = session.node.clock.monotonic
+        self._wall_us = session.node.clock.wall_us
+        self._prepared = prepared
+        self._plan = plan
+        self._snapshot = session.node.metadata.catalog
+        self._epoch = session.settings.search_path_version
+        self._has_lives = session.node.transactions.has_lives
+        self._started = 0.0
+        self._times = session.block.times
+        self._row_count = 0
+        self._key: tuple[Datum, ...] | None = None
+        """The primary key that the last run was about."""
+        self._decode: Callable[..., tuple[Datum, ...]] = tuple
+        self._formats: Sequence[int] | None = None
+        self._format = session.settings.format
+        """How the parameters of the last run were read: in these formats, by these settings."""
+        self._latency = session.node.latency
+        self._load = session.node.load
+        self._entry = counts_for(session, prepared.text)
+        self.columns: tuple[ResultColumn, ...] | None = None
+        self.rows: Sequence[Row] = NO_ROWS
+        self.tag = ""
+
+    def run(self, values: Sequence[bytes | None], formats: Sequence[int]) -> FastPathOutcome:
+        """Execute with parameters as they came; see ``run_with``."""
+        session, prepared = self._session, self._prepared
+        if session.prepared.get(prepared.name) is not prepared:
+            return None
+        try:
+            if formats is not self._formats or session.settings.format is not self._format:
+                self._decode = prepared.decoder(len(values), formats, session.settings.format)
+                self._formats, self._format = formats, session.settings.format
+            elif len(values) != len(prepared.parameter_types):
+                return None
+            decode = self._decode
+            parameters = decode(values) if values else ()
+        except SqlError:
+            return None
+        return self.run_with(parameters)
+
+    def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
+        """Execute; True when it is done, a waiter while it commits, None when it declines."""
+        raise NotImplementedError
+
+    def finish(self, failure: BaseException | None = None) -> FastPathOutcome:
+        """Complete a commit whose waiter is done. Raises what it failed with."""
+        session = self._session
+        session.is_running = False
+        session.block.finish_commit(failure)
+        self._note(self._row_count)
+        return True
+
+    def is_outdated(self) -> bool:
+        """Tell whether it goes on declining what one that is made anew would run."""
+        return self._plan is not None and not (
+            self._snapshot is self._node.metadata.catalog
+            and self._epoch == self._session.settings.search_path_version
+            and self._prepared.plan is self._plan
+            and self._has_lives == self._node.transactions.has_lives
+        )
+
+    def _stands(self) -> bool:
+        """Tell whether this is still what its statement means, and nothing has to be timed."""
+        session = self._session
+        settings = session.settings
+        return (
+            self._snapshot is self._node.metadata.catalog
+            and self._epoch == settings.search_path_version
+            and self._prepared.plan is self._plan
+            and not settings.is_watched
+            and session.interrupts.pending is None
+        )
+
+    def _begin(self) -> int:
+        """Start the clock; returns the statement's time."""
+        session = self._session
+        monotonic, wall_us = self._monotonic, self._wall_us  # Not looked up as methods.
+        self._started = monotonic()
+        session.query_text = self._prepared.text
+        # ``session.now()``, without the frames around it.
+        now = session.query_start = session.state_change = wall_us() - POSTGRES_EPOCH_US
+        return now
+
+    def _context(self, parameters: tuple[Datum, ...], now: int, began: int) -> Any:
+        """Return the session's reusable context: point functions keep nothing of it."""
+        session = self._session
+        context = session.point_context
+        if (
+            context is None
+            or context.format is not session.settings.format
+            or context.catalog.all_databases is not self._snapshot
+        ):
+            context = session.point_context = session.make_context(parameters, None)
+            context.may_wait = False
+            return context
+        context.parameters = parameters
+        context.store = None
+        context.statement_timestamp = now
+        context.transaction_timestamp = began
+        return context
+
+    def _note(self, row_count: int) -> None:
+        """Count what has just been executed: its time, its rows, now and then its vshard."""
+        latency, entry, monotonic = self._latency, self._entry, self._monotonic
+        seconds = monotonic() - self._started
+        self._times.active_seconds += seconds
+        if entry.is_dropped:
+            entry = self._entry = counts_for(self._session, self._prepared.text)
+        if latency.count + 1 < self._load.next_count:
+            latency.count += 1
+            latency.recent.append(seconds)
+            entry.rows += row_count
+            entry.recent.append(seconds)
+            return
+        bucket = latency.record(seconds)
+        entry.note_time(bucket, self._load.add(self._vshard(), bucket))
+        entry.add(seconds * 1000, row_count)
+        if len(entry.recent) > _RECENT_MAX:
+            entry.fold()
+        if len(latency.recent) > 8 * _RECENT_MAX:
+            latency.fold()
+
+    def _vshard(self) -> int:
+        """Return the vshard that the last run was about, -1 for none."""
+        return -1
+
+    def _commit(self) -> FastPathOutcome:
+        """Commit the running transaction, which ``is_plain``."""
+        session = self._session
+        if session.block.completes is not None:
+            self._note(self._row_count)
+            return True  # It is committed with its answer, by who sends that.
+        waiter = session.block.commit_rows()
+        if waiter is None:
+            self._note(self._row_count)
+            return True
+        session.is_running = True
+        return waiter
+
+
+class _FastControl(FastStatement):
+    """BEGIN, COMMIT or ROLLBACK."""
+
+    __slots__ = ()
+
+    def __init__(self, session: Session, prepared: PreparedStatement, tag: str) -> None:
+        super().__init__(session, prepared, None)
+        self.tag = tag
+
+    def _is_free(self, parameters: tuple[Datum, ...]) -> bool:
+        """Tell whether nothing has to be timed, reported or refused."""
+        session = self._session
+        if self._epoch != session.settings.search_path_version:  # Another role, or other tracking.
+            self._epoch = session.settings.search_path_version
+            self._entry = counts_for(session, self._prepared.text)
+        return (
+            not parameters
+            and not session.settings.is_watched
+            and session.interrupts.pending is None
+        )
+
+
+class FastBegin(_FastControl):
+    """BEGIN outside a block."""
+
+    __slots__ = ("_is_plain", "_statement")
+
+    def __init__(self, session: Session, prepared: PreparedStatement, statement: Begin) -> None:
+        super().__init__(session, prepared, "START TRANSACTION" if statement.start else "BEGIN")
+        self._statement = statement
+        self._is_plain = statement.modes == _PLAIN_MODES
+
+    def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
+        """Open the block."""
+        session = self._session
+        block = session.block
+        if block.state != "idle" or not self._is_free(parameters):
+            return None
+        now = self._begin()
+        if self._is_plain:
+            block.begin(now)
+        else:
+            transactions.begin(session, self._statement)
+        self._note(0)
+        return True
+
+
+class FastRollback(_FastControl):
+    """ROLLBACK of a block, failed or not."""
+
+    __slots__ = ()
+
+    def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
+        """End the block."""
+        session = self._session
+        if session.block.state not in _BLOCK_STATES or not self._is_free(parameters):
+            return None
+        if (part := session.block.part) is not None and part.life and part.lock_leases:
+            return None  # It waits for the rows' leaders.
+        self._times.end_block(self._begin() - session.block.started_at)
+        session.rollback()
+        self._note(0)
+        return True
+
+
+class FastCommit(_FastControl):
+    """COMMIT of a block that has only written rows, or nothing."""
+
+    __slots__ = ()
+
+    def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
+        """Begin the commit."""
+        session = self._session
+        block = session.block
+        if (
+            block.state != "open"
+            or not self._is_free(parameters)
+            or session.portals
+            or session.has_on_commit_tables
+            or not block.is_plain()
+        ):
+            return None
+        if session.settings.is_serializable:
+            try:
+                block.validate()
+            except SerializationFailure:
+                session.rollback()
+                raise
+        self._times.end_block(self._begin() - block.started_at)
+        return self._commit()

@@ -1,0 +1,79 @@
+"""The fast path: prepared statements that run between two turns of the loop, without a coroutine.
+
+A client in a steady state sends the same few prepared statements over and over: a row read or
+written by its key, BEGIN, COMMIT. Each has a ``FastStatement``, bound to its session, that does all
+of it in one plain call. Two things are to be waited for: a commit, whose entry must be durable, and
+a row that another transaction has locked or another process leads. ``run`` returns a waiter then,
+and ``finish`` goes on once that is complete.
+
+The fast path declines (``run`` returns None) whenever something is out of the ordinary: a table
+that is locked, a timeout that must be armed, a changed catalog, a lease that has run out
+(asked in the turn that reads them: PROTOCOL rule 37), and almost everything that would raise. Then
+nothing has happened that the ordinary path would not do as well, which runs the statement again
+from the start and words its errors: there is one place that does. The exception is 40001 in a
+block, which under contention is nothing out of the ordinary.
+
+Source: PostgreSQL docs, "Extended Query".
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from nodedb.session.execution import as_of
+from nodedb.session.fast_path.base import FastBegin, FastCommit, FastRollback, FastStatement
+from nodedb.session.fast_path.local import FastChange, FastInsert, FastPoint, FastRead
+from nodedb.session.fast_path.partition_reads import FastPartitionRead, RoutedPartitionRead
+from nodedb.session.fast_path.partition_writes import PartitionWrite
+from nodedb.session.fast_path.routed import RoutedChange, RoutedInsert, RoutedRead
+from sql.ast.utility import Begin, CommitStatement, Rollback
+
+if TYPE_CHECKING:
+    from nodedb.session.context.context import SessionContext as Session
+    from nodedb.session.context.prepared import PreparedStatement
+
+__all__ = ["FastStatement", "fast_path_of"]
+_POINT_CLASSES: Final[dict[str, tuple[type[FastPoint], type[FastPoint]]]] = {
+    "get": (FastRead, RoutedRead),
+    "insert": (FastInsert, RoutedInsert),
+    "update": (FastChange, RoutedChange),
+    "delete": (FastChange, RoutedChange),
+}
+
+
+def fast_path_of(session: Session, prepared: PreparedStatement) -> FastStatement | None:
+    """Return a statement's fast path, None when it is of a kind that has none.
+
+    Its plan has just been found to stand. It is good for as long as the catalog and the search path
+    stay what they are.
+    """
+    node = session.node
+    if session.settings.is_watched or node.tracer is not None:
+        return None
+    if as_of.text_of(session, prepared.statement):
+        return None
+    plan = prepared.plan
+    if plan is None:
+        statement = prepared.statement
+        if isinstance(statement, Begin):
+            return FastBegin(session, prepared, statement)
+        if isinstance(statement, CommitStatement) and not statement.chain:
+            return FastCommit(session, prepared, "COMMIT")
+        if isinstance(statement, Rollback) and not statement.chain:
+            return FastRollback(session, prepared, "ROLLBACK")
+        return None
+    point, route = plan.plan.point, plan.plan.route
+    if route is not None and plan.is_read_only and plan.checked_privileges:
+        read = RoutedPartitionRead if node.transactions.has_lives else FastPartitionRead
+        return read(session, prepared, plan, route.sample)
+    if route is not None and plan.checked_privileges:
+        kind = _POINT_CLASSES[route.sample.kind][node.transactions.has_lives]
+        return PartitionWrite(session, prepared, plan, kind)
+    if point is None or point.needs_foreign_keys or not plan.checked_privileges:
+        return None
+    if point.kind == "get" and not plan.is_point_read:
+        return None
+    if point.kind == "insert" and (point.make_row is None or point.make_row_async is not None):
+        return None
+    at_hand, routed = _POINT_CLASSES[point.kind]
+    return (routed if node.transactions.has_lives else at_hand)(session, prepared, plan, point)

@@ -1,0 +1,327 @@
+"""The fast path's statements on one row that is at hand in this process."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE
+from nodedb.session.execution.point import lock_row, purpose_of
+from nodedb.session.fast_path.base import NO_ROWS, FastStatement
+from nodedb.txn.counts import FOUND_KEYS, SCANS, WRITE_KINDS, write_key
+from nodedb.txn.local_groups import NotAtHand
+from nodedb.txn.table_codec import codec_of
+from nodedb.txn.transaction import COMMAND_STEP
+from sql.errors import SerializationFailure, SqlError
+from sql.executor.scan_counts import by_index
+from sql.functions.long_calls import gives_up
+
+if TYPE_CHECKING:
+    from nodedb.runtime.waiter import Waiter
+    from nodedb.session.context.api import FastPathOutcome
+    from nodedb.session.context.context import SessionContext as Session
+    from nodedb.session.context.prepared import PreparedStatement
+    from nodedb.session.plans.plan_cache import PreparedPlan
+    from nodedb.txn.rows.store import StatementStore
+    from nodedb.txn.transaction import Transaction
+    from sql.planner.physical import PointPlan
+    from sql.types.base import Datum, Row
+
+
+class FastPoint(FastStatement):
+    """A statement on one row of a known key."""
+
+    __slots__ = ("_codec", "_encode_key", "_found", "_manager", "_missed", "_point", "_table_id")
+
+    def __init__(
+        self,
+        session: Session,
+        prepared: PreparedStatement,
+        plan: PreparedPlan,
+        point: PointPlan,
+    ) -> None:
+        super().__init__(session, prepared, plan)
+        self.columns = session.result_columns(plan)
+        self._point: Any = point
+        self._codec = codec_of(point.table)
+        self._encode_key = self._codec.rows.key
+        self._manager = session.node.transactions
+        self._table_id = point.table.id
+        key_id, _ = by_index(point.table)
+        self._found = session.block.statistics.tally((key_id, FOUND_KEYS, 0))
+        self._missed = session.block.statistics.tally((key_id, SCANS, 0))
+
+    def _vshard(self) -> int:
+        key = self._key
+        return -1 if key is None else self._codec.vshard(self._encode_key(key), key)
+
+    def _usable(self, block: Any) -> Transaction | None:
+        """Return an open block's transaction if statements may run in it without further ado."""
+        if block.state != "open":
+            return None
+        overlay = block.overlay
+        if overlay is not None and overlay.is_changed:
+            return None
+        transaction: Transaction = block.transaction
+        return transaction if transaction.life == self._manager.life else None
+
+
+class FastRead(FastPoint):
+    """SELECT of one row, in a block or outside."""
+
+    __slots__ = ()
+
+    def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
+        """Read the row."""
+        if not self._stands() or not self._leadership.may_serve:
+            return None
+        block = self._session.block
+        locks = self._manager.locks
+        transaction = None
+        if block.state == "idle":
+            if not locks.is_free(self._table_id, ACCESS_SHARE):
+                return None
+        else:
+            transaction = self._usable(block)
+            if transaction is None or not locks.try_acquire(
+                transaction, self._table_id, ACCESS_SHARE
+            ):
+                return None
+        now = self._begin()
+        context = self._context(parameters, now, now if transaction is None else block.started_at)
+        try:
+            row = self._read(context, transaction)
+        except SerializationFailure:
+            raise  # Only in a block, which has failed.
+        except (SqlError, NotAtHand):
+            return None
+        if transaction is not None:
+            block.has_snapshot = True
+        else:
+            block.statistics.commits += 1
+        if row is None:
+            self.rows, self.tag = NO_ROWS, "SELECT 0"
+            self._note(0)
+        else:
+            self.rows, self.tag = (row,), "SELECT 1"
+            self._note(1)
+        return True
+
+    @gives_up()
+    def _read(self, context: Any, transaction: Transaction | None) -> Row | None:
+        point = self._point
+        key = self._key = point.make_key(context)
+        if key is None:
+            return None
+        payload = self._manager.read_row(transaction, self._codec, self._encode_key(key), key)
+        tally = self._found if payload else self._missed
+        if transaction is None:
+            tally.count += 1
+        else:
+            transaction.count(tally.key, 1)
+        if not payload:
+            return None
+        row = self._codec.decode(payload)
+        condition = point.condition
+        if condition is not None and not condition(row, context):
+            return None
+        projected: Row = point.project(row, context)
+        return projected
+
+
+class FastWrite(FastPoint):
+    """INSERT, UPDATE or DELETE of one row, in a block or committing by itself."""
+
+    __slots__ = ("_is_temporary", "_makers", "_tags", "_taken", "_tallies", "_waiting", "_written")
+
+    def __init__(
+        self,
+        session: Session,
+        prepared: PreparedStatement,
+        plan: PreparedPlan,
+        point: PointPlan,
+    ) -> None:
+        super().__init__(session, prepared, plan, point)
+        verb = "INSERT 0" if point.kind == "insert" else point.kind.upper()
+        self._tags = f"{verb} 0", f"{verb} 1"
+        self._makers = dict(point.access.makers)
+        self._is_temporary = bool(point.table.temporary_session)
+        self._written = self._manager.written.of(point.table.id)
+        tally = session.block.statistics.tally(write_key(point.table, WRITE_KINDS[point.kind]))
+        self._tallies = (tally,) if point.kind == "insert" else (tally, self._found)
+        """What a row that it writes adds one to."""
+        self._taken: tuple[bytes, int] | None = None
+        """The row's key that the last run found locked, and how it has to lock that."""
+        self._waiting: tuple[Waiter[None], StatementStore, tuple[Datum, ...], bytes] | None = None
+        """For a row: until when, the rows as the statement sees them, its parameters, the key."""
+        if not plan.bound.has_returning:
+            self.columns = None
+
+    def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
+        """Write the row; outside a block, begin the commit."""
+        if not self._stands() or not self._leadership.may_serve:
+            return None
+        session = self._session
+        block, settings = session.block, session.settings
+        if settings.is_read_only and not self._is_temporary:
+            return None
+        is_alone = block.state == "idle"
+        if is_alone:
+            if session.portals or session.has_on_commit_tables:
+                return None
+            transaction = None
+        elif (transaction := self._usable(block)) is None:
+            return None
+        now = self._begin()
+        if transaction is None or transaction.bytes_max != settings.transaction_bytes_max:
+            transaction = block.ensure_transaction(now)
+        block.has_snapshot = True
+        count = self._write(transaction, parameters, now)
+        if count is None:
+            return self._queue(transaction, parameters)
+        transaction.command += COMMAND_STEP
+        self.tag = self._tags[count]
+        if is_alone:
+            self._row_count = count
+            return self._commit()
+        self._note(count)
+        return True
+
+    def _decline(self, transaction: Transaction) -> None:
+        """Leave no transaction of the statement's own behind."""
+        if self._session.block.state == "implicit":
+            transaction.is_active = False  # It is not counted: the statement runs again.
+            self._session.block.abandon()
+
+    def _queue(self, transaction: Transaction, parameters: tuple[Datum, ...]) -> FastPathOutcome:
+        """Wait for a row that another transaction has locked; ``finish`` goes on with it."""
+        taken, manager = self._taken, self._manager
+        if self._session.block.state == "implicit" or manager.has_lives:
+            self._decline(transaction)
+            return None
+        # Who sees an old snapshot mostly fails then, which the ordinary path words.
+        if taken is None or transaction.is_snapshot or not manager.checks.looks_again:
+            return None
+        key, mode = taken
+        if manager.locks.try_acquire(transaction, key, mode):
+            return None  # It is its leader that has to be asked.
+        self._session.block.ensure_transaction(self._session.query_start)  # Its time limits.
+        store = manager.statement_store(transaction)
+        waiter = manager.lock_waits.queue(transaction, key, mode, purpose_of(self._point))
+        if waiter is None:
+            return None
+        self._waiting = waiter, store, parameters, key
+        if waiter.done:
+            return self.finish()
+        self._session.is_running = True
+        return waiter
+
+    def finish(self, failure: BaseException | None = None) -> FastPathOutcome:
+        """Complete a commit, or write the row that was waited for."""
+        if self._waiting is None:
+            return super().finish(failure)
+        (waiter, store, parameters, key), self._waiting = self._waiting, None
+        session, manager = self._session, self._manager
+        session.is_running = False
+        transaction = session.block.transaction
+        assert transaction is not None
+        manager.lock_waits.leave(transaction, failure or waiter.error)
+        if not self._stands() or not self._leadership.may_serve or not self._usable(session.block):
+            return None
+        # Of a row whose key has changed the statement knows the old one: it is not there any more.
+        is_gone = bool(manager.moves) and store.where_now(key, purpose_of(self._point)) != key
+        count = 0 if is_gone else self._write(transaction, parameters, session.query_start)
+        if count is None:
+            return self._queue(transaction, parameters)
+        transaction.command += COMMAND_STEP
+        self.tag = self._tags[count]
+        self._note(count)
+        return True
+
+    def _write(
+        self, transaction: Transaction, parameters: tuple[Datum, ...], now: int
+    ) -> int | None:
+        """Return how many rows were written, None when nothing was and the fast path declines."""
+        self._taken = None
+        if not self._manager.locks.try_acquire(transaction, self._table_id, ROW_EXCLUSIVE):
+            return None
+        block = self._session.block
+        store = block.point_store
+        if store is None:
+            block.follow_isolation()
+            try:
+                store = block.point_store = self._manager.point_store(transaction)
+            except NotAtHand:
+                return None
+        context = self._context(parameters, now, block.started_at)
+        before = len(transaction.undo)
+        try:
+            row = self._write_row(store, context)
+            if transaction.reads is not None:
+                self._manager.validate(transaction)
+            if row and self.columns is not None:
+                self.rows = (self._point.project(row, context),)
+        except (SqlError, NotAtHand) as error:
+            if isinstance(error, SerializationFailure) and self._session.block.state == "open":
+                raise  # The block has failed; outside one the statement may be run again.
+            if len(transaction.undo) != before:
+                transaction.undo_to(transaction.mark()._replace(undo=before))
+            return None
+        if row:
+            self._written[self._point.kind] += 1
+            if block.state == "implicit":
+                for tally in self._tallies:
+                    tally.count += 1
+            else:
+                counts = transaction.counts
+                for tally in self._tallies:
+                    counts[tally.key] = counts.get(tally.key, 0) + 1
+            return 1
+        self.rows = NO_ROWS
+        if row is None:
+            return None
+        transaction.count(self._missed.key, 1)
+        return 0
+
+    def _write_row(self, store: StatementStore, context: Any) -> Row | None:
+        """Return the row written, () when there was none to write; None declines."""
+        raise NotImplementedError
+
+
+class FastInsert(FastWrite):
+    """INSERT."""
+
+    __slots__ = ()
+
+    @gives_up()
+    def _write_row(self, store: StatementStore, context: Any) -> Row | None:
+        self._node.ensure_room()
+        point = self._point
+        row: Row = point.make_row(None, context)
+        self._key = self._codec.clustering_of(row) if self._codec.rowid_position < 0 else None
+        return row if store.insert_row(self._codec, self._makers, row) else None
+
+
+class FastChange(FastWrite):
+    """UPDATE and DELETE."""
+
+    __slots__ = ()
+
+    @gives_up()
+    def _write_row(self, store: StatementStore, context: Any) -> Row | None:
+        point = self._point
+        is_delete = point.kind == "delete"
+        if not is_delete:
+            self._node.ensure_room()
+        key = self._key = point.make_key(context)
+        if key is None:
+            return ()
+        codec, encoded = self._codec, self._encode_key(key)
+        old = lock_row(store, point, codec, encoded, key, context)
+        if not old:
+            self._taken = store.contended if old is None else None
+            return old
+        if is_delete:
+            return old if store.delete_row(codec, self._makers, old) else None
+        new: Row = point.make_row(old, context)
+        kept_key = b"" if point.changes_key else encoded
+        return new if store.update_row(codec, self._makers, old, new, kept_key) else None

@@ -1,0 +1,77 @@
+"""The fast path's writes of a partitioned table: each run is that of the row's partition."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from nodedb.kv.locks.table import ROW_EXCLUSIVE
+from nodedb.session.fast_path.local import FastPoint
+from sql.errors import SqlError
+
+if TYPE_CHECKING:
+    from nodedb.session.context.api import FastPathOutcome
+    from nodedb.session.context.context import SessionContext as Session
+    from nodedb.session.context.prepared import PreparedStatement
+    from nodedb.session.plans.plan_cache import PreparedPlan
+    from sql.types.base import Datum
+
+
+class PartitionWrite(FastPoint):
+    """Hands each run to a statement of the class ``kind`` that is made for one partition."""
+
+    __slots__ = ("_by_partition", "_kind", "_route", "_running")
+
+    _running: FastPoint
+
+    def __init__(
+        self,
+        session: Session,
+        prepared: PreparedStatement,
+        plan: PreparedPlan,
+        kind: type[FastPoint],
+    ) -> None:
+        assert plan.plan.route is not None
+        super().__init__(session, prepared, plan, plan.plan.route.sample)
+        self._route = plan.plan.route
+        self._kind = kind
+        self._by_partition: dict[int, FastPoint] = {}
+        if not plan.bound.has_returning:
+            self.columns = None
+
+    def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
+        """Write the row; the named table is locked as well, or free for a statement by itself."""
+        try:
+            table_id = self._route.find(parameters)
+            running = self._by_partition.get(table_id) or self._statement_for(table_id)
+        except SqlError:
+            return None
+        if running is None:
+            return None
+        block, locks, named = self._session.block, self._manager.locks, self._route.table_id
+        if block.state == "idle":
+            if not locks.is_free(named, ROW_EXCLUSIVE):
+                return None
+        else:
+            transaction = self._usable(block)
+            if transaction is None or not locks.try_acquire(transaction, named, ROW_EXCLUSIVE):
+                return None
+        self._running = running
+        outcome = running.run_with(parameters)
+        self.rows, self.tag = running.rows, running.tag
+        return outcome
+
+    def finish(self, failure: BaseException | None = None) -> FastPathOutcome:
+        """Go on with what the last run waited for."""
+        running = self._running
+        outcome = running.finish(failure)
+        self.rows, self.tag = running.rows, running.tag
+        return outcome
+
+    def _statement_for(self, table_id: int) -> FastPoint | None:
+        session = self._session
+        point = self._route.plan_of(table_id, session.catalog()) if self._stands() else None
+        if point is None or point.needs_foreign_keys or point.make_row_async is not None:
+            return None
+        assert self._plan is not None
+        made = self._by_partition[table_id] = self._kind(session, self._prepared, self._plan, point)
+        return made

@@ -1,0 +1,1 @@
+"""What a session sends to other nodes: forwarded statements, retries and signals."""

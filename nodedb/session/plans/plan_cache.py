@@ -1,0 +1,506 @@
+"""The plan cache: from text (or a parsed statement) to something that can be executed many times.
+
+A plan is good for one catalog version, search path, database and role: all four are in the key, so
+a changed catalog never meets an old plan, and old plans fall out at the end of the LRU. Only plans
+of system tables are taken over (``nodedb.session.plans.asked_catalog``). The session's rules
+(``sql.parser.rules``) are in the key too, where they are not the usual ones. Sessions with
+uncommitted DDL bypass the cache.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, cast
+
+from nodedb.session.plans.asked_catalog import Answers, AskedCatalog
+from nodedb.session.plans.key_relations import (
+    bounding_relations,
+    cascaded_relations,
+    checked_relations,
+    written_tables,
+)
+from nodedb.session.plans.placement import (
+    Placement,
+    checks_call_routines,
+    made_user_types,
+    needs_leader_beside_rows,
+    place_bound,
+    reads_rows_and_catalog,
+)
+from nodedb.session.plans.process_ids import node_of
+from sql.ast.query import (
+    Delete,
+    DmlStatement,
+    Insert,
+    Merge,
+    Select,
+    SetOperation,
+    Update,
+    Values,
+)
+from sql.binder import bind_statement, column_privileges
+from sql.binder.bound import WithPlan
+from sql.binder.by_rules import follow_rules
+from sql.binder.user_routines import check_execute
+from sql.catalog.descriptor import Sequence as SequenceDescriptor
+from sql.catalog.descriptor import Table, View, is_materialized
+from sql.ddl.options import WRITER_NODE
+from sql.errors import ReadOnlySqlTransaction, SqlSyntaxError
+from sql.functions.long_calls import self_contained
+from sql.parser import parse_statements
+from sql.parser.normalize import NumberShapes
+from sql.parser.rules import STANDARD
+from sql.planner import PhysicalPlan, plan_statement
+from sql.planner.variants import Variants, plan_for_values
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from sql.access.session_catalog import SessionCatalog
+    from sql.ast.utility import Statement
+    from sql.binder.bound import BoundStatement
+    from sql.binder.names import VariableResolver
+    from sql.catalog.catalog import Catalog
+    from sql.catalog.snapshot import CatalogSnapshot
+    from sql.functions.context import ExecutionContext
+    from sql.functions.programs import RowFields
+    from sql.parser.rules import Rules
+    from sql.planner.physical import PointPlan
+    from sql.types.base import SqlType
+
+ENTRIES_MAX: Final = 2048
+LASTING_MAX: Final = 256
+"""Plans of system tables that are kept when the catalog changes."""
+TEXT_BYTES_MAX: Final = 64 * 1024
+"""Longer texts are not worth their memory: they are bulk loads, seldom repeated."""
+SHORT_TEXT_BYTES_MAX: Final = 4096
+"""Going through the tree of such a text keeps nobody waiting."""
+CACHED_TEXT_BYTES_MAX: Final = 512 * 1024
+"""Of all texts of one cache: what is kept for a text takes up to two hundred times as much."""
+
+PlanKey = tuple[object, ...]
+T = TypeVar("T")
+DML_CLASSES: Final = (Select, Values, SetOperation, Insert, Update, Delete, Merge)
+
+
+class ProgramNames(NamedTuple):
+    """What a program's statement may name beside the catalog's objects."""
+
+    variables: VariableResolver | None
+    transition_tables: Mapping[str, RowFields]
+
+
+class PreparedPlan:
+    """A bound and planned query or DML statement."""
+
+    __slots__ = (
+        "_bounding",
+        "_checks_by_routines",
+        "_may_be_gateway",
+        "_placement",
+        "_reads_rows_and_catalog",
+        "_variants",
+        "bound",
+        "checked_privileges",
+        "checked_relations",
+        "columns",
+        "is_point_read",
+        "is_read_only",
+        "is_writing",
+        "key_relations",
+        "lock_relations",
+        "materialized",
+        "plan",
+        "written_name",
+    )
+
+    def __init__(
+        self,
+        bound: BoundStatement,
+        plan: PhysicalPlan,
+        catalog: SessionCatalog,
+        written_name: str = "",
+    ) -> None:
+        self.written_name = written_name or bound.kind.upper()
+        """What PostgreSQL calls it where writing is refused."""
+        self.bound = bound
+        self.plan = plan
+        self._placement: Placement | None = None
+        self._reads_rows_and_catalog: bool | None = None
+        self._may_be_gateway: bool | None = None
+        self._checks_by_routines: bool | None = None
+        self._variants = Variants(bound, plan) if plan.guesses else None
+        self.checked_privileges = False
+        self.columns: tuple[Any, ...] | None = None
+        self.is_read_only = bound.kind == "select" and not writes_or_locks(bound)
+        self.is_point_read = (
+            self.is_read_only and plan.point is not None and plan.point.kind == "get"
+        )
+        modifying = isinstance(bound.plan, WithPlan) and any(
+            definition.modifies for definition in bound.plan.definitions
+        )
+        self.is_writing = bound.kind != "select" or modifying
+        """Whether it writes rows, and not only locks them."""
+        cascaded = cascaded_relations(bound, catalog.snapshot) if self.is_writing else []
+        relations = [*bound.relations, *cascaded]
+        self.lock_relations = tuple(dict.fromkeys(relations))
+        checked = checked_relations(bound, catalog.snapshot, cascaded) if self.is_writing else set()
+        self.checked_relations = tuple(sorted(checked - set(relations)))
+        """Tables in which foreign keys look rows up."""
+        self.key_relations = (*cascaded, *sorted(checked.intersection(relations)))
+        """Those of ``lock_relations`` that foreign keys need, whichever partitions are written."""
+        self._bounding = bounding_relations(bound, catalog.snapshot) if self.is_writing else set()
+
+        found = map(catalog.snapshot.get, bound.relations)
+        self.materialized = tuple(view for view in found if is_materialized(view))
+        """Materialized views that are read."""
+
+    def suited(self, context: ExecutionContext, catalog: SessionCatalog, mode: str) -> PhysicalPlan:
+        """Return the plan for an execution's values, as ``plan_cache_mode`` wants it."""
+        if self._variants is None or mode == "force_generic_plan":
+            return self.plan
+        if mode == "force_custom_plan":
+            return self_contained(plan_for_values, self.bound, catalog, context, self.plan)
+        return self._variants.choose(context, catalog)
+
+    @property
+    def placement(self) -> Placement:
+        """Where it may run."""
+        if self._placement is None:
+            self._placement = place_bound(self.bound)
+        return self._placement
+
+    @property
+    def reads_rows_and_catalog(self) -> bool:
+        """Tell whether it could see one half of a transaction that has changed both."""
+        if self._reads_rows_and_catalog is None:
+            self._reads_rows_and_catalog = reads_rows_and_catalog(self.bound)
+        return self._reads_rows_and_catalog
+
+    def look_ahead(self) -> None:
+        """Find out now what admission asks where it must not be suspended."""
+        is_here = self.placement is Placement.HERE
+        self._reads_rows_and_catalog = not is_here and reads_rows_and_catalog(self.bound)
+
+    def is_good_in(self, later: CatalogSnapshot, planned_in: CatalogSnapshot) -> bool:
+        """Tell whether the relations that it locks and the routines that it calls are the same.
+
+        Then it is as if it had held its locks since it was planned.
+        """
+        needed = (*self.lock_relations, *self.checked_relations, *self.bound.routines)
+        needed += tuple(self._bounding)
+        return later is planned_in or all(later.get(n) == planned_in.get(n) for n in needed)
+
+    def checks_by_routines(self, catalog: SessionCatalog) -> bool:
+        """Tell whether its domains' constraints, which no plan holds, may run programs."""
+        if self._checks_by_routines is None:
+            self._checks_by_routines = checks_call_routines(catalog, made_user_types(self.bound))
+        return self._checks_by_routines
+
+    @property
+    def may_be_gateway(self) -> bool:
+        """Tell whether any node may run it, though another one coordinates the transactions.
+
+        It writes one row, and nothing that may lie in another data group than that
+        (``nodedb.txn.before_v9.gateway_transactions``).
+        """
+        if self._may_be_gateway is None:
+            self._may_be_gateway = (
+                self.is_writing
+                and self.plan.point is not None
+                and not self.checked_relations
+                and _writes_alone(self.plan.point)
+                and not needs_leader_beside_rows(self.bound)
+            )
+        return self._may_be_gateway
+
+    def schema_of(self, catalog: SessionCatalog, table_name: str) -> str:
+        """Return the schema of one of its tables."""
+        for relation_id in self.bound.relations:
+            table = catalog.snapshot.table(relation_id)
+            if table is not None and table.name == table_name:
+                return catalog.schema_name(table.schema_id)
+        return ""
+
+    def writes_only_temporary(self, catalog: SessionCatalog) -> bool:
+        """Tell whether all it writes are temporary tables, which a read-only transaction may."""
+        written = [
+            relation_id
+            for relation_id, letters in self.bound.privileges
+            if set(letters) & set("awdD")
+        ]
+        tables = [catalog.snapshot.get(relation_id) for relation_id in written]
+        return bool(tables) and all(
+            isinstance(table, Table) and table.temporary_session for table in tables
+        )
+
+    def check_privileges(self, catalog: SessionCatalog) -> None:
+        """Raise InsufficientPrivilege (42501) unless the role may run it.
+
+        Once per plan, for the role is in the key. What views read and write, their owners must
+        be allowed to. Each time where a table is written at one node only (25006).
+        """
+        for relation_id, letters in self.bound.privileges:
+            self._check_privilege(catalog, relation_id, letters, 0)
+        for owner, relation_id, letters in self.bound.view_privileges:
+            self._check_privilege(catalog.as_role(owner), relation_id, letters, owner)
+        check_execute(catalog, self.bound.routines)
+        self.checked_privileges = not self._has_writer_node(catalog)
+
+    def _has_writer_node(self, catalog: SessionCatalog) -> bool:
+        """Tell whether a table's rows are written at one node only; 25006 if it is another one."""
+        found = False
+        for table in written_tables(self.bound, catalog.snapshot, {"a", "w", "d"}):
+            if table.options:
+                writer = dict(table.options).get(WRITER_NODE)
+                found |= writer is not None
+                if writer is not None and int(writer) != node_of(catalog.session_id):
+                    raise ReadOnlySqlTransaction(
+                        f'table "{table.name}" is written at node {writer} only',
+                        hint="Connect to that node, or reset the table's parameter writer_node.",
+                    )
+        return found
+
+    def _check_privilege(
+        self, catalog: SessionCatalog, relation_id: int, letters: str, reader: int
+    ) -> None:
+        relation = catalog.snapshot.get(relation_id)
+        if relation is None:
+            catalog.check_system_privilege(relation_id, letters)
+            return
+        if not isinstance(relation, (Table, View, SequenceDescriptor)):
+            return
+        if isinstance(relation, (Table, View)) and not catalog.has_privilege(relation, letters):
+            self._check_column_privileges(catalog, relation, letters, reader)
+        else:
+            catalog.check_privilege(relation, letters)
+
+    def _check_column_privileges(
+        self, catalog: SessionCatalog, table: Table | View, letters: str, reader: int
+    ) -> None:
+        """Accept grants on every column the statement uses in place of one on the relation."""
+        found = False
+        for relation_id, letter, positions in column_privileges(self.bound, reader):
+            if relation_id == table.id and letter in letters:
+                catalog.check_column_privileges(table, letter, positions)
+                found = True
+        if not found:
+            catalog.check_privilege(table, letters)
+
+
+def _writes_alone(point: PointPlan) -> bool:
+    """Tell whether a statement on one row writes no key but that row's, and those that go with it.
+
+    Entries of unique indexes lie where their own keys say. A row without a primary key gets its key
+    from the coordinator.
+    """
+    table = point.table
+    if point.needs_foreign_keys or table.temporary_session or point.make_row_async is not None:
+        return False
+    if table.triggers:
+        return False
+    if point.kind == "update":
+        return not (point.key_columns or point.changes_key)
+    return bool(table.primary_name) and not any(index.unique for index in table.indexes)
+
+
+def writes_or_locks(bound: BoundStatement) -> bool:
+    """Tell whether any privilege beyond reading is asked: data-modifying CTEs and FOR UPDATE do."""
+    return any(set(letters) - {"r", "U"} for _, letters in bound.privileges)
+
+
+class LruCache(OrderedDict[PlanKey, T]):
+    """The newest ``limit`` entries, as far as their texts fit into ``text_bytes_max``.
+
+    The first part of a key is the text.
+    """
+
+    def __init__(self, limit: int, text_bytes_max: int = CACHED_TEXT_BYTES_MAX) -> None:
+        super().__init__()
+        self._limit = limit
+        self._text_bytes_left = text_bytes_max
+
+    def find(self, key: PlanKey) -> T | None:
+        """Return an entry and make it the newest."""
+        found = self.get(key)
+        if found is not None:
+            self.move_to_end(key)
+        return found
+
+    def store(self, key: PlanKey, value: T) -> None:
+        """Add an entry; the oldest ones go when there are too many, or too long ones."""
+        if key not in self:
+            self._text_bytes_left -= _text_bytes(key)
+        self[key] = value
+        while len(self) > self._limit or (self._text_bytes_left < 0 and len(self) > 1):
+            oldest, _ = self.popitem(last=False)
+            self._text_bytes_left += _text_bytes(oldest)
+
+    def forget_all(self) -> None:
+        """Remove every entry."""
+        self._text_bytes_left += sum(map(_text_bytes, self))
+        self.clear()
+
+
+def _text_bytes(key: PlanKey) -> int:
+    text = key[0]
+    assert isinstance(text, str)
+    return len(text)
+
+
+class PlanCache:
+    """Parsed statements and plans, shared by all sessions of a node."""
+
+    def __init__(self, entries_max: int = ENTRIES_MAX) -> None:
+        self._parsed: LruCache[Statement] = LruCache(entries_max)
+        self._plans: LruCache[PreparedPlan] = LruCache(entries_max)
+        self._lasting: LruCache[tuple[Answers, PreparedPlan]] = LruCache(LASTING_MAX)
+        """Plans of queries of system tables, which outlive the catalog."""
+        self.number_shapes = NumberShapes()
+        self.normalized: LruCache[Any] = LruCache(entries_max)
+        """Prepared statements of simple-protocol texts whose literals became parameters."""
+        self.calls: LruCache[Any] = LruCache(entries_max)
+        """Planned CALL statements."""
+        self.hits = 0
+        self.misses = 0
+
+    def forget_plans(self) -> None:
+        """Let go of all plans, and so of the catalogs that they were made under."""
+        for cache in (self._plans, self._lasting, self.normalized, self.calls):
+            cache.forget_all()
+
+    def parse_one(self, text: str, rules: Rules = STANDARD) -> Statement | None:
+        """Parse a text that may hold one statement (None: none at all), as Parse messages do."""
+        key = (text,) if rules is STANDARD else (text, rules)
+        found = self._parsed.find(key)
+        if found is not None:
+            return found
+        statements = self_contained(parse_statements, text, rules)
+        if not statements:
+            return None
+        if len(statements) > 1:
+            raise SqlSyntaxError("cannot insert multiple commands into a prepared statement")
+        statement = statements[0].statement
+        if len(text) <= TEXT_BYTES_MAX:
+            self._parsed.store(key, statement)
+        return statement
+
+    def parsed_single(self, text: str, rules: Rules = STANDARD) -> Statement | None:
+        """Return the statement of a text that was parsed before and held just one."""
+        return self._parsed.find((text,) if rules is STANDARD else (text, rules))
+
+    def remember_single(self, text: str, statement: Statement, rules: Rules = STANDARD) -> None:
+        """Keep a parsed statement for its text."""
+        if len(text) <= TEXT_BYTES_MAX:
+            self._parsed.store((text,) if rules is STANDARD else (text, rules), statement)
+
+    def plan(
+        self,
+        statement: DmlStatement,
+        text: str,
+        parameter_types: Sequence[SqlType | None],
+        catalog: SessionCatalog,
+        *,
+        plan_key: PlanKey | None,
+        fixed_parameters: bool = False,
+        rules: Rules = STANDARD,
+        avoided: frozenset[str] = frozenset(),
+        names: ProgramNames | None = None,
+        may_pause: bool = False,
+    ) -> PreparedPlan:
+        """Return a plan, from the cache when ``text`` was planned under the same catalog.
+
+        ``plan_key`` begins with the catalog's version. It says which rules are the session's, and
+        which methods it avoids, too. With ``may_pause`` others may run meanwhile, and ``catalog``
+        may be an old one afterwards.
+        """
+        is_kept = plan_key is not None and names is None and 0 < len(text) <= TEXT_BYTES_MAX
+        key = (text, tuple(parameter_types), plan_key, fixed_parameters)
+        if is_kept:
+            found = self._plans.find(key)
+            if found is not None:
+                self.hits += 1
+                return found
+            self.misses += 1
+        lasting_key = (text, tuple(parameter_types), (plan_key or ())[1:], fixed_parameters)
+        if is_kept:
+            lasting = self._lasting.find(lasting_key)
+            if lasting is not None and lasting[0].are_those_of(catalog):
+                plan = lasting[1]
+                plan.checked_privileges = False
+                self._plans.store(key, plan)
+                return plan
+        asked = AskedCatalog(catalog)
+        make = partial(
+            self._make,
+            statement,
+            parameter_types,
+            catalog,
+            asked,
+            fixed_parameters=fixed_parameters,
+            rules=rules,
+            avoided=avoided,
+            names=names,
+            may_be_long=not 0 < len(text) <= SHORT_TEXT_BYTES_MAX,
+        )
+        plan = self_contained(make) if may_pause else make()
+        if is_kept:
+            self._plans.store(key, plan)
+            answers = asked.answers()
+            if answers is not None and plan.is_read_only:
+                self._lasting.store(lasting_key, (answers, plan))
+        return plan
+
+    def find(
+        self, text: str, parameter_types: tuple[SqlType | None, ...], plan_key: object
+    ) -> PreparedPlan | None:
+        """Return a cached plan without parsing: the hot path of the simple protocol."""
+        found = self._plans.find((text, parameter_types, plan_key))
+        if found is not None:
+            self.hits += 1
+        return found
+
+    def _make(
+        self,
+        statement: DmlStatement,
+        parameter_types: Sequence[SqlType | None],
+        catalog: SessionCatalog,
+        asked: AskedCatalog,
+        *,
+        fixed_parameters: bool,
+        rules: Rules,
+        avoided: frozenset[str],
+        names: ProgramNames | None,
+        may_be_long: bool,
+    ) -> PreparedPlan:
+        """Bind and plan; with ``fixed_parameters`` a further $n is UndefinedParameter.
+
+        42P02, as in a simple query.
+        """
+        bound = bind_statement(
+            statement,
+            cast("Catalog", asked),
+            parameter_types,
+            fixed_parameters=fixed_parameters,
+            variables=None if names is None else names.variables,
+            transition_tables=None if names is None else names.transition_tables,
+        )
+        if rules is not STANDARD:
+            bound = follow_rules(bound, rules)
+        locking = statement.locking if isinstance(statement, (Select, SetOperation)) else ()
+        name = f"SELECT FOR {locking[0].strength.upper()}" if locking else ""
+        plan = PreparedPlan(bound, plan_statement(bound, catalog, None, avoided), catalog, name)
+        if may_be_long:
+            plan.look_ahead()
+        return plan
+
+
+def is_dml(statement: Statement) -> bool:
+    """Tell whether a statement is bound and planned, rather than executed from its AST."""
+    return isinstance(statement, DML_CLASSES)
+
+
+def as_dml(statement: Statement) -> DmlStatement:
+    """Narrow a statement that ``is_dml``."""
+    return cast("DmlStatement", statement)

@@ -1,0 +1,276 @@
+"""The programs that are running in a session, and how they wait.
+
+A program is a plain function, called amid a statement's expression. Where it has to wait it
+suspends the session's fiber (``nodedb.runtime.fibers``). A point statement cannot be suspended:
+under it a program runs for as long as it only computes, and ``before_effect`` has the statement
+begin again by its general plan.
+
+A subtransaction gets its savepoint at its first effect, so a block that only computes pays nothing
+for its exception handlers.
+"""
+
+from __future__ import annotations
+
+import sys
+from typing import TYPE_CHECKING, Any, Final, TypeVar
+
+from nodedb.runtime.errors import SurelyNotCommitted
+from nodedb.runtime.fibers import own_fiber
+from nodedb.session.context.time_slice import SLICE_SECONDS
+from nodedb.txn.transaction import COMMAND_STEP
+from sql.errors import (
+    AdminShutdown,
+    CannotConnectNow,
+    FeatureNotSupported,
+    SqlError,
+    StatementCompletionUnknown,
+    StatementTooComplex,
+)
+from sql.functions.long_calls import TakesLong
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Coroutine, Sequence
+
+    from nodedb.session.context.context import SessionContext
+    from nodedb.session.context.prepared import Portal
+    from nodedb.txn.rows.store import StatementStore
+    from sql.functions.context import ExecutionContext
+    from sql.functions.programs import TriggerCall
+    from sql.types.base import Datum, Row
+
+DEPTH_MAX: Final = COMMAND_STEP // 2
+"""Programs inside each other; commands tell their depths apart up to twice as many."""
+_CALLS_PER_CHECKPOINT: Final = 512
+_LEVELS_PER_PROBE: Final = 4
+_EPOCHS_MAX: Final = 64
+NOT_CAUGHT: Final = (
+    AdminShutdown,
+    CannotConnectNow,
+    StatementCompletionUnknown,
+    SurelyNotCommitted,
+    TakesLong,
+)
+"""No savepoint mends what these report."""
+_Value = TypeVar("_Value")
+
+
+class Activation:
+    """One call of a program. Most have what the class has, which makes a call cheap."""
+
+    may_commit = False
+    trigger: TriggerCall | None = None
+    old_rows: Sequence[Row] = ()
+    new_rows: Sequence[Row] = ()
+    store: StatementStore | None = None
+    """What one that is not volatile reads, once it has."""
+    pinned: tuple[Portal, ...] = ()
+
+    def __init__(self, caller: ExecutionContext, is_volatile: bool) -> None:  # noqa: FBT001  each call makes one
+        self.caller = caller
+        self.is_volatile = is_volatile
+
+
+class CallStack:
+    """See the module; the part of ``sql.programs.host.ProgramHost`` that runs no statement."""
+
+    def __init__(self, session: SessionContext) -> None:
+        self.session = session
+        self.context = session.make_context((), None)
+        self.epoch = object()
+        self.frames: list[Callable[[], str]] = []
+        self.activations: list[Activation] = []
+        self._epochs: dict[object, object] = {}
+        self._subtransactions: list[int] = []
+        """How many frames there were when each began."""
+        self._savepoints: list[int] = []
+        """The positions of the savepoints that the first of them have."""
+        self._calls_left = _CALLS_PER_CHECKPOINT
+        self._unwaiting_since = 0.0
+
+    def run(
+        self, activation: Activation, function: Callable[..., Datum], arguments: Sequence[Datum]
+    ) -> Datum:
+        """Call a compiled program, and clear up behind it."""
+        context, frames, activations = self.context, self.frames, self.activations
+        parameters, may_wait = context.parameters, context.may_wait
+        frame_count, level = len(frames), len(self._subtransactions)
+        if may_wait and not activation.caller.may_wait:
+            context.may_wait, self._unwaiting_since = False, 0.0
+        activations.append(activation)
+        try:
+            if not len(activations) % _LEVELS_PER_PROBE:
+                self._check_depth()
+            self._calls_left -= 1
+            if not self._calls_left:
+                self._calls_left = _CALLS_PER_CHECKPOINT
+                self.checkpoint()
+            return function(*arguments)
+        except SqlError as error:
+            self.locate(error)
+            raise
+        except RecursionError:
+            raise self.locate(_too_deep()) from None
+        finally:
+            activations.pop()
+            del frames[frame_count:]
+            context.parameters, context.may_wait = parameters, may_wait
+            if len(self._subtransactions) > level:
+                self.release_subtransaction(level)  # Whoever handles the error goes further back.
+            for portal in activation.pinned:
+                self.session.portals.discard(portal)
+
+    def _check_depth(self) -> None:
+        """Raise 54001 while there is room: the interpreter's own error may come amid any change."""
+        if len(self.activations) < DEPTH_MAX:
+            try:
+                sys._getframe(sys.getrecursionlimit() * 3 // 4)  # noqa: SLF001  no other way is quick
+            except ValueError:
+                return
+        raise _too_deep()
+
+    def refresh(self) -> None:
+        """Have ``context`` and ``epoch`` follow the session."""
+        session, context = self.session, self.context
+        catalog, settings = session.catalog(), session.settings
+        if catalog is not context.catalog:
+            if catalog.snapshot is not context.catalog.snapshot or len(self._epochs) > _EPOCHS_MAX:
+                self._epochs.clear()
+            self.epoch = self._epochs.setdefault((session.user_id, settings.meaning), object())
+            self._renew_context()
+        elif (
+            context.format is not settings.format
+            or context.memory.limit_bytes != settings.query_memory_bytes
+        ):
+            self._renew_context()
+        context.statement_timestamp = session.query_start
+        context.transaction_timestamp = session.block.started_at or session.query_start
+
+    def _renew_context(self) -> None:
+        context, fresh = self.context, self.session.make_context((), None)
+        context.catalog, context.memory, context.cache = fresh.catalog, fresh.memory, {}
+        context.format = fresh.format
+
+    def caller_store(self) -> StatementStore:
+        """Return the rows as the statement sees them that has called a program not volatile."""
+        owner = self.activations[-1]
+        for activation in reversed(self.activations):
+            if activation.is_volatile:
+                break
+            owner = activation
+            if owner.store is not None or owner.caller is not self.context:
+                break
+        if owner.store is None:
+            transaction = self.session.block.transaction
+            assert transaction is not None
+            manager = self.session.node.transactions
+            owner.store = owner.caller.store or manager.statement_store(transaction)
+        return owner.store
+
+    # Errors
+
+    def call_stack(self) -> str:
+        """Return the lines of all frames, the innermost first."""
+        return "\n".join(filter(None, [line() for line in reversed(self.frames)]))
+
+    def locate(self, error: SqlError) -> SqlError:
+        """Add the frames to an error's context, unless it has passed one before."""
+        if not error.has_call_stack:
+            error.has_call_stack = True
+            if lines := self.call_stack():
+                error.add_context(lines)
+        return error
+
+    # Waiting
+
+    def before_effect(self) -> None:
+        """Get ready for what cannot be done twice, may wait, or may have to be undone."""
+        if not self.context.may_wait:
+            raise TakesLong
+        while len(self._savepoints) < len(self._subtransactions):
+            block = self.session.block
+            block.ensure_transaction(self.session.query_start)
+            self._savepoints.append(block.begin_subtransaction())
+
+    def checkpoint(self) -> None:
+        """Let others run and raise a cancellation."""
+        session = self.session
+        now = session.node.clock.monotonic()
+        if not self.context.may_wait:
+            self._unwaiting_since = self._unwaiting_since or now
+            if now - self._unwaiting_since > SLICE_SECONDS:
+                raise TakesLong
+            return
+        session.interrupts.check()
+        if now - session.time_slice.start > SLICE_SECONDS and own_fiber() is not None:
+            self.drive(session.time_slice.give_way())
+
+    def wait(self, coroutine: Coroutine[Any, Any, _Value]) -> _Value:
+        """Run a coroutine to its end, as an effect of the running program."""
+        try:
+            self.before_effect()
+        except SqlError:
+            coroutine.close()
+            raise
+        return self.drive(coroutine)
+
+    def drive(self, coroutine: Coroutine[Any, Any, _Value]) -> _Value:
+        """Run a coroutine to its end; the client gets the notices so far while it waits."""
+        try:
+            while True:
+                waiter = coroutine.send(None)
+                if waiter.done:
+                    continue
+                fiber = own_fiber()
+                if fiber is None:
+                    waiter.set_error(FeatureNotSupported("a function cannot wait in this context"))
+                    continue
+                if self.session.notices and fiber.client is not None:
+                    fiber.client.send_notices()
+                fiber.block(waiter)
+        except StopIteration as end:
+            value: _Value = end.value
+            return value
+
+    # Subtransactions
+
+    @property
+    def in_subtransaction(self) -> bool:
+        """Tell whether a program has one open."""
+        return bool(self._subtransactions)
+
+    def begin_subtransaction(self) -> int:
+        """Begin one, and return its level."""
+        self._subtransactions.append(len(self.frames))
+        return len(self._subtransactions) - 1
+
+    def release_subtransaction(self, level: int) -> None:
+        """Keep what was done since; also ends deeper ones."""
+        del self._subtransactions[level:]
+        if len(self._savepoints) > level:
+            self._end_savepoint(level, keep=True)
+
+    def rollback_subtransaction(self, level: int, error: SqlError | None = None) -> None:
+        """Undo what was done since; raises the error again if no program may handle it."""
+        if error is not None:
+            self.locate(error)
+            if isinstance(error, NOT_CAUGHT):
+                raise error
+            if error is self.session.interrupts.pending:
+                self.session.interrupts.clear()  # See ``TimeSlice.pause``.
+        del self.frames[self._subtransactions[level] :]
+        del self._subtransactions[level:]
+        if len(self._savepoints) > level:
+            self._end_savepoint(level, keep=False)
+            self.refresh()
+
+    def _end_savepoint(self, level: int, *, keep: bool) -> None:
+        position, block = self._savepoints[level], self.session.block
+        del self._savepoints[level:]
+        if block.in_subtransaction:  # Else the session was closed meanwhile.
+            block.end_subtransaction(position, keep=keep)
+
+
+def _too_deep() -> StatementTooComplex:
+    return StatementTooComplex(
+        "stack depth limit exceeded", hint="Functions or triggers call each other too deeply."
+    )

@@ -1,0 +1,200 @@
+"""Executing a program's queries and DML, without a portal.
+
+In a volatile program each is a command with a snapshot of its own. Any other reads what its caller
+reads. A serializable transaction's reads are not validated after each, as after a client's
+statement: that looks at all commits since its snapshot, which a loop cannot afford.
+
+Source: PostgreSQL docs, "Function Volatility Categories", "Visibility of Data Changes".
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+from nodedb.kv.locks.table import ACCESS_SHARE
+from nodedb.session.execution import constraints, point, preparing
+from nodedb.storage.long_values import HasLongValues
+from nodedb.txn.local_groups import NotAtHand
+from nodedb.txn.table_codec import codec_of
+from sql.binder.bound import OneRow, ProjectPlan, SubqueryExpr
+from sql.binder.tree import walk
+from sql.errors import SqlError
+from sql.executor.node import row_bytes
+from sql.executor.pace import Pace, paced
+from sql.executor.scan_counts import by_index
+from sql.functions.long_calls import TakesLong
+from sql.planner.codegen import value_function
+from sql.planner.physical import Execution
+from sql.programs.host import StatementOutcome
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from nodedb.session.context.context import SessionContext
+    from nodedb.session.plans.plan_cache import PreparedPlan
+    from sql.binder.bound import BoundStatement
+    from sql.executor.node import PlanNode
+    from sql.functions.context import ExecutionContext
+    from sql.functions.programs import RowFields
+    from sql.planner.physical import PhysicalPlan, PointPlan
+    from sql.programs.host import RowReceiver
+    from sql.types.base import Row
+
+_DECLINED_MAX: Final = 4
+"""A write of one row that has needed operators so often in a row always gets them."""
+
+
+class NestedPlan:
+    """A plan, and what one session has found to be the quickest way to run it."""
+
+    def __init__(self, session: SessionContext, plan: PreparedPlan) -> None:
+        self.plan = plan
+        bound = plan.bound
+        self.command = bound.kind.upper()
+        self.fields: RowFields | None = None
+        if bound.kind == "select" or bound.has_returning:
+            self.fields = tuple((c.name, c.type, c.typmod) for c in bound.columns)
+        self.compute = _without_tables(bound)
+        """Gives the one row of a query that needs no executor."""
+        self.is_plain_read = plan.is_point_read and not (bound.runs_routines or bound.volatile)
+        self.with_keys: PreparedPlan | None = None
+        """The same query for a cursor that WHERE CURRENT OF can name."""
+        self._session = session
+        self._point: Any = plan.plan.point or plan.plan.awaiting_point
+        if self._point is not None and self._point.needs_foreign_keys:
+            self._point = None
+        self._route = plan.plan.route
+        self._declined_count = 0
+        self._paced: tuple[PhysicalPlan, int, PlanNode] | None = None
+
+    def read_at_once(self, context: ExecutionContext) -> Sequence[Row] | None:
+        """Read one row for a volatile program as the fast path would; None if it takes more."""
+        session, plan = self._session, self._point
+        key = plan.make_key(context)
+        block, manager = session.block, session.node.transactions
+        transaction = block.transaction
+        if (
+            key is None
+            or transaction is None
+            or transaction.life != manager.life
+            or block.is_placed
+            or not session.leadership.may_serve
+            or session.catalog() is not context.catalog
+            or not manager.locks.try_acquire(transaction, plan.table.id, ACCESS_SHARE)
+        ):
+            return None
+        block.has_snapshot = True
+        codec = codec_of(plan.table)
+        try:
+            store = manager.point_store(transaction)
+            payload = store.read_now(codec, codec.rows.key(key), key)
+            row = codec.decode(payload) if payload else None
+        except (NotAtHand, HasLongValues):
+            return None
+        if row is None:
+            return ()
+        is_wanted = plan.condition is None or plan.condition(row, context)
+        return (plan.project(row, context),) if is_wanted else ()
+
+    async def run(
+        self, context: ExecutionContext, limit: int, take: RowReceiver | None
+    ) -> StatementOutcome:
+        """Run it in an admitted context; rows go to ``take``, or else into the outcome."""
+        session = self._session
+        single = self._point if self._route is None else self._point_of_partition(context)
+        outcome = None if single is None else await self._run_point(single, context, take)
+        if outcome is None:
+            outcome = await self._run_operators(context, limit, take)
+        transaction = session.block.transaction
+        assert transaction is not None
+        if transaction.unchecked:
+            await constraints.check_statement(session)
+        return outcome
+
+    def _point_of_partition(self, context: ExecutionContext) -> PointPlan | None:
+        assert self._route is not None
+        try:
+            found = self._route.plan_of(self._route.find(context.parameters), context.catalog)
+        except SqlError:
+            return None  # It is for operators to fail.
+        # A row that is awaited cannot be made again, should it turn out not to fit.
+        return None if found is None or found.needs_foreign_keys or found.make_row_async else found
+
+    async def _run_point(
+        self, plan: Any, context: ExecutionContext, take: RowReceiver | None
+    ) -> StatementOutcome | None:
+        """Read or write one row; None if it takes operators, and nothing is written."""
+        store = context.store
+        if plan.kind == "get":
+            key = plan.make_key(context)
+            row = None if key is None else await store.get(plan.table, key)
+            store.count_scan(by_index(plan.table), 1, row is not None)
+            if row is not None and plan.condition is not None and not plan.condition(row, context):
+                row = None
+        elif plan.make_row_async is not None:
+            row = await plan.make_row_async(None, context)
+            await store.insert(plan.access, (row,))
+        else:
+            context.may_wait = False
+            try:
+                row = await point.write_row(store, plan, context)
+            except (TakesLong, NotAtHand):
+                self._declined_count += 1
+                if self._declined_count == _DECLINED_MAX:
+                    self._point = self._route = None
+                return None
+            finally:
+                context.may_wait = True
+            self._declined_count = 0
+        rows = () if row is None or self.fields is None else (plan.project(row, context),)
+        if take is not None and self.fields is not None:
+            take(self.fields, rows)
+            rows = ()
+        return StatementOutcome(self.command, int(row is not None), self.fields, rows)
+
+    async def _run_operators(
+        self, context: ExecutionContext, limit: int, take: RowReceiver | None
+    ) -> StatementOutcome:
+        suited = preparing.suited_plan(self._session, self.plan, context)
+        stops = limit > 0 and not self.plan.is_writing
+        root = self._paced_root(suited, limit) if stops else suited.root
+        execution = Execution(suited, context, root)
+        rows: list[Row] = []
+        count = 0
+        try:
+            while not (stops and count >= limit) and (batch := await execution.next_batch()):
+                count += len(batch)
+                if take is not None:
+                    take(self.fields or (), batch)
+                elif limit:
+                    rows += batch[: limit - len(rows)]
+                else:
+                    context.memory.charge(row_bytes(batch) * len(batch))
+                    rows += batch
+        finally:
+            execution.close()
+        if not count and take is not None and self.fields is not None:
+            take(self.fields, ())
+        if self.plan.bound.kind != "select":
+            count = execution.affected_rows
+        elif limit:
+            count = len(rows)
+        return StatementOutcome(self.command, count, self.fields, rows)
+
+    def _paced_root(self, suited: PhysicalPlan, limit: int) -> PlanNode:
+        """Return operators that neither compute nor lock a row that is not wanted."""
+        if self._paced is None or self._paced[:2] != (suited, limit):
+            self._paced = suited, limit, paced(suited.root, Pace(limit))
+        return self._paced[2]
+
+
+def _without_tables(bound: BoundStatement) -> Callable[[ExecutionContext], Row] | None:
+    plan = bound.plan
+    if not isinstance(plan, ProjectPlan) or not isinstance(plan.input, OneRow):
+        return None
+    if plan.columns != bound.columns or bound.relations:
+        return None
+    if any(isinstance(node, SubqueryExpr) for node in walk(plan)):
+        return None
+    compiled = value_function(plan.expressions, None)
+    return None if compiled.is_async else compiled.call

@@ -1,0 +1,103 @@
+"""SHOW RANGES: where each vshard is, how much it holds, and how often it is asked for.
+
+``requests_total`` is since the start of each node that answers, ``qps`` and ``p99_latency_ms`` are
+of the last 5 to 10 seconds; what a request is, says ``nodedb.session.context.vshard_load``. They
+add up over the nodes, for leaders change. Rows and bytes are those that the leaseholder has, else
+those of another replica.
+"""
+
+from __future__ import annotations
+
+from itertools import chain
+from typing import TYPE_CHECKING, Final
+
+from cluster.ids import VSHARD_COUNT
+from nodedb.kv.group import DataGroup
+from nodedb.runtime.latency import quantile_ms
+from nodedb.session.context.reports import LoadReport, Stored
+from nodedb.session.context.vshard_load import by_vshard
+from nodedb.session.statements.admin.node_reports import reports
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from nodedb.session.context.cluster_view import ClusterView
+    from nodedb.session.context.context import NodeContext, SessionContext
+    from sql.types.base import Row
+
+_SHARE: Final = 0.99
+
+
+async def range_rows(session: SessionContext) -> list[Row]:
+    """Return a row for each vshard."""
+    return rows_of(session.node.cluster, await reports(session, "load", report_load))
+
+
+def rows_of(view: ClusterView, found: list[LoadReport]) -> list[Row]:
+    """Make the rows of what the nodes have reported, this one first."""
+    stored: dict[int, Stored] = {}
+    for group in chain.from_iterable(report.stored for report in found):  # This node's come first.
+        if group.is_leader or group.group_id not in stored:
+            stored[group.group_id] = group
+    totals = [sum(counts) for counts in zip(*(each.totals for each in found), strict=True)]
+    rates = _rates(found)
+    times = _times(found)
+    places: dict[int, tuple[int, str]] = {}
+    rows: list[Row] = []
+    for vshard in range(VSHARD_COUNT):
+        group_id = view.group_of_vshard(vshard)
+        if group_id not in places:
+            replicas = ", ".join(map(str, view.replicas_of_group(group_id)))
+            places[group_id] = (view.leader_of_group(group_id), replicas)
+        replica = stored.get(group_id)
+        rows.append(
+            (
+                vshard,
+                group_id,
+                *places[group_id],
+                rates[vshard],
+                times.get(vshard),
+                totals[vshard],
+                None if replica is None else replica.keys[vshard],
+                None if replica is None else replica.bytes[vshard],
+            )
+        )
+    return rows
+
+
+def _rates(found: Iterable[LoadReport]) -> list[float]:
+    """Return requests per second."""
+    rates = [0.0] * VSHARD_COUNT
+    for report in found:
+        for vshard, histogram in by_vshard(report.recent).items():
+            rates[vshard] += sum(histogram) / max(report.seconds, 0.001)
+    return rates
+
+
+def _times(found: Iterable[LoadReport]) -> dict[int, float]:
+    """Return the 99th percentile of what was recent, in milliseconds."""
+    cells: dict[int, int] = {}
+    for report in found:
+        for cell, count in report.recent.items():
+            cells[cell] = cells.get(cell, 0) + count
+    return {vshard: quantile_ms(each, _SHARE) for vshard, each in by_vshard(cells).items()}
+
+
+async def report_load(node: NodeContext) -> LoadReport:
+    """Return what a node has served, and what it stores."""
+    seconds, recent = node.load.recent()
+    stored = [
+        Stored(group_id, replica.core.is_leader, list(group.vshard_keys), list(group.vshard_bytes))
+        for group_id, replica in node.transactions.replicator.replicas.items()
+        if isinstance(group := replica.machine, DataGroup)
+    ]
+    return LoadReport(
+        node.load.totals(),
+        seconds,
+        recent,
+        stored,
+        node.node_id,
+        node.load.cpu_share(),
+        node.transactions.relocation_status(),
+        node.transactions.replicator.log_room.store_use,
+    )

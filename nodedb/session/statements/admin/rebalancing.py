@@ -1,0 +1,385 @@
+"""REBALANCE, ALTER CLUSTER MOVE VSHARDS, ALTER GROUP, CANCEL MIGRATION, and the same by itself.
+
+All of them only say where vshards are wanted, in the metadata group; its leader moves them there
+(``nodedb.txn.relocation``), and goes on after any crash.
+
+A data group that is split gives half of its load to one without vshards; if there is none, one is
+founded first. A group that is merged into another one stays, empty and asleep, for the next split.
+"""
+
+from __future__ import annotations
+
+import logging
+from contextlib import suppress
+from itertools import count
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
+from cluster.membership.spreading import copies_wanted, founders_for
+from cluster.metadata.command import Batch, FoundGroup, WantVshards
+from cluster.metadata.data import LIVES_VERSION
+from cluster.metadata.settings import value_of
+from cluster.rebalance.free_space import FULL_SHARE, Stores, StoreUse, capacity_of
+from cluster.rebalance.plan import Limits, Plan, VshardLoad, half, plan
+from cluster.rebalance.spread import GroupGoal, goal_for, spread
+from nodedb.kv.keys import counting_order
+from nodedb.runtime.errors import LeaderChanged
+from nodedb.runtime.waiter import Interrupts, Runner
+from nodedb.session.context.api import Result, ResultColumn
+from nodedb.session.context.cluster_version import require_version
+from nodedb.session.context.reports import LoadReport
+from nodedb.session.statements.admin.node_reports import may_monitor, reports
+from nodedb.session.statements.admin.range_rows import report_load, rows_of
+from sql.errors import (
+    ActiveSqlTransaction,
+    CannotConnectNow,
+    InsufficientPrivilege,
+    ObjectNotInPrerequisiteState,
+    UndefinedObject,
+)
+from sql.types.catalog import INT8, TEXT
+
+if TYPE_CHECKING:
+    from collections.abc import Coroutine
+
+    from nodedb.session.context.context import NodeContext, SessionContext
+    from sql.ast import utility as u
+    from sql.types.base import Row
+
+_LOGGER: Final = logging.getLogger("nodedb.rebalancer")
+STEP_SECONDS: Final = 1.0
+LEADER_SECONDS: Final = 10.0
+PAUSE_SECONDS: Final = 0.05
+GROUPS_CHANGE_VERSION: Final = 2
+"""Since then nodes know the metadata commands that this takes."""
+SECOND_GROUP_VERSION: Final = 3
+"""Since then nodes with one data group can go on with several (``server.member.data_groups``)."""
+COLUMNS: Final = (
+    ResultColumn("vshards", INT8),
+    ResultColumn("source_group", INT8),
+    ResultColumn("target_group", INT8),
+    ResultColumn("source_node", INT8),
+    ResultColumn("target_node", INT8),
+    ResultColumn("reason", TEXT),
+)
+"""Of REBALANCE: a row for each move, and one for each thing that was decided besides."""
+
+
+async def move_vshards(
+    session: SessionContext, statement: u.AlterVshards, *, in_multi_statement: bool
+) -> Result:
+    """Say where vshards are to be, or that they stay.
+
+    Errors: 25001, 42501, 42704 for a group that there is not.
+    """
+    tag = "ALTER CLUSTER" if statement.group_id else "CANCEL MIGRATION"
+    _check(session, tag, in_multi_statement=in_multi_statement)
+    cluster = session.node.metadata.cluster
+    vshards = {v for first, last in statement.ranges for v in range(first, last + 1)}
+    if statement.group_id and statement.group_id not in cluster.groups:
+        raise UndefinedObject(f"data group {statement.group_id} does not exist")
+    if not statement.group_id:
+        vshards &= cluster.wanted.keys()
+    if vshards:
+        await _order(session.node, WantVshards(statement.group_id, tuple(sorted(vshards))))
+        await _until_known(session)
+    return Result(tag)
+
+
+async def resize_group(
+    session: SessionContext, statement: u.ResizeGroup, *, in_multi_statement: bool
+) -> Result:
+    """Split a data group, or merge it into another one.
+
+    Errors: 25001, 42501, 42704 for a group that there is not, 55000 where it cannot be.
+    """
+    tag = "ALTER GROUP"
+    _check(session, tag, in_multi_statement=in_multi_statement)
+    node = session.node
+    group_id, target = statement.group_id, statement.target
+    groups = _leaders(node)
+    for named in (group_id, target or group_id):
+        if named not in groups:
+            raise UndefinedObject(f"data group {named} does not exist")
+    if not target:
+        await split(node, group_id, await reports(session, "load", report_load))
+    elif group_id != target and (vshards := _vshards_of(node, group_id)):
+        await _order(node, WantVshards(target, vshards))
+    else:
+        raise ObjectNotInPrerequisiteState(f"group {group_id} has nothing to give to {target}")
+    await _until_known(session)
+    return Result(tag)
+
+
+async def split(node: NodeContext, group_id: int, found: list[LoadReport]) -> None:
+    """Give half of a group's load to an empty one, founding that if need be. Raises 55000."""
+    cluster = node.metadata.cluster
+    if not cluster.has_several_groups:
+        _check_second_group(node)
+    chosen = half([each for each in _loads(node, found) if each.group_id == group_id])
+    if not chosen or len(_vshards_of(node, group_id)) < 2:
+        raise ObjectNotInPrerequisiteState(f"group {group_id} has no two vshards to part")
+    taken = {METADATA_GROUP, *cluster.vshard_groups(), *cluster.wanted.values()}
+    target = next(each for each in count(_goal(node).first_group) if each not in taken)
+    await _give(node, {target: chosen}, like=group_id)
+
+
+async def _give(node: NodeContext, shares: dict[int, tuple[int, ...]], *, like: int) -> None:
+    """Want vshards in groups, founding those that there are not. Raises 55000.
+
+    While every node has every group, new ones get the voters of the group ``like``.
+    """
+    for target in sorted(shares.keys() - node.metadata.cluster.groups.keys()):
+        cluster = node.metadata.cluster
+        voters = cluster.groups[like].voters
+        if cluster.cluster_version >= LIVES_VERSION:
+            absent = {each.node_id for each in node.cluster.nodes() if each.liveness != "alive"}
+            voters = founders_for(cluster, absent)
+        await _order(node, FoundGroup(target, voters))
+    # Statements ask every group that may have rows: not one that has no leader yet.
+    deadline = node.clock.monotonic() + LEADER_SECONDS
+    for target in shares:
+        while not node.cluster.leader_of_group(target):
+            if node.clock.monotonic() > deadline:
+                raise ObjectNotInPrerequisiteState(f"group {target} has no leader yet")
+            await node.transactions.pause(PAUSE_SECONDS)
+    await _order(node, Batch(tuple(WantVshards(*share) for share in shares.items())))
+
+
+def _goal(node: NodeContext) -> GroupGoal:
+    cluster = node.metadata.cluster
+    num_groups = int(value_of("num_groups", cluster.setting("num_groups")))
+    if cluster.cluster_version < LIVES_VERSION:
+        return GroupGoal(max(num_groups, 1))
+    process_count = sum(
+        each.state == "active" and each.role != "replica" for each in cluster.nodes.values()
+    )
+    return goal_for(num_groups, process_count=process_count, copy_count=copies_wanted(cluster))
+
+
+def _check_second_group(node: NodeContext) -> None:
+    """Refuse to give a second data group to who cannot go on with two. Raises 55000."""
+    if not node.transactions.is_replicated:
+        raise ObjectNotInPrerequisiteState(
+            "a node by itself has one data group",
+            hint="Start it as a member of a cluster, with --join.",
+        )
+    require_version(node, SECOND_GROUP_VERSION, "splitting the only data group")
+
+
+def _vshards_of(node: NodeContext, group_id: int) -> tuple[int, ...]:
+    groups = node.metadata.cluster.vshard_groups()
+    return tuple(vshard for vshard, owner in enumerate(groups) if owner == group_id)
+
+
+async def rebalance(
+    session: SessionContext, statement: u.Rebalance, *, in_multi_statement: bool
+) -> Result:
+    """Plan a round from what all nodes measure, and have it carried out unless it is explained."""
+    if not statement.is_explained:
+        _check(session, "REBALANCE", in_multi_statement=in_multi_statement)
+    elif not may_monitor(session):
+        raise InsufficientPrivilege("must be superuser to execute REBALANCE command")
+    view = session.node.cluster
+    found = _make_plan(session.node, await reports(session, "load", report_load))
+    if found.moves and not statement.is_explained:
+        await _order(session.node, _order_of(found))
+        await _until_known(session)
+    rows: list[Row] = [
+        (
+            len(move.vshards),
+            move.source,
+            move.target,
+            view.leader_of_group(move.source),
+            view.leader_of_group(move.target),
+            move.reason,
+        )
+        for move in found.moves
+    ]
+    rows += [(None, None, None, None, None, note) for note in found.notes]
+    return Result("EXPLAIN" if statement.is_explained else "REBALANCE", COLUMNS, rows)
+
+
+class Rebalancer:
+    """At the metadata leader: makes groups as processes come, and plans a round now and then.
+
+    A store may fill up between two rounds, so each further percent of one brings a round for room.
+    The load is left alone in that: its rates take some seconds to follow a move.
+    """
+
+    def __init__(self, node: NodeContext) -> None:
+        self._node = node
+        self._planned_at = node.clock.monotonic()
+        self._goal = self._reached = GroupGoal(1)
+        """What was wanted at the last step, and what has been seen to."""
+        self._noted = ""
+        self._seen_count = 0
+        self._used_percents: dict[int, int] = {}
+        """The most that each store has taken since the last round that came with its interval."""
+        self._is_planning = False
+
+    def step(self) -> None:
+        """Begin what is due; called every ``STEP_SECONDS``."""
+        node = self._node
+        cluster, now = node.metadata.cluster, node.clock.monotonic()
+        seconds = value_of("rebalance_interval", cluster.setting("rebalance_interval"))
+        if not seconds or self._is_planning or not node.transactions.leader_term:
+            return
+        before, self._goal = self._goal, _goal(node)
+        if self._goal != self._reached and cluster.cluster_version >= LIVES_VERSION:
+            if self._goal == before:  # Processes that come together are planned for together.
+                self._begin(self._spread(self._goal))
+        elif cluster.has_several_groups and now >= self._planned_at + seconds:
+            self._planned_at, self._used_percents = now, node.cluster.used_percents()
+            seen, self._seen_count = self._seen_count, node.latency.count
+            # Where this node runs all statements it knows whether anything has happened.
+            if cluster.has_lives or seen != self._seen_count:
+                self._begin(self._plan())
+        elif cluster.has_several_groups and not cluster.wanted and (grown := self._grown_stores()):
+            self._used_percents |= grown
+            self._begin(self._plan(is_for_room=True))
+
+    def _grown_stores(self) -> dict[int, int]:
+        return {
+            node_id: percent
+            for node_id, percent in self._node.cluster.used_percents().items()
+            if percent > max(self._used_percents.get(node_id, 0), 100 * FULL_SHARE)
+        }
+
+    def _begin(self, work: Coroutine[Any, None, None]) -> None:
+        self._is_planning = True
+
+        def ended(error: BaseException | None) -> None:
+            self._is_planning = False
+            if error is not None:
+                self._note(f"no plan in this round: {error}")
+
+        Runner(work, ended).step()
+
+    def _note(self, sentence: str) -> None:
+        if sentence != self._noted:
+            self._noted = sentence
+            _LOGGER.info("%s", sentence)
+
+    async def _spread(self, goal: GroupGoal) -> None:
+        cluster = self._node.metadata.cluster
+        owners = [cluster.wanted.get(*placed) for placed in enumerate(cluster.vshard_groups())]
+        if shares := spread(owners, goal, counting_order()):
+            names = ", ".join(map(str, shares))
+            self._note(f"{goal.group_count} data groups are to have rows: some move to {names}")
+            await _give(self._node, shares, like=FIRST_DATA_GROUP)
+        self._reached = goal
+
+    async def _plan(self, *, is_for_room: bool = False) -> None:
+        node = self._node
+        if node.metadata.cluster.has_lives:
+            await self._spread(self._goal)
+        found = [await report_load(node)]
+        if node.colleagues is not None:
+            for answer in await node.colleagues.ask("load", Interrupts()):
+                if answer.payload is None:
+                    return  # Not while a node is missing: its load is unknown, and it may be back.
+                found.append(msgspec.msgpack.decode(answer.payload, type=LoadReport))
+        planned = _make_plan(node, found, is_for_room=is_for_room)
+        for sentence in (*(move.reason for move in planned.moves), *planned.notes):
+            self._note(sentence)
+        if planned.moves:
+            await _order(node, _order_of(planned))
+        if planned.split:
+            await split(node, planned.split, found)
+
+
+def _make_plan(node: NodeContext, found: list[LoadReport], *, is_for_room: bool = False) -> Plan:
+    """Plan a round from the nodes' reports."""
+    cluster = node.metadata.cluster
+    cpu = {report.node_id: report.cpu_share for report in found}
+    split_mib = value_of("group_size_max", cluster.setting("group_size_max"))
+    goal = _goal(node)
+    limits = Limits(
+        split_bytes=int(split_mib) << 20, groups_min=goal.group_count, first_group=goal.first_group
+    )
+    leaders = _leaders(node)
+    stores = _stores(node, found) if cluster.has_lives else Stores()
+    loads, moving_count = _loads(node, found), len(cluster.wanted)
+    return plan(loads, leaders, cpu, moving_count, limits, stores=stores, is_for_room=is_for_room)
+
+
+def _stores(node: NodeContext, found: list[LoadReport]) -> Stores:
+    cluster = node.metadata.cluster
+    machines: dict[int, list[StoreUse]] = {}
+    for report in found:
+        machines.setdefault(cluster.machine_of(report.node_id), []).append(report.store_use)
+    return Stores(
+        {
+            group_id: sorted(set(map(cluster.machine_of, node.cluster.replicas_of_group(group_id))))
+            for group_id in cluster.groups
+        },
+        {machine_id: capacity_of(processes) for machine_id, processes in machines.items()},
+        [
+            machine_id
+            for machine_id, uses in machines.items()
+            if not all(u.left_bytes for u in uses)
+        ],
+    )
+
+
+def _loads(node: NodeContext, found: list[LoadReport]) -> list[VshardLoad]:
+    rows = rows_of(node.cluster, found)
+    return [VshardLoad(row[0], row[1], row[4], row[8] or 0) for row in rows]
+
+
+def _order_of(found: Plan) -> Batch:
+    """Return the command that has a plan carried out."""
+    return Batch(tuple(WantVshards(move.target, move.vshards) for move in found.moves))
+
+
+def _leaders(node: NodeContext) -> dict[int, int]:
+    groups = {FIRST_DATA_GROUP, *node.metadata.cluster.groups} - {METADATA_GROUP}
+    return {group_id: node.cluster.leader_of_group(group_id) for group_id in sorted(groups)}
+
+
+def _check(session: SessionContext, tag: str, *, in_multi_statement: bool) -> None:
+    if session.block.state == "open" or in_multi_statement or session.is_pipelined:
+        raise ActiveSqlTransaction(f"{tag} cannot run inside a transaction block")
+    if not session.catalog().is_superuser:
+        raise InsufficientPrivilege(f"must be superuser to execute {tag} command")
+
+
+async def _order(node: NodeContext, command: FoundGroup | WantVshards | Batch) -> None:
+    require_version(node, GROUPS_CHANGE_VERSION, "moving vshards")
+    index = await node.propose_metadata(command)
+    refusal = node.metadata.refusal(index)
+    if refusal:
+        raise ObjectNotInPrerequisiteState(refusal)
+
+
+async def _until_known(session: SessionContext) -> None:
+    """Wait until all processes know of an order: an empty SHOW MIGRATIONS then means it is done."""
+    lives = session.node.lives
+    if lives is not None and lives.is_on:
+        with suppress(CannotConnectNow, LeaderChanged):  # It stands all the same.
+            await lives.all_applied(session.node.metadata.cluster.applied_index)
+
+
+async def moving_rows(session: SessionContext) -> list[Row]:
+    """List the vshards that are to move. How far that is, the node that moves them knows."""
+    node = session.node
+    if not node.metadata.cluster.wanted:
+        return []
+    found = await reports(session, "load", report_load)
+    relocation = next((each.relocation for each in found if each.relocation is not None), None)
+    loads = _loads(node, found)
+    rows: list[Row] = []
+    for vshard, target in sorted(node.metadata.cluster.wanted.items()):
+        source, size = loads[vshard].group_id, loads[vshard].byte_count
+        phase = elapsed = active = error = None
+        if relocation is not None:
+            is_active = vshard in relocation.vshards
+            phase = relocation.phase if is_active else "waiting"
+            elapsed = int(relocation.seconds * 1000) if is_active else None
+            active = "yes" if is_active else "no"
+            error = relocation.refusal or None
+        rows.append((vshard, phase, elapsed, active, source, target, size, error))
+    return rows

@@ -1,0 +1,1 @@
+"""The node's side of backup and restore, whose data travels in COPY."""

@@ -1,0 +1,81 @@
+"""A timestamp with all catalog changes at or below it applied here, and none above it yet.
+
+A backup is of one, and a segment of the archived log ends at one: so the log goes on where a backup
+ends, with nothing twice and nothing missing (ADR 0086).
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from cluster.ids import METADATA_GROUP
+from cluster.metadata.command import CatalogCommand
+from nodedb.derived.feed.holds import ALL_DATABASES
+from nodedb.kv.keys import PREFIX, SEQUENCE_STORAGE_ID, prefix_range, storage_prefix
+from nodedb.kv.locks.table import ACCESS_SHARE
+from nodedb.runtime.errors import LeaderChanged
+from nodedb.session.execution import admission
+from nodedb.txn.global_locks.message import CATALOG_COMMIT
+
+if TYPE_CHECKING:
+    from nodedb.session.context.context import SessionContext
+    from nodedb.txn.manager import TransactionManager
+    from nodedb.txn.rows.store import StatementStore
+
+PAUSE_SECONDS: Final = 0.002
+
+
+async def take_boundary(session: SessionContext) -> int:
+    """Return one of now, up to which the journals may be read. LeaderChanged (40001)."""
+    transaction = session.block.ensure_transaction(session.query_start)
+    manager = session.node.transactions
+    while True:
+        await admission.wait_until_served(session)
+        if manager.has_lives:
+            await manager.table_locks.take(transaction, CATALOG_COMMIT, ACCESS_SHARE)
+            await manager.catch_up(session.interrupts)
+            manager.check_life(transaction)
+            manager.table_locks.release(transaction, CATALOG_COMMIT, ACCESS_SHARE)
+            return manager.recent_timestamp()
+        now = quiet_timestamp(manager)
+        if now is not None:
+            now = now or manager.group.last_timestamp  # To read on is what makes room.
+            await settle(session, now)
+            return now
+        await manager.pause(PAUSE_SECONDS)
+        session.interrupts.check()
+
+
+def quiet_timestamp(manager: TransactionManager) -> int | None:
+    """Return one of this turn, for the one coordinator; None: ask again, 0: there is none."""
+    in_flight = manager.replicator.in_flight(METADATA_GROUP)
+    is_changing = any(isinstance(value, CatalogCommand) for value in in_flight)
+    if is_changing or manager.change_count or manager.finishing_count:
+        return None
+    if manager.router is not None:
+        return 0
+    return manager.timestamps.sample() or (0 if manager.timestamps.is_disk_full else None)
+
+
+async def settle(session: SessionContext, timestamp: int) -> None:
+    """Wait for the commits up to a timestamp of this turn. LeaderChanged (40001)."""
+    manager = session.node.transactions
+    term = manager.leader_term
+    await manager.settle_at(timestamp, session.interrupts)
+    if manager.leader_term != term:
+        raise LeaderChanged  # Nobody here knows what became of those that were on their way.
+
+
+def archived_lines(session: SessionContext) -> tuple[str, ...]:
+    """Return the lines of the logs that are being archived."""
+    slots = session.node.slots.all()
+    return tuple(s.plugin for s in slots if s.database_id == ALL_DATABASES and not s.is_lost)
+
+
+async def reserved(store: StatementStore) -> dict[int, bytes]:
+    """Return what a snapshot has stored of the sequences, by their storage ids."""
+    found: dict[int, bytes] = {}
+    scan = store.scan_keys([prefix_range(storage_prefix(SEQUENCE_STORAGE_ID))])
+    while items := await scan.next_batch():
+        found.update((int.from_bytes(key[PREFIX.size :], "big"), value) for key, value in items)
+    return found

@@ -1,0 +1,246 @@
+"""``COPY nodedb_internal.restore FROM STDIN``: one request of ``nodedb restore``.
+
+Each is a transaction of its own, and may be sent again when nobody knows what became of it: a
+restore that has begun begins again without effect, rows replace themselves, and what finishes it
+finds nothing to finish the second time.
+
+Source: nodedb's own; docs/adr/0027.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from nodedb.backup.catalog import restored_catalog
+from nodedb.backup.catalog.restored_catalog import RestoredCatalog, not_begun, staged_tables
+from nodedb.backup.catalog.saved import decode_saved
+from nodedb.backup.stream import (
+    REPORT_NOTICE,
+    REQUEST_BYTES_MAX,
+    BeginRestore,
+    FinishRestore,
+    LoadRows,
+    RestoreTables,
+    TablesReport,
+    TryRestore,
+    decode_request,
+    split_rows,
+)
+from nodedb.kv.locks.table import ACCESS_EXCLUSIVE
+from nodedb.session.context.api import CopyIn, Result
+from nodedb.session.context.cluster_version import has_version, require_version
+from nodedb.session.context.roles import as_owner_of
+from nodedb.session.execution import admission
+from nodedb.session.statements.copy.backup.backup import RESTORE, require_alone
+from nodedb.session.statements.copy.backup.restore_job import shown_as_job
+from nodedb.session.statements.copy.backup.restored_indexes import build_indexes, unbuilt_lines
+from nodedb.session.statements.copy.backup.restored_names import follow_new_ids
+from nodedb.session.statements.copy.backup.restored_objects import renumber_roles
+from nodedb.session.statements.copy.backup.restored_rows import with_other_ids
+from nodedb.session.statements.copy.backup.restoring_tables import restore_tables
+from nodedb.session.statements.ddl.ddl import change_catalog
+from nodedb.session.statements.transaction_control import committing
+from nodedb.storage.long_values import LONG_LENGTH
+from nodedb.txn.rows.loading import put_long, put_stored
+from sql.ast.query import Pinned
+from sql.catalog.descriptor import Database, Sequence, Table, View
+from sql.catalog.routines import UserCast
+from sql.catalog.row_types import row_type
+from sql.ddl.newer import PINS_VERSION
+from sql.ddl.type_use import map_trees
+from sql.errors import (
+    BadCopyFileFormat,
+    ProgramLimitExceeded,
+    QueryCanceled,
+)
+from sql.planner.tables import table_access
+
+if TYPE_CHECKING:
+    from nodedb.backup.stream import RestoreRequest
+    from nodedb.session.context.context import SessionContext
+    from nodedb.session.statements.ddl.ddl_environment import SessionDdlEnvironment
+    from sql.ast.node import Node
+    from sql.catalog.snapshot import CatalogSnapshot
+
+ROWS_PER_SLICE: Final = 500
+"""So many rows are decoded and encoded before others get a turn."""
+
+
+async def receive_restore(session: SessionContext) -> Result:
+    """Begin to take a request."""
+    require_alone(session, RESTORE)
+    session.check_writable("COPY FROM")
+    session.node.ensure_room()
+    session.block.ensure_transaction(session.query_start)
+    result = Result("COPY")
+    result.copy_in = _RequestIn(session)
+    return result
+
+
+class _RequestIn(CopyIn):
+    """Collects a request, and does it at its end."""
+
+    format_binary = True
+    column_count = 1
+
+    def __init__(self, session: SessionContext) -> None:
+        self._session = session
+        self._data = bytearray()
+
+    async def data(self, chunk: bytes) -> None:
+        """Take some data."""
+        if len(self._data) + len(chunk) > REQUEST_BYTES_MAX:
+            raise ProgramLimitExceeded(f"a request is limited to {REQUEST_BYTES_MAX} bytes")
+        self._data += chunk
+
+    async def done(self) -> str:
+        """Do what is asked."""
+        session = self._session
+        try:
+            request = decode_request(self._data)
+        except msgspec.DecodeError as error:
+            raise BadCopyFileFormat(f"not a request of a restore: {error}") from error
+        self._data = bytearray()
+        with shown_as_job(session, request):
+            await self._do(request)
+        return "COPY"
+
+    async def _do(self, request: RestoreRequest) -> None:
+        session = self._session
+        if not isinstance(request, LoadRows) and not has_version(session.node, PINS_VERSION):
+            _require_no_pins(session, decode_saved(request.catalog).snapshot)
+        match request:
+            case BeginRestore():
+                await change_catalog(session, lambda env: _begin(env, request), in_block=True)
+            case TryRestore():
+                _try(session, request)
+            case RestoreTables():
+                await restore_tables(session, request)
+            case LoadRows():
+                await _load(session, request)
+            case FinishRestore():
+                await change_catalog(
+                    session, lambda env: _finish(session, env, request), in_block=True
+                )
+        session.end_command()
+        await committing.end_copy(session)
+
+    def fail(self, message: str) -> None:
+        """Take the client's refusal to go on."""
+        raise QueryCanceled(f"COPY from stdin failed: {message}")
+
+
+def _require_no_pins(session: SessionContext, saved: CatalogSnapshot) -> None:
+    """Refuse (55000) definitions that some node of a cluster being upgraded could not read.
+
+    A statement's pins are in a field that such nodes pass over. This cluster stores them too.
+    """
+    what = "a backup with users' casts or operators"
+
+    def refuse(node: Node) -> Node:
+        if isinstance(node, Pinned):
+            require_version(session.node, PINS_VERSION, what)
+        return node
+
+    for each in saved.everything():
+        map_trees(each, refuse)
+        if isinstance(each, UserCast) and each.needs_pin:
+            require_version(session.node, PINS_VERSION, what)
+
+
+def _try(session: SessionContext, request: TryRestore) -> None:
+    """Raise what ``_begin`` would."""
+    target = session.catalog().all_databases
+    staged_tables(target, request.name)
+    RestoredCatalog(decode_saved(request.catalog).snapshot, target, request.databases, int)
+
+
+async def _begin(env: SessionDdlEnvironment, request: BeginRestore) -> str:
+    """Make the staging tables. Errors: those of ``RestoredCatalog``, 55006, 22023."""
+    overlay = env.overlay
+    if staged_tables(overlay.snapshot, request.name) is None:
+        saved = decode_saved(request.catalog)
+        plan = RestoredCatalog(
+            saved.snapshot, overlay.snapshot, request.databases, overlay.allocate_id
+        )
+        for descriptor in plan.staging(request.name):
+            if isinstance(descriptor, Table | View):
+                row_type(descriptor)  # Types may be over it.
+            overlay.put(descriptor)
+        overlay.statements.append("BEGIN RESTORE")
+    return "COPY"
+
+
+async def _load(session: SessionContext, request: LoadRows) -> None:
+    """Put rows into a staging table. 55000 when there is none: the restore was given up."""
+    transaction = session.block.ensure_transaction(session.query_start)
+    manager = session.node.transactions
+    await manager.bar_gateway_transactions(transaction)
+    while True:
+        staged = staged_tables(session.catalog().all_databases, request.name) or {}
+        table = staged.get(request.table_id)
+        if table is None:
+            raise not_begun()
+        if manager.locks.holds(transaction, table.id, ACCESS_EXCLUSIVE):
+            break
+        await manager.table_locks.take(transaction, table.id, ACCESS_EXCLUSIVE)
+    # In a turn in which this node may serve.
+    context = await admission.new_context(session, (), None)
+    with as_owner_of(session, table):  # Its indexes may name the types of the staging database.
+        access = table_access(session.catalog(), table)
+    try:
+        rows = split_rows(request.rows)
+    except ValueError as error:
+        raise BadCopyFileFormat(str(error)) from error
+    rows = with_other_ids(session.catalog().all_databases, table, rows)
+    if len(request.rows) > LONG_LENGTH and manager.may_write_chunks():
+        for row in rows:
+            if len(row) > LONG_LENGTH:
+                await put_long(context.store, transaction, access, row)
+        rows = [row for row in rows if len(row) <= LONG_LENGTH]
+    for start in range(0, len(rows), ROWS_PER_SLICE):
+        put_stored(transaction, access, rows[start : start + ROWS_PER_SLICE])
+        await session.checkpoint()
+
+
+async def _finish(
+    session: SessionContext, env: SessionDdlEnvironment, request: FinishRestore
+) -> str:
+    """Make everything of what was loaded. Errors as of ``_begin``, 55000 without a restore."""
+    overlay = env.overlay
+    target = overlay.snapshot
+    staged = staged_tables(target, request.name)
+    if staged is None:
+        _report(session, target, request, [])  # The answer to an earlier attempt may be lost.
+        raise not_begun()
+    saved = decode_saved(request.catalog)
+    plan = RestoredCatalog(saved.snapshot, target, request.databases, overlay.allocate_id)
+    plan.adopt()
+    plan.roles_in_rows = await renumber_roles(session, saved.snapshot, staged, plan.id_of)
+    for gone in (*restored_catalog.staging_ids(target), *plan.surplus()):
+        overlay.delete(gone)
+    values = {plan.id_of(value.id): value for value in saved.sequences}
+    for descriptor in plan.descriptors():
+        overlay.put(descriptor)
+        if isinstance(descriptor, Sequence):
+            value = values[descriptor.id]
+            await env.begin_sequence(descriptor, value.last_value, is_called=value.is_called)
+    loaded = list(staged.values())
+    faults = await follow_new_ids(session, env, loaded, plan.new_ids())
+    await build_indexes(session, env, loaded)
+    _report(session, overlay.snapshot, request, faults)
+    overlay.statements.append("RESTORE")
+    return "COPY"
+
+
+def _report(
+    session: SessionContext, snapshot: CatalogSnapshot, request: FinishRestore, faults: list[str]
+) -> None:
+    """Tell the client of some faults, and which indexes of the restored databases are invalid."""
+    chosen = request.databases
+    ids = {d.id for d in snapshot.all(Database) if chosen is None or d.name in chosen.values()}
+    tables = (table for table in snapshot.all(Table) if snapshot.database_of(table) in ids)
+    report = TablesReport(faults=[*faults, *unbuilt_lines(snapshot, tables)])
+    session.notice("INFO", "00000", REPORT_NOTICE, msgspec.json.encode(report).decode())

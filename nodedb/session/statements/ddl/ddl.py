@@ -1,0 +1,239 @@
+"""Runs DDL statements in a session's transaction: plan, lock what was touched, plan again.
+
+A statement is planned into the overlay from the newest catalog, without waiting for anybody but
+where it asks for a table's lock. Then it takes the locks of ``nodedb.kv.metadata.claims``. When a
+lock was not free, somebody else was changing what the statement has looked up: with the lock at
+last in hand the attempt is undone, and the statement begins again from its names, as PostgreSQL
+looks a relation up again after waiting for it. What was locked stays locked, so an attempt is in
+vain at most once per lock; ``ATTEMPTS_MAX`` is there for what nobody has thought of.
+
+Guarantees: when a statement has returned its tag, no other transaction can change what it has
+changed or relies on before this one ends. Sequences drawn from or set are locked likewise.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from nodedb.backup.catalog.saved import STAGING_DATABASE
+from nodedb.kv.locks.table import ROW_EXCLUSIVE
+from nodedb.kv.metadata.claims import claims
+from nodedb.runtime.fibers import own_fiber
+from nodedb.session.context.cluster_version import has_version, require_version
+from nodedb.session.execution import constraints
+from nodedb.session.statements.ddl import online_index
+from nodedb.session.statements.ddl.ddl_environment import LookAgain, SessionDdlEnvironment
+from nodedb.session.statements.ddl.events import WatchedCommand
+from sql.ast.ddl import CreateIndex
+from sql.catalog.changes import OutOfIds
+from sql.catalog.descriptor import Sequence, Table
+from sql.catalog.routines import EventTrigger
+from sql.ddl.command_names import command_name
+from sql.ddl.event_triggers import is_watched
+from sql.ddl.execute import execute_ddl
+from sql.ddl.newer import (
+    PROGRAMS_VERSION,
+    SEARCH_VERSION,
+    STANDARD_DOMAINS_VERSION,
+    STATISTICS_VERSION,
+    TABLES_VERSION,
+    TOOLS_VERSION,
+    TYPES_VERSION,
+    newer_feature,
+    program_feature,
+    search_feature,
+    standard_domain_feature,
+    table_feature,
+    tool_feature,
+)
+from sql.ddl.row_changes import follow_row_changes
+from sql.errors import InternalError, SerializationFailure
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from nodedb.kv.metadata.claims import CatalogPair
+    from nodedb.session.context.context import NodeContext, SessionContext
+    from sql.ast.ddl import DdlStatement
+    from sql.catalog.descriptor import AnyDescriptor
+    from sql.catalog.snapshot import CatalogSnapshot
+
+ATTEMPTS_MAX: Final = 100
+"""Attempts of one statement before it gives up with 40001."""
+STATEMENT_IDS: Final = 16
+"""Descriptor ids that a statement begins with."""
+FURTHER_IDS: Final = 64
+
+
+async def run_ddl(
+    session: SessionContext, statement: DdlStatement, *, in_multi_statement: bool
+) -> str:
+    """Run one DDL statement in the transaction's overlay; returns its command tag.
+
+    On an error the overlay may hold part of the statement: the block fails.
+    """
+    transaction = session.block.ensure_transaction(session.query_start)
+    session.check_writable(command_name(statement))
+    in_block = session.block.state == "open" or in_multi_statement or session.is_pipelined
+    if session.catalog().snapshot.has_any(EventTrigger) and is_watched(statement):
+        tag = await _run_watched(session, statement, in_block=in_block)
+    else:
+        tag = await change_catalog(session, partial(execute_ddl, statement), in_block=in_block)
+    session.has_on_commit_tables |= bool(getattr(statement, "on_commit", ""))
+    session.node.transactions.end_statement(transaction)
+    return tag
+
+
+async def _run_watched(session: SessionContext, statement: DdlStatement, *, in_block: bool) -> str:
+    """Run a statement between its event triggers."""
+    command = WatchedCommand(session, statement)
+    command.start()
+    if isinstance(statement, CreateIndex) and not statement.concurrently:
+        # An online build commits, and then a trigger could no longer refuse the index.
+        in_block |= command.has_end_triggers
+    tag = await change_catalog(session, command.plan, in_block=in_block)
+    command.end()
+    return tag
+
+
+async def change_catalog(
+    session: SessionContext,
+    plan: Callable[[SessionDdlEnvironment], Awaitable[str]],
+    *,
+    in_block: bool,
+) -> str:
+    """Run what plans catalog changes as ``run_ddl`` does; returns what it returns.
+
+    It is called again after it had to wait for somebody who changed the same objects.
+    """
+    block = session.block
+    transaction = block.ensure_transaction(session.query_start)
+    overlay = block.ensure_overlay()
+    overlay.fetch_ids = partial(_fetch_ids, session)
+    environment = SessionDdlEnvironment(session, in_block=in_block)
+    await session.node.transactions.bar_gateway_transactions(transaction)
+    await constraints.forget_settled(session)
+    notice_count = len(session.notices)
+    before, rows, callbacks = overlay.mark(), transaction.mark(), block.mark_callbacks()
+    id_count = STATEMENT_IDS
+    foreign_writes = 0 if block.foreign is None else block.foreign.write_count
+    for _ in range(ATTEMPTS_MAX):
+        await reserve_ids(session, id_count)
+        environment.begin_attempt()
+        try:
+            tag = await plan(environment)
+            overlay = block.ensure_overlay()
+            changed = overlay.changed_since(before)
+            if await follow_row_changes(environment, _in_use(overlay.base, changed)):
+                changed = overlay.changed_since(before)
+            if not has_version(session.node, STANDARD_DOMAINS_VERSION):
+                for _, after in changed:
+                    _require_versions(session.node, after)
+            for claim in claims(changed):
+                await environment.lock(claim)
+            overlay = block.ensure_overlay()
+            if overlay.conflict(overlay.base) is None:
+                environment.release_unclaimed()
+                if environment.pending_build is not None:
+                    await online_index.build(session, environment.pending_build)
+                if environment.sequel is not None:
+                    await block.commit()
+                    sequel = partial(execute_ddl, environment.sequel)
+                    await change_catalog(session, sequel, in_block=in_block)
+                return tag
+        except LookAgain:
+            pass
+        except OutOfIds:  # Only without a fiber: no client's statement.
+            id_count *= 8
+        if block.foreign is not None and block.foreign.write_count != foreign_writes:
+            break  # Another attempt would write there again.
+        overlay.rollback(before)
+        session.node.transactions.rollback_to(transaction, rows, release_locks=False)
+        block.undo_callbacks(callbacks)
+        del session.notices[notice_count:]
+    raise SerializationFailure("could not serialize access due to concurrent update")
+
+
+def _in_use(base: CatalogSnapshot, changed: list[CatalogPair]) -> list[CatalogPair]:
+    """Leave out staging tables: nothing has used them when a restore gives them other types."""
+    staging = base.database(STAGING_DATABASE)
+    if staging is None:
+        return changed
+    return [
+        (old, new) for old, new in changed if old is None or base.database_of(old) != staging.id
+    ]
+
+
+def _require_versions(node: NodeContext, after: AnyDescriptor | None) -> None:
+    """Refuse (55000) a definition that some node of a cluster being upgraded could not read."""
+    if feature := standard_domain_feature(after):
+        require_version(node, STANDARD_DOMAINS_VERSION, feature)
+    if feature := tool_feature(after):
+        require_version(node, TOOLS_VERSION, feature)
+    if feature := table_feature(after):
+        require_version(node, TABLES_VERSION, feature)
+    if feature := search_feature(after):
+        require_version(node, SEARCH_VERSION, feature)
+    if feature := program_feature(after):
+        require_version(node, PROGRAMS_VERSION, feature)
+    if feature := newer_feature(after):
+        require_version(node, TYPES_VERSION, feature)
+    if isinstance(after, Table) and after.statistics_objects:
+        require_version(node, STATISTICS_VERSION, "a statistics object")
+
+
+def _fetch_ids(session: SessionContext) -> None:
+    """Wait for ids amid a statement: begun again, it would draw from sequences a second time."""
+    if (fiber := own_fiber()) is not None:
+        fiber.wait(reserve_ids(session, FURTHER_IDS))
+
+
+async def reserve_ids(session: SessionContext, count: int) -> None:
+    """See to it that this process has so many descriptor ids to give out."""
+    allocator = session.node.allocate_id
+    if not allocator.has_left(count):
+        locks = session.node.transactions.table_locks
+        transaction = session.block.ensure_transaction(session.query_start)
+        first = await session.interrupts.wait(locks.book_of(transaction).ask_ids(2 * count))
+        allocator.use_range(first, 2 * count)
+
+
+async def locked_table(session: SessionContext, table: Table, mode: str) -> Table | None:
+    """Lock a table to the end of the transaction; returns it as it is then, if it is."""
+    session.block.ensure_transaction(session.query_start)
+    environment = SessionDdlEnvironment(session, in_block=True)
+    while True:
+        try:
+            await environment.lock_table(table.id, mode)
+            return environment.overlay.snapshot.table(table.id)
+        except LookAgain:
+            pass
+
+
+async def open_sequence(session: SessionContext, sequence: Sequence) -> Sequence:
+    """Lock a sequence against ALTER and DROP to the end of the transaction, and look it up again.
+
+    Raises InternalError (XX000) if it was dropped meanwhile.
+    """
+    transaction = session.block.ensure_transaction(session.query_start)
+    manager = session.node.transactions
+    locks, number = manager.locks, sequence.id
+    if not (
+        locks.holds(transaction, number, ROW_EXCLUSIVE)
+        or locks.try_acquire(transaction, number, ROW_EXCLUSIVE)
+    ):
+        await manager.wait_for_lock(transaction, number, ROW_EXCLUSIVE)
+    return newest_sequence(session, sequence)
+
+
+def newest_sequence(session: SessionContext, sequence: Sequence) -> Sequence:
+    """Look a sequence up again. Raises InternalError (XX000) if it was dropped meanwhile.
+
+    A statement keeps the catalog that it began with, but ALTER SEQUENCE moves the running value to
+    a new storage. The old one would give its values once more.
+    """
+    found = session.catalog().snapshot.get(sequence.id)
+    if not isinstance(found, Sequence):
+        raise InternalError(f"could not open relation with OID {sequence.id}")
+    return found

@@ -1,0 +1,461 @@
+"""What DDL needs of its session, over the transaction's overlay, locks and rows.
+
+Schema changes that touch rows read them through the statement's store and write through the
+transaction's buffer, so they commit or vanish with the catalog change. Implements
+``sql.ddl.environment.DdlEnvironment``.
+"""
+
+from __future__ import annotations
+
+from contextlib import contextmanager
+from typing import TYPE_CHECKING
+
+from nodedb.kv.keys import index_prefix, storage_prefix
+from nodedb.kv.locks.table import ACCESS_EXCLUSIVE, ACCESS_SHARE, SHARE_UPDATE_EXCLUSIVE
+from nodedb.kv.metadata.claims import Claim, object_resource
+from nodedb.session.context.assignment import check_stored
+from nodedb.session.context.cluster_version import has_version
+from nodedb.session.context.roles import as_owner_of
+from nodedb.session.execution import admission, constraints, planned, preparing
+from nodedb.session.execution.large_objects import newest_rows
+from nodedb.session.statements.ddl import (
+    database_sessions,
+    materialized,
+    referenced_rows,
+    schema_rows,
+    templates,
+)
+from nodedb.session.statements.ddl.foreign_tables import foreign_schema, truncate_foreign
+from nodedb.session.statements.ddl.lock_modes import LOCK_MODES
+from nodedb.session.statements.ddl.owners_work import as_owner_if_asked
+from nodedb.session.statements.ddl.truncate_triggers import fire_truncate
+from nodedb.session.variables.settings import BY_NAME
+from nodedb.session.variables.variable_values import join_values
+from nodedb.txn import run_records
+from nodedb.txn.sequences import sequence_key
+from nodedb.txn.table_locks import Taken
+from sql.catalog.descriptor import FIRST_USER_ID, Sequence
+from sql.catalog.large_objects import find_store
+from sql.ddl.relabel import UTC_ZONES
+from sql.errors import ObjectInUse
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection, Iterator, Mapping
+
+    from nodedb.session.context.context import SessionContext
+    from nodedb.session.plans.plan_cache import PreparedPlan
+    from sql.access.session_catalog import SessionCatalog
+    from sql.ast.ddl import Truncate
+    from sql.ast.foreign import ImportForeignSchema
+    from sql.ast.indexes import OptionValue
+    from sql.ast.node import ObjectDdl
+    from sql.ast.query import Expression, Query
+    from sql.binder.bound import BoundExpr, OutputColumn
+    from sql.catalog.changes import CatalogOverlay
+    from sql.catalog.descriptor import Check, Column, Database, ForeignKey, Index, Table
+    from sql.catalog.foreign import ForeignServer
+    from sql.ddl.address import DroppedObject
+    from sql.ddl.environment import PendingBuild
+    from sql.executor.large_objects import ObjectRows
+    from sql.functions.context import ExecutionContext
+    from sql.types.base import Datum, Row
+    from sql.types.io import FormatContext
+
+
+class LookAgain(Exception):
+    """The statement has waited for a lock: it must be planned again, from its names on."""
+
+
+class SessionDdlEnvironment:
+    """One DDL statement's services."""
+
+    def __init__(self, session: SessionContext, *, in_block: bool) -> None:
+        self._session = session
+        self._in_block = in_block
+        self._first_schema = ""
+        self._script: tuple[int, tuple[str, ...]] | None = None
+        self._seen = session.node.metadata.catalog
+        """The catalog when the attempt began."""
+        self._claimed: set[Claim] = set()
+        self._taken: set[Claim] = set()
+        self.pending_build: PendingBuild | None = None
+        self.sequel: ObjectDdl | None = None
+        self.dropped: list[DroppedObject] = []
+        self.dropped_large_objects: list[int] = []
+        self.before_rewrite: Callable[[Table, Table, Collection[int]], None] | None = None
+        """Told of a table as it was and will be, and of the positions that are converted."""
+
+    @property
+    def catalog(self) -> SessionCatalog:
+        """The session's view over the overlay's present snapshot."""
+        catalog = self._session.catalog()
+        if self._script is not None:
+            catalog = catalog.as_role(*self._script)
+        return catalog.searching_first(self._first_schema) if self._first_schema else catalog
+
+    @contextmanager
+    def search_first(self, schema: str) -> Iterator[None]:
+        """Look names up in a schema before the search path, while the context lasts."""
+        before, self._first_schema = self._first_schema, schema
+        try:
+            yield
+        finally:
+            self._first_schema = before
+
+    @contextmanager
+    def running_script(self, role_id: int, path: tuple[str, ...]) -> Iterator[None]:
+        """Act as a role, with a search path, and check no routine's body meanwhile."""
+        before, self._script = self._script, (role_id, path)
+        try:
+            yield
+        finally:
+            self._script = before
+
+    @property
+    def overlay(self) -> CatalogOverlay:
+        """The transaction's catalog changes, over the newest catalog."""
+        return self._session.block.ensure_overlay()
+
+    @property
+    def in_transaction_block(self) -> bool:
+        """Tell whether a block surrounds the statement."""
+        return self._in_block
+
+    @property
+    def may_commit(self) -> bool:
+        """Tell whether the statement is the only one of its transaction, and commits it."""
+        return not self._in_block and self._session.ends_batch
+
+    @property
+    def default_table_method(self) -> str:
+        """The access method of a new table that names none."""
+        return self._session.settings.get("default_table_access_method")
+
+    @property
+    def is_utc(self) -> bool:
+        """Tell whether the session's time zone is UTC."""
+        return self._session.settings.get("timezone").lower() in UTC_ZONES
+
+    @property
+    def formats(self) -> FormatContext:
+        """What the session reads and writes values' texts by."""
+        return self._session.settings.format
+
+    def has_version(self, version: int) -> bool:
+        """Tell whether all nodes can read what came with a cluster version."""
+        return has_version(self._session.node, version)
+
+    def continue_with(self, statement: ObjectDdl) -> None:
+        """Have the statement's changes committed, and another one run in a new transaction."""
+        self.sequel = statement
+
+    def build_later(self, pending: PendingBuild) -> None:
+        """Have an index built online once the statement's changes are committed."""
+        self.pending_build = pending
+
+    @property
+    def session_user_id(self) -> int:
+        """The role that logged in."""
+        return self._session.session_user_id
+
+    @property
+    def session_id(self) -> int:
+        """The session's process id."""
+        return self._session.process_id
+
+    def notice(
+        self, severity: str, sqlstate: str, message: str, detail: str = "", hint: str = ""
+    ) -> None:
+        """Queue a NoticeResponse."""
+        self._session.notice(severity, sqlstate, message, detail, hint)
+
+    def now(self) -> int:
+        """Return the wall clock as a SQL timestamp."""
+        return self._session.now()
+
+    def check_block(self, body: str) -> None:
+        """Check the syntax of a block of PL/pgSQL."""
+        self._session.services.programs.validate_block(body)
+
+    def delete_run(self, schedule_id: int, run_id: int) -> None:
+        """Take a run out of a schedule's history when the transaction commits."""
+        assert self._session.block.transaction is not None
+        run_records.delete_run(self._session.block.transaction, schedule_id, run_id)
+
+    def make_scram_secret(self, password: str) -> str:
+        """Return the stored form of a password."""
+        return self._session.node.make_scram_secret(password)
+
+    def stored_setting(self, name: str, values: tuple[OptionValue, ...] | None) -> tuple[str, str]:
+        """Check ALTER ROLE or DATABASE ...
+
+        SET; return the variable's proper name and the text to keep.
+        """
+        text = self._session.settings.show(name) if values is None else join_values(name, values)
+        check_stored(self._session, name, text)
+        variable = BY_NAME.get(name.lower())
+        return (name if variable is None else variable.name), text
+
+    def may_store_setting(self, name: str) -> bool:
+        """Tell whether the role may store a variable's value, and take a stored one away."""
+        return self._session.settings.may_store(name)
+
+    def role_is_connected(self, role_id: int) -> bool:
+        """Tell whether any session runs as the role."""
+        return any(
+            role_id in (s.session_user_id, s.user_id) for s in self._session.node.all_sessions()
+        )
+
+    def validate_routine(self, routine_id: int) -> None:
+        """Have its language check a routine that was just put."""
+        if self._script is None:
+            self._session.services.programs.validate(routine_id)
+
+    async def sessions_staying(self, database_id: int) -> int:
+        """Return the number of other sessions in a database, which get some time to leave."""
+        return await database_sessions.sessions_staying(self._session, database_id)
+
+    async def end_sessions(self, database_id: int) -> None:
+        """End the sessions in another database."""
+        await database_sessions.end_sessions(self._session, database_id)
+
+    async def copy_database(self, template: Database, made: Database) -> None:
+        """Put a new database with all that is in its template."""
+        await templates.copy_database(self._session, self, self.lock, template, made)
+
+    async def lock_table(self, table_id: int, mode: str) -> None:
+        """Lock a relation until the transaction ends; ``LookAgain`` as below.
+
+        Its descriptor too, against who changes that without the relation's lock (GRANT), unless the
+        mode is one of readers and writers of rows.
+        """
+        lock_mode = LOCK_MODES[mode]
+        await self.lock(Claim(table_id, lock_mode))
+        if lock_mode >= SHARE_UPDATE_EXCLUSIVE:
+            await self.lock_object(table_id)
+
+    async def lock_object(self, descriptor_id: int, *, to_drop: bool = False) -> None:
+        """Lock a descriptor until the transaction ends; ``LookAgain`` as below."""
+        mode = ACCESS_EXCLUSIVE if to_drop else SHARE_UPDATE_EXCLUSIVE
+        await self.lock(Claim(object_resource(descriptor_id), mode))
+
+    async def keep_role(self, role_id: int) -> None:
+        """Keep a role that rows are going to name from being dropped; ``LookAgain`` as below."""
+        if role_id >= FIRST_USER_ID:
+            await self.lock(Claim(object_resource(role_id), ACCESS_SHARE))
+
+    async def large_objects(self, database_id: int) -> ObjectRows | None:
+        """Return a database's large objects as they are now; None if it never had any."""
+        tables = find_store(self.overlay.snapshot, database_id)
+        if tables is None:
+            return None
+        self._session.end_command()
+        return await newest_rows(self._session, tables)
+
+    async def lock(self, claim: Claim) -> None:
+        """Take a lock until the transaction ends.
+
+        Raises ``LookAgain`` when it had to wait for it: who held it may have changed what the
+        statement has looked up. The lock is held then.
+        """
+        session = self._session
+        transaction = session.block.transaction
+        assert transaction is not None
+        manager = session.node.transactions
+        locks = manager.locks
+        self._claimed.add(claim)
+        if locks.holds(transaction, *claim):
+            return
+        taken = await manager.table_locks.take(
+            transaction, *claim, seen_index=self._seen.schema_version
+        )
+        self._taken.add(claim)
+        if taken is Taken.AFTER_OTHERS or self._has_changed(claim):
+            raise LookAgain
+
+    def _has_changed(self, claim: Claim) -> bool:
+        """Tell whether a relation was changed while the attempt waited for the book.
+
+        Or got a dependent, under a weak lock of which the book knows nothing.
+        """
+        node, resource = self._session.node, claim.resource
+        if not (node.transactions.has_lives and isinstance(resource, int)):
+            return False
+        return node.metadata.catalog.get(resource) is not self._seen.get(resource) or (
+            claim.mode == ACCESS_EXCLUSIVE
+            and node.metadata.is_needed_since(resource, self._seen.schema_version)
+        )
+
+    def begin_attempt(self) -> None:
+        """Forget what the last attempt has asked for; what it has locked stays locked."""
+        self.pending_build = self.sequel = None
+        self._seen = self._session.node.metadata.catalog
+        self._claimed.clear()
+        self.dropped.clear()
+        self.dropped_large_objects.clear()
+
+    def release_unclaimed(self) -> None:
+        """Let go of what only attempts in vain have locked: the name means something else now."""
+        transaction = self._session.block.transaction
+        assert transaction is not None
+        for claim in self._taken - self._claimed:
+            self._session.node.transactions.table_locks.release(transaction, *claim)
+
+    def require_unused(self, table: Table, command: str) -> None:
+        """Refuse a command on a table while deferred checks of its rows wait (55006)."""
+        admission.check_not_in_use(self._session, table, command)
+        if constraints.are_waiting(self._session, table.id):
+            raise ObjectInUse(
+                f'cannot {command} "{table.name}" because it has pending trigger events'
+            )
+
+    @contextmanager
+    def _reading_newest(self) -> Iterator[None]:
+        """Let statements see all rows: the table's change applies to those that it has at COMMIT.
+
+        Source: PostgreSQL docs, "Caveats" of Concurrency Control.
+        """
+        before, self._session.reads_newest = self._session.reads_newest, True
+        try:
+            yield
+        finally:
+            self._session.reads_newest = before
+
+    async def evaluate(self, expression: BoundExpr) -> Datum:
+        """Compute an expression without columns."""
+        return await planned.evaluate(self._session, expression)
+
+    async def evaluate_bound(self, expression: BoundExpr, parent: Table) -> Datum:
+        """Compute a value of a partition's bound."""
+        with as_owner_if_asked(self._session, parent):
+            return await self.evaluate(expression)
+
+    async def missing_value(self, column: Column) -> bytes | None:
+        """Evaluate a new column's default once; None: volatile."""
+        return await schema_rows.missing_value(self._session, column)
+
+    async def rewrite_table(
+        self, old: Table, new: Table, conversions: Mapping[int, Expression]
+    ) -> None:
+        """Write all rows of ``old`` under ``new.storage_id``."""
+        if self.before_rewrite is not None:
+            self.before_rewrite(old, new, conversions)
+        with self._reading_newest(), admission.working_on(self._session, old):
+            await schema_rows.rewrite_table(self._session, old, new, conversions)
+
+    async def backfill_index(
+        self, table: Table, index: Index, command: str = "CREATE INDEX"
+    ) -> None:
+        """Make an index's entries."""
+        with (
+            self._reading_newest(),
+            as_owner_of(self._session, table),
+            admission.working_on(self._session, table),
+        ):
+            await schema_rows.backfill_index(self._session, table, index, command)
+
+    async def validate_check(self, table: Table, check: Check) -> None:
+        """Check every row against a CHECK constraint."""
+        with self._reading_newest(), admission.working_on(self._session, table):
+            await schema_rows.validate_check(self._session, table, check)
+
+    async def any_row(self, table: Table, test: Callable[[Row, ExecutionContext], bool]) -> bool:
+        """Tell whether a test holds for some row of a table."""
+        return await schema_rows.any_row(self._session, table, test)
+
+    async def validate_not_null(self, table: Table, column: Column) -> None:
+        """Check that a column holds no NULL."""
+        with self._reading_newest():
+            await schema_rows.validate_not_null(self._session, table, column)
+
+    async def validate_foreign_key(self, table: Table, foreign_key: ForeignKey) -> None:
+        """Check every row against a foreign key."""
+        with self._reading_newest():
+            await schema_rows.validate_foreign_key(self._session, table, foreign_key)
+
+    async def validate_unreferenced(self, table: Table, foreign_key: ForeignKey) -> None:
+        """Check that no row refers to the partition that a key is for."""
+        with self._reading_newest():
+            await referenced_rows.validate_unreferenced(self._session, table, foreign_key)
+
+    async def clear_storage(self, storage_id: int) -> None:
+        """Drop a storage's rows when the transaction commits."""
+        self._clear(storage_prefix(storage_id))
+
+    async def drop_index_entries(self, table: Table, index: Index) -> None:
+        """Drop an index's entries when the transaction commits."""
+        self._clear(index_prefix(table.storage_id, index.index_id))
+
+    def _clear(self, prefix: bytes) -> None:
+        transaction = self._session.block.transaction
+        assert transaction is not None
+        transaction.cleared.append(prefix)
+
+    async def output_columns(self, query: Query) -> tuple[OutputColumn, ...]:
+        """Return the columns of the statement's query, which may use a program's variables."""
+        plan = preparing.defining_query(self._session, query).prepared.plan
+        assert plan is not None
+        return plan.bound.columns
+
+    async def fire_truncate(self, tables: Collection[Table], timing: str) -> None:
+        """Fire the "BEFORE" or "AFTER" TRUNCATE triggers of tables."""
+        await fire_truncate(self._session, tables, timing)
+
+    async def truncate_foreign(self, tables: Collection[Table], statement: Truncate) -> None:
+        """Have their wrappers empty foreign tables."""
+        await truncate_foreign(self._session, tables, statement)
+
+    async def foreign_schema(
+        self, server: ForeignServer, statement: ImportForeignSchema
+    ) -> list[str] | None:
+        """Return what a server's wrapper would create its tables by; None if it cannot tell."""
+        return await foreign_schema(self._session, server, statement)
+
+    async def run_query_into(self, query: Query, table: Table) -> int:
+        """Insert a query's rows into a table just created."""
+        with admission.working_on(self._session, table):
+            return await schema_rows.run_query_into(
+                self._session, query, table, self._check_sources
+            )
+
+    async def fill_view(self, view: Table) -> int:
+        """Run a materialized view's query into its empty storage."""
+        with admission.working_on(self._session, view):
+            return await materialized.fill(self._session, view, self._check_sources)
+
+    def _check_sources(self, plan: PreparedPlan) -> None:
+        """Raise ``LookAgain`` if a query may no longer have the columns that were made for it."""
+        if not plan.is_good_in(self._session.node.metadata.catalog, self._seen):
+            raise LookAgain
+
+    async def change_view(self, view: Table) -> None:
+        """Change those rows of a materialized view that its query no longer yields so."""
+        with admission.working_on(self._session, view):
+            await materialized.replace_changed(self._session, view)
+
+    async def begin_sequence(self, sequence: Sequence, value: int, *, is_called: bool) -> None:
+        """Give a new storage its running value: in memory, until the transaction commits."""
+        block, sequences = self._session.block, self._session.node.sequences
+        storage_id = sequence.storage_id
+        sequences.begin(sequence, value, is_called=is_called)
+        block.on_rollback.append(lambda: sequences.forget(storage_id))
+        block.before_commit.append(lambda: self._write_sequence(sequence.id, storage_id))
+        block.on_commit.append(lambda: sequences.publish(storage_id))
+
+    def _write_sequence(self, sequence_id: int, storage_id: int) -> None:
+        """Write a sequence's value with the transaction, if it still has that storage."""
+        block = self._session.block
+        assert block.transaction is not None
+        found = block.ensure_overlay().get(sequence_id)
+        if isinstance(found, Sequence) and found.storage_id == storage_id:
+            block.transaction.put(*self._session.node.sequences.write(storage_id))
+
+    async def clear_sequence(self, storage_id: int) -> None:
+        """Forget a running value when the transaction commits."""
+        sequences = self._session.node.sequences
+        self._clear(sequence_key(storage_id))
+        self._session.block.on_commit.append(lambda: sequences.forget(storage_id))
+
+    async def sequence_state(self, sequence: Sequence) -> tuple[int, bool]:
+        """Return (last_value, is_called)."""
+        return await self._session.node.sequences.read(sequence)

@@ -1,0 +1,110 @@
+"""Firing event triggers around one DDL statement.
+
+Those of its start and end fire once, outside the attempts of ``nodedb.session.statements.ddl.ddl``.
+Those of table_rewrite fire inside an attempt, and are undone with it.
+
+Source: PostgreSQL docs, "Overview of Event Trigger Behavior".
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from msgspec.structs import replace
+
+from sql.catalog.routines import EventTrigger
+from sql.ddl.command_names import command_name
+from sql.ddl.event_rows import command_rows, dropped_rows
+from sql.ddl.execute import execute_ddl
+from sql.errors import ObjectInUse
+from sql.functions.ddl_event import DdlEvent
+
+if TYPE_CHECKING:
+    from collections.abc import Collection
+
+    from nodedb.session.context.context import SessionContext
+    from nodedb.session.statements.ddl.ddl_environment import SessionDdlEnvironment
+    from sql.ast.ddl import DdlStatement
+    from sql.catalog.descriptor import Table
+    from sql.types.base import Row
+
+_FOR_DEFAULT: Final = 2
+_FOR_TYPE: Final = 4
+"""Bits of pg_event_trigger_table_rewrite_reason()."""
+
+
+class WatchedCommand:
+    """One statement that event triggers may watch."""
+
+    def __init__(self, session: SessionContext, statement: DdlStatement) -> None:
+        self._session = session
+        self._statement = statement
+        self._tag = command_name(statement)
+        self._commands: tuple[Row, ...] = ()
+        self._dropped: tuple[Row, ...] = ()
+
+    @property
+    def has_end_triggers(self) -> bool:
+        """Tell whether any trigger will hear of the statement's end."""
+        return bool(self._triggers("ddl_command_end"))
+
+    def start(self) -> None:
+        """Fire ddl_command_start."""
+        self._fire(DdlEvent("ddl_command_start"))
+
+    async def plan(self, env: SessionDdlEnvironment) -> str:
+        """Make one attempt at the statement, and note what it has done."""
+        before, mark = env.catalog, env.overlay.mark()
+        env.before_rewrite = self._before_rewrite
+        tag = await execute_ddl(self._statement, env)
+        if self.has_end_triggers:
+            changed = [after for _, after in env.overlay.changed_since(mark) if after is not None]
+            self._commands = tuple(command_rows(env, self._statement, before.snapshot, changed))
+        if self._triggers("sql_drop"):
+            self._dropped = tuple(dropped_rows(before, env.dropped, env.dropped_large_objects))
+        return tag
+
+    def end(self) -> None:
+        """Fire sql_drop if anything is gone, then ddl_command_end."""
+        if self._dropped:
+            self._fire(DdlEvent("sql_drop", self._commands, self._dropped))
+        self._fire(DdlEvent("ddl_command_end", self._commands))
+
+    def _before_rewrite(self, old: Table, new: Table, converted: Collection[int]) -> None:
+        width = len(old.columns)
+        reason = _FOR_TYPE if any(position < width for position in converted) else 0
+        for column in new.columns[width:]:
+            is_computed = column.default or column.generated or column.identity
+            if (is_computed or column.type.kind == "d") and not column.missing_value:
+                reason |= _FOR_DEFAULT
+        if reason:
+            # The new storage is still empty: a trigger that looks at the table needs the old.
+            self._session.block.ensure_overlay().put(old)
+            self._fire(DdlEvent("table_rewrite", table_id=old.id, rewrite_reason=reason))
+            overlay = self._session.block.ensure_overlay()
+            found = overlay.snapshot.table(old.id)
+            if found is None or replace(found, version=old.version) != old:
+                raise ObjectInUse(f'cannot change "{old.name}" while it is being rewritten')
+            overlay.put(new)
+
+    def _triggers(self, event: str) -> list[EventTrigger]:
+        catalog = self._session.catalog()
+        found = (
+            trigger
+            for trigger in catalog.snapshot.all(EventTrigger)
+            if (trigger.database_id, trigger.event) == (catalog.database_id, event)
+            and trigger.enabled in ("A", "R" if catalog.is_replica else "O")
+            and (not trigger.tags or self._tag in trigger.tags)
+        )
+        return sorted(found, key=lambda trigger: trigger.name)
+
+    def _fire(self, event: DdlEvent) -> None:
+        session = self._session
+        for trigger in self._triggers(event.name):
+            session.block.ensure_transaction(session.query_start)
+            programs = session.services.programs
+            outer, programs.ddl_event = programs.ddl_event, event
+            try:
+                programs.fire_event(trigger.function_id, event.name, self._tag)
+            finally:
+                programs.ddl_event = outer

@@ -1,0 +1,489 @@
+"""The row work of schema changes: rewriting tables, filling indexes, checking existing rows.
+
+All of it runs inside the transaction: reads see what earlier statements wrote, writes go to the
+buffer. Rewrites and checks are ordinary plans made from small ASTs (``INSERT ... SELECT``, ``SELECT
+... WHERE NOT``), so types, casts and errors are those of the statements.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
+from typing import TYPE_CHECKING, Any
+
+from msgspec.structs import replace
+
+from nodedb.derived.index_build.backfill import is_duplicated
+from nodedb.derived.index_build.progress import SCANNING_TABLE, BuildCounters
+from nodedb.session.context.roles import as_owner_of
+from nodedb.session.execution import admission, planned, preparing
+from nodedb.session.statements.ddl.owners_work import as_owner_if_asked
+from nodedb.session.statements.ddl.referenced_rows import validate_by_lookups
+from nodedb.storage.row_codec import row_codec
+from nodedb.txn.rows.deferred import keys_to_check
+from sql.ast import query as q
+from sql.ast.pins import pins_of
+from sql.binder import bind_expression
+from sql.binder.bound import BoundExpr, ColumnVar, Const, OutputColumn
+from sql.binder.user_routines import own_operators
+from sql.catalog.key_orders import collate_clause
+from sql.catalog.replacements import Rewritten
+from sql.catalog.row_security import is_restricted
+from sql.ddl.rewrite import columns_in
+from sql.errors import CheckViolation, ForeignKeyViolation, NotNullViolation, UniqueViolation
+from sql.executor.join import run_code
+from sql.functions.collated import collatable, collation_of_type
+from sql.functions.column_rights import may_read_key
+from sql.functions.context import ExecutionContext
+from sql.planner.codegen import batch_function
+from sql.planner.exclusion import plan_exclusions
+from sql.planner.modify import verify_rows_function
+from sql.planner.plan import code
+from sql.planner.tables import bind_defaults, bind_target, table_access
+from sql.planner.walk import is_volatile
+from sql.types.base import Row
+from sql.types.io import text_output
+
+if TYPE_CHECKING:
+    from nodedb.session.context.context import SessionContext
+    from nodedb.session.plans.plan_cache import PreparedPlan
+    from nodedb.txn.rows.store import StatementStore
+    from sql.access.session_catalog import SessionCatalog
+    from sql.catalog.catalog import Catalog
+    from sql.catalog.descriptor import Check, Column, ForeignKey, Index, Table
+
+    PlanCheck = Callable[[PreparedPlan], None]
+
+
+async def missing_value(session: SessionContext, column: Column) -> bytes | None:
+    """Evaluate a default that is the same for all rows, in the stored form.
+
+    None when it is volatile.
+    """
+    assert column.default is not None
+    bound = bind_expression(
+        column.default,
+        (),
+        session.catalog(),
+        target_type=column.type,
+        target_typmod=column.typmod,
+        purpose="default",
+    )
+    if is_volatile(bound):
+        return None
+    value = await planned.evaluate(session, bound)
+    return b"" if value is None else row_codec([column.stored_type], [None]).encode((value,))
+
+
+async def _scan(session: SessionContext, table: Table) -> Any:
+    """Return a cursor over a table's rows as this transaction's next statement sees them."""
+    session.end_command()
+    context = await admission.new_context(session, (), None)
+    return context.store.scan(table), context
+
+
+RowsConverter = Callable[[list[Row], ExecutionContext], Awaitable[Sequence[Row]]]
+
+
+def _rows_converter(
+    session: SessionContext, old: Table, new: Table, conversions: Mapping[int, q.Expression]
+) -> RowsConverter:
+    """Compile what turns rows of ``old`` into verified rows of ``new``."""
+    catalog = session.catalog()
+    old_columns = tuple(OutputColumn(c.position, c.name, c.type, c.typmod) for c in old.columns)
+    added = tuple(c.position for c in new.columns if c.position >= len(old.columns))
+    defaults = dict(zip(added, bind_defaults(new, added, catalog), strict=True))
+    expressions: list[BoundExpr] = []
+    for column in new.columns:
+        conversion = conversions.get(column.position)
+        if conversion is not None:
+            expressions.append(
+                bind_expression(
+                    conversion,
+                    old_columns,
+                    catalog,
+                    target_type=column.type,
+                    target_typmod=column.typmod,
+                    purpose="using",
+                    relation=old.name,
+                    column=column.name,
+                    collations=[c.collation for c in old.columns],
+                )
+            )
+        elif column.dropped:
+            expressions.append(Const(None, column.type))
+        elif column.position < len(old.columns):
+            expressions.append(ColumnVar(column.position, column.type, column.typmod))
+        else:
+            expressions.append(defaults[column.position])
+    compute = batch_function([], expressions, range(len(old.columns)), None)
+    verify = verify_rows_function(bind_target(_changed_by(old, new, conversions), catalog), catalog)
+
+    async def convert(rows: list[Row], context: ExecutionContext) -> Sequence[Row]:
+        made = compute.call(rows, context)
+        verified: Sequence[Row] = verify.call(await made if compute.is_async else made, context)
+        return verified
+
+    return convert
+
+
+def _changed_by(old: Table, new: Table, converted: Collection[int]) -> Table:
+    """Return the table with only those expressions that a rewrite has to compute again.
+
+    These are new generated columns and the checks on converted columns. They run as whoever gave
+    the statement, as in PostgreSQL. The owner's other code must not (ADR 0099).
+    """
+    names = {new.columns[position].name for position in converted}
+    return replace(
+        new,
+        columns=(
+            *(replace(column, generated=None) for column in new.columns[: len(old.columns)]),
+            *new.columns[len(old.columns) :],
+        ),
+        checks=tuple(
+            check
+            for check in new.checks
+            if check.validated and names.intersection(columns_in(check.expression))
+        ),
+        indexes=(),
+    )
+
+
+async def rewrite_table(
+    session: SessionContext, old: Table, new: Table, conversions: Mapping[int, q.Expression]
+) -> None:
+    """Write every row of ``old`` in the form of ``new``, under its storage id."""
+    cursor, context = await _scan(session, old)
+    convert = _rows_converter(session, old, new, conversions)
+    with as_owner_of(session, new):
+        access = table_access(session.catalog(), new)
+    while batch := await cursor.next_batch():
+        try:
+            rows = await convert(batch, context)
+        except NotNullViolation as error:
+            if error.table != new.name:  # A domain's, or of a function's own statement.
+                raise
+            raise _contains_nulls(error, new) from error
+        except CheckViolation as error:
+            if error.table != new.name:
+                raise
+            raise _violated_by_some_row(error, new) from error
+        try:
+            with as_owner_of(session, new):  # It computes the index entries.
+                await context.store.insert(access, rows)
+        except UniqueViolation as error:
+            raise duplicated_key(session, error, new) from error
+        context.store.count_as_rewritten(new, len(rows))
+        await session.checkpoint()
+    _check_keys(session, new)
+    session.end_command()
+    if not old.temporary_session:
+        transaction = session.block.ensure_transaction(session.query_start)
+        how = Rewritten(old, new.storage_id, len(transaction.undo), transaction.command)
+        session.block.ensure_overlay().replacements.append(how)
+    with as_owner_of(session, new):
+        await _check_exclusions(session, new, new.indexes)
+
+
+async def _check_exclusions(session: SessionContext, table: Table, made: Sequence[Index]) -> None:
+    """Check the rows against the exclusion constraints among indexes that are made anew."""
+    if any(index.operators for index in made):
+        catalog, context = session.catalog(), await admission.new_context(session, (), None)
+        for exclusion in plan_exclusions(table_access(catalog, table), catalog):
+            if exclusion.definition in made:
+                await exclusion.validate(context)
+
+
+def _check_keys(session: SessionContext, table: Table) -> None:
+    """Check a rewritten table's keys, deferred ones too: its indexes are new."""
+    transaction = session.block.ensure_transaction(session.query_start)
+    try:
+        session.node.transactions.check_keys(
+            transaction, keys_to_check(transaction, lambda check: check.table_id == table.id)
+        )
+    except UniqueViolation as error:
+        raise duplicated_key(session, error, table) from error
+
+
+def duplicated_key(
+    session: SessionContext, error: UniqueViolation, table: Table
+) -> UniqueViolation:
+    """Say that a unique index cannot be made, as DDL does, not that a row cannot be added."""
+    return is_duplicated(error, table, session.catalog().schema_name(table.schema_id))
+
+
+def _contains_nulls(error: NotNullViolation, table: Table) -> NotNullViolation:
+    """Say it as ALTER TABLE does: the fault is in the table, not in a new row."""
+    return NotNullViolation(
+        f'column "{error.column}" of relation "{table.name}" contains null values',
+        schema=error.schema,
+        table=table.name,
+        column=error.column,
+    )
+
+
+def _violated_by_some_row(error: CheckViolation, table: Table) -> CheckViolation:
+    return CheckViolation(
+        f'check constraint "{error.constraint}" of relation "{table.name}" is violated by some row',
+        schema=error.schema,
+        table=table.name,
+        constraint=error.constraint,
+    )
+
+
+async def backfill_index(
+    session: SessionContext, table: Table, index: Index, command: str = "CREATE INDEX"
+) -> None:
+    """Make the entries of one index for all rows; ``command`` is for the progress view."""
+    changes = session.node.schema_changes
+    progress = BuildCounters(session.process_id, table.id, index.id, command)
+    changes.show(progress)
+    try:
+        await _backfill(session, table, index, progress)
+        await _check_exclusions(session, table, (index,))
+    finally:
+        changes.hide(progress)
+
+
+async def _backfill(
+    session: SessionContext, table: Table, index: Index, progress: BuildCounters
+) -> None:
+    cursor, context = await _scan(session, table)
+    access = table_access(session.catalog(), table)
+    only = replace(table, indexes=(index,))
+    store: StatementStore = context.store
+    progress.begin_phase(SCANNING_TABLE)
+    while batch := await cursor.next_batch():
+        try:
+            await store.add_index_entries(access._replace(table=only), index.index_id, batch)
+        except UniqueViolation as error:
+            raise duplicated_key(session, error, table) from error
+        progress.row_count += len(batch)
+        await session.checkpoint()
+    session.end_command()
+
+
+async def _violating_row(session: SessionContext, table: Table, check: Check) -> Row | None:
+    """Return some row for which a check is false."""
+    return await _first_of(
+        session,
+        q.Select(
+            targets=(q.Target(q.Star()),),
+            from_items=(_table_ref(session, table),),
+            where=q.Not(check.expression),
+            limit=q.IntegerLiteral(1),
+            pins=pins_of(check.expression),
+        ),
+    )
+
+
+async def _first_of(session: SessionContext, select: q.Select) -> Row | None:
+    """Run a query made here, up to its first row."""
+    execution = await open_query(session, select)
+    rows = await execution.next_batch()
+    execution.close()
+    return rows[0] if rows else None
+
+
+async def _is_violated(session: SessionContext, table: Table, check: Check) -> bool:
+    catalog = session.catalog()
+    if catalog.has_privilege(table, "r") and not is_restricted(catalog, table):
+        return await _violating_row(session, table, check) is not None
+    # Not by a query: it would be refused, or policies would hide rows from it.
+    alone = replace(table, checks=(check,), indexes=())
+    target = bind_target(alone, catalog, catalog.user_id)
+    layout = [column.id for column in target.row_columns]
+    compute = code(batch_function([], [target.checks[0].expression], layout, None))
+    cursor, context = await _scan(session, table)
+    while batch := await cursor.next_batch():
+        if (False,) in await run_code(compute, batch, context):
+            return True
+        await session.checkpoint()
+    return False
+
+
+async def validate_check(session: SessionContext, table: Table, check: Check) -> None:
+    """Raise CheckViolation (23514) if a row makes the check false."""
+    if table.partitioning is not None:
+        return  # Each partition has the check too.
+    with as_owner_if_asked(session, table):
+        is_violated = await _is_violated(session, table, check)
+    if is_violated:
+        raise CheckViolation(
+            f'check constraint "{check.name}" of relation "{table.name}" is violated by some row',
+            schema=session.catalog().schema_name(table.schema_id),
+            table=table.name,
+            constraint=check.name,
+        )
+
+
+async def validate_not_null(session: SessionContext, table: Table, column: Column) -> None:
+    """Raise NotNullViolation (23502) if a row holds NULL there."""
+    # Not by a query: the planner believes the descriptor, which says NOT NULL already.
+    cursor, _ = await _scan(session, table)
+    while batch := await cursor.next_batch():
+        if any(row[column.position] is None for row in batch):
+            raise NotNullViolation(
+                f'column "{column.name}" of relation "{table.name}" contains null values',
+                schema=session.catalog().schema_name(table.schema_id),
+                table=table.name,
+                column=column.name,
+            )
+        await session.checkpoint()
+
+
+async def any_row(
+    session: SessionContext, table: Table, test: Callable[[Row, ExecutionContext], bool]
+) -> bool:
+    """Tell whether a test holds for some row of a table, whoever may read it."""
+    with as_owner_if_asked(session, table):
+        cursor, context = await _scan(session, table)
+        while batch := await cursor.next_batch():
+            if any(test(row, context) for row in batch):
+                return True
+            await session.checkpoint()
+    return False
+
+
+def _refers(catalog: Catalog, referenced: Column, own: str) -> q.Expression:
+    """Compare a key's column with the one that refers to it, by the key's type and collation."""
+    key: q.Expression = q.ColumnRef(("p", referenced.name))
+    if collatable(referenced.type):
+        key = collate_clause(key, referenced.collation or collation_of_type(referenced.type))
+    equals = q.OperatorName("=", "pg_catalog")
+    for each in own_operators(catalog, "=", referenced.type):
+        if each.left_oid == each.right_oid == referenced.type.base.oid:
+            equals = q.OperatorName("=", operator_id=each.id)
+    return q.BinaryOp(equals, key, q.ColumnRef(("c", own)))
+
+
+def _may_read_all(catalog: SessionCatalog, table: Table) -> bool:
+    return catalog.has_privilege(table, "r") and not is_restricted(catalog, table)
+
+
+async def validate_foreign_key(
+    session: SessionContext, table: Table, foreign_key: ForeignKey
+) -> None:
+    """Raise ForeignKeyViolation (23503) if a row refers to nothing."""
+    with as_owner_if_asked(session, table):
+        await _validate_foreign_key(session, table, foreign_key)
+
+
+async def _validate_foreign_key(
+    session: SessionContext, table: Table, foreign_key: ForeignKey
+) -> None:
+    """Do that by a left join that finds no parent."""
+    catalog = session.catalog()
+    parent = catalog.snapshot.table(foreign_key.referenced_table_id)
+    assert parent is not None
+    # A join for each partition would read the referenced table as many times.
+    is_divided = table.is_partition or parent.partitioning is not None
+    if is_divided or not all(_may_read_all(catalog, each) for each in (table, parent)):
+        await validate_by_lookups(session, table, foreign_key)
+        return
+    pairs = [
+        (table.columns[own].name, parent.columns[other].name)
+        for own, other in zip(foreign_key.columns, foreign_key.referenced_columns, strict=True)
+    ]
+    referenced = [parent.columns[position] for position in foreign_key.referenced_columns]
+    condition = q.And(
+        tuple(
+            _refers(catalog, column, own)
+            for column, (own, _) in zip(referenced, pairs, strict=True)
+        )
+    )
+    given = tuple(q.IsNull(q.ColumnRef(("c", a)), negated=True) for a, _ in pairs)
+    is_asked = q.Or(given) if foreign_key.match_full else q.And(given)
+    where = (q.IsNull(q.ColumnRef(("p", pairs[0][1])), negated=False), is_asked)
+    join = q.JoinRef(
+        kind="left",
+        left=_table_ref(session, table, "c"),
+        right=_table_ref(session, parent, "p"),
+        condition=condition,
+    )
+    row = await _first_of(
+        session,
+        q.Select(
+            targets=tuple(q.Target(q.ColumnRef(("c", a))) for a, _ in pairs),
+            from_items=(join,),
+            where=q.And(where),
+            limit=q.IntegerLiteral(1),
+        ),
+    )
+    if row is not None:
+        if None in row:
+            detail = "MATCH FULL does not allow mixing of null and nonnull key values."
+        else:
+            names = ", ".join(a for a, _ in pairs)
+            texts = ", ".join(
+                text_output(table.columns[position].type, session.settings.format)(value)
+                for position, value in zip(foreign_key.columns, row, strict=True)
+            )
+            is_shown = may_read_key(catalog, table, foreign_key.columns)
+            key = f"Key ({names})=({texts})" if is_shown else "Key"
+            detail = f'{key} is not present in table "{parent.name}".'
+        raise ForeignKeyViolation(
+            f'insert or update on table "{table.name}" violates '
+            f'foreign key constraint "{foreign_key.name}"',
+            detail=detail,
+            schema=catalog.schema_name(table.schema_id),
+            table=table.name,
+            constraint=foreign_key.name,
+        )
+
+
+def _table_ref(session: SessionContext, table: Table, alias: str = "") -> q.TableRef:
+    name = q.QualifiedName(table.name, session.catalog().schema_name(table.schema_id))
+    return q.TableRef(
+        name,
+        alias=q.Alias(alias) if alias else None,
+        relation_id=table.id,
+        only=table.partitioning is None,
+    )
+
+
+async def open_query(
+    session: SessionContext, query: q.Query, check: PlanCheck | None = None
+) -> Any:
+    """Begin to run a query that a definition holds; the caller closes the execution.
+
+    ``check`` may refuse its plan, whose tables are locked by then. It is given for the query that
+    fills a table, whose plan EXPLAIN ANALYZE may be waiting for.
+    """
+    session.end_command()
+    portal = preparing.defining_query(session, query)
+    explained = session.explained
+    if check is None or explained is None or explained.nested is not session.nested:
+        explained = None
+    await planned.open_portal(session, portal, explained=explained)
+    execution: Any = portal.execution
+    if check is not None and portal.prepared.plan is not None:
+        try:
+            check(portal.prepared.plan)
+        except BaseException:
+            execution.close()
+            raise
+    return execution
+
+
+async def run_query_into(
+    session: SessionContext, query: q.Query, table: Table, check: PlanCheck
+) -> int:
+    """Insert a query's rows into an empty table with its columns; returns how many.
+
+    Not by INSERT: nobody needs that privilege to make a table.
+    """
+    session.node.ensure_room()
+    access = table_access(session.catalog(), table)
+    hidden = (None,) * (len(table.columns) - len(table.visible_columns))
+    count = 0
+    execution = await open_query(session, query, check)
+    try:
+        store = (await admission.new_context(session, (), None)).store
+        while batch := await execution.next_batch():
+            await store.insert(access, [(*row, *hidden) for row in batch])
+            count += len(batch)
+            await session.checkpoint()
+    finally:
+        execution.close()
+    session.end_command()
+    return count

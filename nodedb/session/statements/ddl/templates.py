@@ -1,0 +1,158 @@
+"""CREATE DATABASE from a template that holds something: one transaction, of one snapshot.
+
+PostgreSQL keeps sessions out of a template while it is copied. Here one may come meanwhile:
+definitions and rows are taken in the same turn, with every table locked ACCESS SHARE, as a backup
+takes them (``nodedb.session.statements.copy.backup.backup``); what that leaves out is left out.
+
+Limits and differences: Template databases
+
+* A copy is one transaction, so it must fit ``max_transaction_bytes``.
+* A copy's objects have new OIDs. Values of ``regclass`` and the other ``reg`` types follow; those
+  of ``oid`` do not: a warning names each column in which one is the OID of an object of the
+  template. Large objects keep their numbers.
+* An empty template may be copied while it has sessions, and with another locale.
+* ``UPDATE pg_database SET datistemplate = false WHERE datname = 'old'``, as pg_dump writes it, is
+  understood in this form only, also for ``datallowconn``.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from msgspec.structs import replace
+
+from nodedb.backup.catalog.saved import kept
+from nodedb.kv.locks.table import ACCESS_SHARE
+from nodedb.kv.metadata.claims import Claim, object_resource
+from nodedb.session.context.roles import as_owner_of
+from nodedb.session.execution import admission
+from nodedb.session.statements.ddl.named_values import NamedValues, PlainOids
+from nodedb.session.statements.ddl.owners_work import run_as_owner
+from nodedb.storage.long_values import LONG_LENGTH
+from nodedb.txn.global_locks.message import CATALOG_COMMIT
+from nodedb.txn.rows.loading import put_long, put_stored
+from nodedb.txn.rows.storage_copy import StorageCopy
+from sql.catalog.database_copy import DatabaseCopy
+from sql.catalog.derived import contents
+from sql.catalog.descriptor import Schema, Sequence, Table
+from sql.errors import InvalidCatalogName
+from sql.planner.tables import table_access
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from nodedb.session.context.context import SessionContext
+    from nodedb.txn.rows.store import StatementStore
+    from sql.catalog.descriptor import AnyDescriptor, Database
+    from sql.ddl.environment import DdlEnvironment
+
+_PAUSE_SECONDS: Final = 0.002
+
+
+async def copy_database(
+    session: SessionContext,
+    env: DdlEnvironment,
+    lock: Callable[[Claim], Awaitable[None]],
+    template: Database,
+    made: Database,
+) -> None:
+    """Make a database with its template's objects, rows and values of sequences."""
+    session.node.ensure_room()
+    await lock(Claim(object_resource(template.id), ACCESS_SHARE))
+    originals, store = await _hold(session, lock, template)
+    copy = DatabaseCopy(env.overlay, template.id, made)
+    pairs = list(zip(originals, copy.put(originals), strict=True))
+    unfilled = []
+    for old, new in pairs:
+        if isinstance(old, Table) and isinstance(new, Table):
+            table = replace(new, columns=NamedValues(old, copy.ids).columns(new))
+            if table != new:
+                env.overlay.put(table)
+            left = await _copy_rows(session, store, old, table, copy)
+            await _warn_of_oids(session, store, old, copy)
+            unfilled += [(old, table, index) for index in table.indexes if index.index_id in left]
+    # After the snapshot, so that none is behind a value that a row of it has.
+    states = await session.node.sequences.read_all(
+        [s for s in originals if isinstance(s, Sequence)]
+    )
+    sequences = (new for _, new in pairs if isinstance(new, Sequence))
+    for sequence, (value, is_called) in zip(sequences, states, strict=True):
+        await env.begin_sequence(sequence, value, is_called=is_called)
+    for original, table, index in unfilled:
+        build = partial(env.backfill_index, table, index)
+        if error := await run_as_owner(session, table, build, original):
+            raise error
+
+
+async def _hold(
+    session: SessionContext, lock: Callable[[Claim], Awaitable[None]], template: Database
+) -> tuple[list[AnyDescriptor], StatementStore]:
+    """Return a template's definitions, and its rows as of a time at which they were these."""
+    manager, transaction = session.node.transactions, session.block.transaction
+    assert transaction is not None
+    while True:
+        snapshot = session.node.metadata.catalog
+        if snapshot.get(template.id) is None:
+            raise InvalidCatalogName(f'template database "{template.name}" does not exist')
+        originals = contents(kept(snapshot), template.id)
+        for table in originals:
+            if isinstance(table, Table):
+                await lock(Claim(table.id, ACCESS_SHARE))
+        if not session.leadership.may_serve:
+            await admission.wait_until_served(session)
+        if manager.has_lives:
+            await manager.table_locks.take(transaction, CATALOG_COMMIT, ACCESS_SHARE)
+            await manager.catch_up(session.interrupts)
+            manager.table_locks.release(transaction, CATALOG_COMMIT, ACCESS_SHARE)
+        while manager.change_count and not manager.has_lives:
+            await manager.pause(_PAUSE_SECONDS)
+            session.interrupts.check()
+        newest = session.node.metadata.catalog
+        if newest is snapshot or contents(kept(newest), template.id) == originals:
+            return originals, manager.statement_store(transaction).newest()
+
+
+async def _warn_of_oids(
+    session: SessionContext, store: StatementStore, table: Table, copy: DatabaseCopy
+) -> None:
+    """Name the columns of ``oid`` whose values go on naming the template's objects."""
+    oids = PlainOids(table, copy.ids)
+    schema = session.node.metadata.catalog.get(table.schema_id)
+    if not oids.positions or not isinstance(schema, Schema):
+        return
+    found: set[int] = set()
+    scan = store.scan_stored(table)
+    while found != oids.positions and (rows := await scan.next_batch()):
+        found.update(*map(oids.naming, rows))
+        await session.checkpoint()
+    for column in table.visible_columns:
+        if column.position in found:
+            session.notice(
+                "WARNING",
+                "01000",
+                f'column "{column.name}" of table "{schema.name}.{table.name}" holds OIDs of '
+                "the template's objects, whose copies have other OIDs",
+            )
+
+
+async def _copy_rows(
+    session: SessionContext, store: StatementStore, old: Table, new: Table, copy: DatabaseCopy
+) -> list[int]:
+    """Copy a table's rows; returns the ``index_id`` of the indexes that have no entries yet."""
+    transaction = session.block.transaction
+    assert transaction is not None
+    values = NamedValues(old, copy.ids)
+    if not values.positions:
+        return await StorageCopy(store, transaction, old, new.storage_id, session.checkpoint).run()
+    with as_owner_of(session, new):
+        access = table_access(session.catalog(), replace(new, indexes=()))
+    scan = store.scan_stored(old)
+    while rows := await scan.next_batch():
+        for row in map(values.row, rows):
+            if len(row) > LONG_LENGTH and session.node.transactions.may_write_chunks():
+                await put_long(store, transaction, access, row)
+            else:
+                put_stored(transaction, access, [row])
+        await session.checkpoint()
+    return [index.index_id for index in new.indexes if not index.is_unbuilt]

@@ -1,0 +1,95 @@
+"""The end of temporary tables: with each COMMIT, if they say so, and with their session.
+
+ON COMMIT DELETE ROWS empties them, ON COMMIT DROP drops them, inside the transaction that commits.
+Source: PostgreSQL docs, "CREATE TABLE", "DISCARD".
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from nodedb.kv.keys import storage_prefix
+from nodedb.session.statements.ddl.ddl import change_catalog, reserve_ids
+from sql.ast.ddl import Drop
+from sql.ast.query import QualifiedName
+from sql.catalog.descriptor import SUPERUSER_ID, Schema, Table
+from sql.ddl.execute import execute_ddl
+from sql.errors import SqlError
+
+if TYPE_CHECKING:
+    from nodedb.session.context.context import SessionContext
+    from nodedb.session.statements.ddl.ddl_environment import SessionDdlEnvironment
+
+
+async def before_commit(session: SessionContext) -> None:
+    """Carry out the ON COMMIT actions of the session's temporary tables; commit follows."""
+    block = session.block
+    transaction = block.transaction
+    if transaction is None or block.state == "failed":
+        return
+    catalog = session.catalog()
+    tables = [
+        table
+        for table in catalog.snapshot.all(Table)
+        if table.on_commit and table.schema_id == catalog.temp_schema_id
+    ]
+    for table in tables:
+        if table.on_commit == "delete rows":
+            prefix = storage_prefix(table.storage_id)
+            if not any(key.startswith(prefix) for key in transaction.writes):
+                continue
+            await reserve_ids(session, 1)
+            overlay = block.ensure_overlay()
+            overlay.put(
+                msgspec.structs.replace(table, storage_id=overlay.allocate_id(), statistics=None)
+            )
+            transaction.cleared.append(prefix)
+    dropped = tuple(
+        QualifiedName(table.name, "pg_temp") for table in tables if table.on_commit == "drop"
+    )
+    if dropped:
+        await _drop(session, Drop("table", dropped, behavior="cascade"))
+        session.node.transactions.end_statement(transaction)
+
+
+async def drop_temporary(session: SessionContext) -> None:
+    """Drop the session's temporary schema with what is in it, as a part of the transaction.
+
+    In a read-only one too, and whoever the session acts as.
+    """
+    catalog = session.catalog()
+    if not catalog.temp_schema_id:
+        return
+    schema = catalog.snapshot.get(catalog.temp_schema_id)
+    assert isinstance(schema, Schema)
+    await drop_schema(session, schema)
+
+
+async def try_to_drop_temporary(session: SessionContext) -> None:
+    """Drop it and commit, for a session that is over; else ``server.member`` sees to it later."""
+    try:
+        await drop_temporary(session)
+        await session.block.commit()
+    except SqlError:
+        session.rollback()
+
+
+async def drop_schema(session: SessionContext, schema: Schema) -> None:
+    """Drop the temporary schema of any session in this one's database."""
+    drop = Drop("schema", (QualifiedName(schema.name),), if_exists=True, behavior="cascade")
+    notice_count = len(session.notices)
+    await _drop(session, drop)
+    session.end_command()
+    del session.notices[notice_count:]
+
+
+async def _drop(session: SessionContext, drop: Drop) -> None:
+    """Drop temporary objects whoever owns them. Only the checks of privileges see a superuser."""
+
+    async def plan(environment: SessionDdlEnvironment) -> str:
+        with environment.running_script(SUPERUSER_ID, ()):
+            return await execute_ddl(drop, environment)
+
+    await change_catalog(session, plan, in_block=True)

@@ -1,0 +1,347 @@
+"""ANALYZE and VACUUM. Source: PostgreSQL docs, "ANALYZE", "VACUUM"."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import msgspec
+
+from nodedb.kv.locks.table import ACCESS_EXCLUSIVE, ACCESS_SHARE, SHARE_UPDATE_EXCLUSIVE
+from nodedb.kv.metadata.claims import object_resource
+from nodedb.session.context.api import Result
+from nodedb.session.context.progress import in_progress
+from nodedb.session.context.roles import as_owner_of
+from nodedb.session.execution import admission
+from nodedb.session.statements.ddl.ddl import locked_table
+from nodedb.session.statements.table_maintenance import vacuum_everywhere
+from nodedb.txn.counts import ANALYSES, VACUUMS
+from nodedb.txn.table_locks import Taken
+from sql.ast import utility as u
+from sql.catalog.catalog import VirtualTable
+from sql.catalog.descriptor import StatisticsObject, Table, View
+from sql.errors import (
+    ActiveSqlTransaction,
+    DuplicateColumn,
+    FeatureNotSupported,
+    InvalidSchemaName,
+    SqlError,
+    SqlSyntaxError,
+    UndefinedColumn,
+    UndefinedTable,
+)
+from sql.executor.analyze import gather_statistics
+from sql.executor.combinations import analyzed_object
+from sql.executor.pooled_sample import PooledSample
+from sql.functions.reg import is_index_name
+from sql.planner.tables import statistics_makers
+
+if TYPE_CHECKING:
+    from nodedb.session.context.context import SessionContext
+    from nodedb.txn.global_locks.message import BookResource
+    from sql.access.session_catalog import SessionCatalog
+    from sql.ast.indexes import StorageOption
+    from sql.ast.query import QualifiedName
+    from sql.types.base import Row
+
+_ANALYZE_OPTIONS: Final = frozenset(("verbose", "skip_locked"))
+_VACUUM_OPTIONS: Final = frozenset(
+    (
+        "analyze",
+        "disable_page_skipping",
+        "freeze",
+        "full",
+        "index_cleanup",
+        "parallel",
+        "process_toast",
+        "truncate",
+    )
+)
+_OPTIONS: Final = {"ANALYZE": _ANALYZE_OPTIONS, "VACUUM": _ANALYZE_OPTIONS | _VACUUM_OPTIONS}
+_BOOLEANS: Final = {
+    "true": True,
+    "on": True,
+    "1": True,
+    "false": False,
+    "off": False,
+    "0": False,
+}
+_WORKERS_MAX: Final = 1024
+
+
+class _Skipping(NamedTuple):
+    """How a statement passes over tables. It warns only of those that it names."""
+
+    verb: str
+    skips_locked: bool
+    is_named: bool
+
+    def locked(self, session: SessionContext, table: Table) -> None:
+        self._warn(session, table, "55P03", "lock not available")
+
+    def dropped(self, session: SessionContext, table: Table) -> None:
+        self._warn(session, table, "42P01", "relation no longer exists")
+
+    def _warn(self, session: SessionContext, table: Table, code: str, why: str) -> None:
+        if self.is_named:
+            session.notice("WARNING", code, f'skipping {self.verb} of "{table.name}" --- {why}')
+
+
+async def _is_free(
+    session: SessionContext, resource: BookResource, mode: int, *, keeps: bool
+) -> bool:
+    """Tell whether a lock can be had without waiting; with ``keeps`` it is held from now on."""
+    transaction = session.block.ensure_transaction(session.query_start)
+    manager = session.node.transactions
+    if manager.locks.holds(transaction, resource, mode):
+        return True
+    if await manager.table_locks.take(transaction, resource, mode, waits=False) is Taken.NOT:
+        return False
+    if not keeps:
+        manager.table_locks.release(transaction, resource, mode)
+    return True
+
+
+def _tables(session: SessionContext, statement: u.Analyze | u.Vacuum) -> list[Table]:
+    """Return the tables named, or all of the database that the role owns.
+
+    Others are skipped with a warning.
+    """
+    catalog = session.catalog()
+    if not statement.tables:
+        found = [table for table in catalog.snapshot.all(Table) if _may_maintain(session, table)]
+        ids = {table.id for table in found}  # A partition is done with its parent.
+        own = [t for t in found if not (t.is_partition and ids.issuperset(t.parent_ids))]
+        return [table for table in own if not table.temporary_session and table.foreign is None]
+    tables: list[tuple[Table, tuple[str, ...]]] = []
+    for name, columns in statement.tables:
+        relation = catalog.find_relation(name)
+        if relation is None and not is_index_name(catalog, name):
+            raise _undefined(catalog, name)
+        verb = "analyze" if isinstance(statement, u.Analyze) else "vacuum"
+        if isinstance(relation, (Table, View)) and not _may_maintain(session, relation):
+            session.notice(
+                "WARNING",
+                "01000",
+                f'skipping "{name.name}" --- only table or database owner can {verb} it',
+            )
+        elif isinstance(relation, VirtualTable) and not relation.is_view:
+            # It is computed when it is read, so nothing is left to do; vacuumdb names each.
+            if not _owns_database(session):
+                text = f"only superuser or database owner can {verb} it"
+                session.notice("WARNING", "01000", f'skipping "{name.name}" --- {text}')
+        elif not isinstance(relation, Table) or (relation.foreign and not _analyzes(statement)):
+            session.notice(
+                "WARNING",
+                "01000",
+                f'skipping "{name.name}" --- cannot {verb} non-tables or special system tables',
+            )
+        else:
+            tables.append((relation, columns))
+    for table, columns in tables:
+        _check_columns(table, columns)
+    return [table for table, _ in tables]
+
+
+def _analyzes(statement: u.Analyze | u.Vacuum) -> bool:
+    return isinstance(statement, u.Analyze) or any(o.name == "analyze" for o in statement.options)
+
+
+def _undefined(catalog: SessionCatalog, name: QualifiedName) -> SqlError:
+    if name.schema and catalog.schema_id(name.schema) is None:
+        return InvalidSchemaName(f'schema "{name.schema}" does not exist')
+    shown = f"{name.schema}.{name.name}" if name.schema else name.name
+    return UndefinedTable(f'relation "{shown}" does not exist')
+
+
+def _check_columns(table: Table, columns: tuple[str, ...]) -> None:
+    for position, name in enumerate(columns):
+        what = f'column "{name}" of relation "{table.name}"'
+        if name not in table.column_by_name:
+            raise UndefinedColumn(f"{what} does not exist")
+        if name in columns[:position]:
+            raise DuplicateColumn(f"{what} appears more than once")
+
+
+def _may_maintain(session: SessionContext, table: Table | View) -> bool:
+    return session.catalog().owns(table) or _owns_database(session)
+
+
+def _owns_database(session: SessionContext) -> bool:
+    catalog = session.catalog()
+    database = catalog.snapshot.get(catalog.database_id)
+    return database is not None and catalog.owns(database)
+
+
+def _check_options(command: str, options: tuple[StorageOption, ...]) -> dict[str, int]:
+    """Return the value of each option given; SqlSyntaxError (42601) for what is not one."""
+    result: dict[str, int] = {}
+    for option in options:
+        if option.name not in _OPTIONS[command]:
+            raise SqlSyntaxError(f'unrecognized {command} option "{option.name}"', span=option.span)
+        if option.name == "parallel":
+            result[option.name] = _workers(option)
+        elif option.name == "index_cleanup" and str(option.value).lower() == "auto":
+            result[option.name] = True
+        else:
+            result[option.name] = _boolean(option)
+    return result
+
+
+def _workers(option: StorageOption) -> int:
+    if option.value is None:
+        raise SqlSyntaxError(
+            f"parallel option requires a value between 0 and {_WORKERS_MAX}", span=option.span
+        )
+    try:
+        workers = int(str(option.value))
+    except ValueError:
+        raise SqlSyntaxError("parallel requires an integer value") from None
+    if not 0 <= workers <= _WORKERS_MAX:
+        raise SqlSyntaxError(
+            f"parallel workers for vacuum must be between 0 and {_WORKERS_MAX}", span=option.span
+        )
+    return workers
+
+
+def _boolean(option: StorageOption) -> bool:
+    if option.value is None:
+        return True
+    found = _BOOLEANS.get(str(option.value).lower())
+    if found is None:
+        raise SqlSyntaxError(f"{option.name} requires a Boolean value")
+    return found
+
+
+async def analyze(session: SessionContext, statement: u.Analyze) -> Result:
+    """Gather statistics and store them in the tables' descriptors."""
+    chosen = _check_options("ANALYZE", statement.options)
+    skipping = _Skipping("analyze", bool(chosen.get("skip_locked")), bool(statement.tables))
+    for table in _tables(session, statement):
+        await _analyze_table(session, table, skipping)
+    return Result("ANALYZE")
+
+
+async def _analyze_table(
+    session: SessionContext, table: Table, skipping: _Skipping, pools: tuple[PooledSample, ...] = ()
+) -> None:
+    """Gather one table's statistics and its partitions', unless it is dropped meanwhile.
+
+    ``pools`` are the samples of the partitioned tables above it. As in PostgreSQL, a partition
+    that is skipped for its lock is still read for those, which may have to wait.
+    """
+    is_skipped = skipping.skips_locked and not (
+        await _is_free(session, table.id, SHARE_UPDATE_EXCLUSIVE, keeps=True)
+        and await _is_free(session, object_resource(table.id), SHARE_UPDATE_EXCLUSIVE, keeps=True)
+    )
+    if is_skipped:
+        skipping.locked(session, table)
+        if not pools and not (
+            table.partitioning and await _is_free(session, table.id, ACCESS_SHARE, keeps=True)
+        ):
+            return
+    mode = "access share" if is_skipped else "share update exclusive"
+    current = await locked_table(session, table, mode)
+    if current is None:
+        skipping.dropped(session, table)
+        return
+    pool = None if current.partitioning is None else PooledSample(current)
+    if pool is not None:
+        silently, below = skipping._replace(is_named=False), pools if is_skipped else (*pools, pool)
+        for partition_id in current.child_ids:
+            partition = session.catalog().snapshot.table(partition_id)
+            if partition is not None:
+                await _analyze_table(session, partition, silently, below)
+        if is_skipped:
+            return
+    context = await admission.new_context(session, (), None)
+    written = session.node.transactions.written
+    before = written.total(table.id)
+    objects: list[StatisticsObject] = []
+
+    async def look_further(sample: list[Row], count: int) -> None:
+        session.progress["analyze"]["phase"] = "computing statistics"
+        for above in pools if pool is None else ():
+            await above.add(current, sample, count, context)
+        makers = statistics_makers(session.catalog(), current) if current.statistics_objects else []
+        for each, make in zip(current.statistics_objects, makers, strict=True):
+            found = await analyzed_object(current, each, make, sample, count, context.checkpoint)
+            objects.append(found)
+
+    progress = in_progress(session, "analyze", relid=table.id, phase="acquiring sample rows")
+    with as_owner_of(session, current), progress:
+        if pool is None:
+            statistics = await gather_statistics(current, context, look_further)
+        else:
+            statistics = await pool.statistics(context)
+            await look_further(pool.rows, pool.count)
+    if is_skipped:
+        return
+    statistics = msgspec.structs.replace(statistics, analyzed_at=session.now())
+    overlay = session.block.ensure_overlay()
+    overlay.put(
+        msgspec.structs.replace(current, statistics=statistics, statistics_objects=tuple(objects))
+    )
+    written.note_analyzed(table.id, before, statistics.analyzed_at)
+    session.block.statistics.note(table.id, ANALYSES, statistics.analyzed_at)
+    overlay.statements.append("ANALYZE")
+
+
+async def vacuum(
+    session: SessionContext, statement: u.Vacuum, *, in_multi_statement: bool
+) -> Result:
+    """Collect garbage down to the watermark that old readers allow."""
+    chosen = _check_options("VACUUM", statement.options)
+    if chosen.get("full"):
+        for name, refused in (
+            ("parallel", "VACUUM FULL cannot be performed in parallel"),
+            (
+                "disable_page_skipping",
+                "VACUUM option DISABLE_PAGE_SKIPPING cannot be used with FULL",
+            ),
+        ):
+            if chosen.get(name):
+                raise FeatureNotSupported(refused)
+        if not chosen.get("process_toast", True):
+            raise FeatureNotSupported("PROCESS_TOAST required with VACUUM FULL")
+    if not chosen.get("analyze") and any(columns for _, columns in statement.tables):
+        raise FeatureNotSupported("ANALYZE option must be specified when a column list is provided")
+    if session.block.state == "open" or in_multi_statement or session.is_pipelined:
+        raise ActiveSqlTransaction("VACUUM cannot run inside a transaction block")
+    tables = _tables(session, statement)
+    if statement.tables and not tables:
+        return Result("VACUUM")
+    # Garbage is collected in all tables at once.
+    relid = tables[0].id if len(tables) == 1 else 0
+    with in_progress(session, "vacuum", relid=relid, phase="vacuuming heap"):
+        await vacuum_everywhere(session.node, session.interrupts, is_full=bool(chosen.get("full")))
+    skipping = _Skipping("vacuum", bool(chosen.get("skip_locked")), bool(statement.tables))
+    mode = ACCESS_EXCLUSIVE if chosen.get("full") else SHARE_UPDATE_EXCLUSIVE
+    for table in tables:
+        is_done = await _note_vacuumed(session, table, skipping, mode)
+        if chosen.get("analyze") and (is_done or table.partitioning):
+            warning = skipping._replace(is_named=skipping.is_named and is_done)
+            await _analyze_table(session, table, warning)
+    return Result("VACUUM")
+
+
+async def _note_vacuumed(
+    session: SessionContext, table: Table, skipping: _Skipping, mode: int
+) -> bool:
+    """Count a VACUUM of a table and its partitions; False if the table is skipped.
+
+    Collecting garbage needs no lock. SKIP_LOCKED looks at the one that PostgreSQL would take.
+    """
+    if session.catalog().snapshot.table(table.id) is None:
+        skipping.dropped(session, table)
+        return False
+    is_free = not skipping.skips_locked or await _is_free(session, table.id, mode, keeps=False)
+    if is_free:
+        statistics, written = session.block.statistics, session.node.transactions.written
+        statistics.note(table.id, VACUUMS, session.now())
+        statistics.inserted_at_vacuum[table.id] = written.total(table.id).inserted
+    else:
+        skipping.locked(session, table)
+    for partition_id in table.child_ids if table.partitioning is not None else ():
+        if (partition := session.catalog().snapshot.table(partition_id)) is not None:
+            await _note_vacuumed(session, partition, skipping._replace(is_named=False), mode)
+    return is_free

@@ -1,0 +1,138 @@
+"""Reading a slot through its output plugin, and who may."""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from nodedb.derived.feed.events import FeedBegin, FeedCommit
+from nodedb.session.context.replication_progress import DecodedCounts
+from nodedb.session.context.transaction_id import has_transaction_id
+from nodedb.session.statements.replication.pgoutput import PgOutput
+from nodedb.session.statements.replication.readable import ReadableOutput
+from sql.errors import (
+    ActiveSqlTransaction,
+    FeatureNotSupported,
+    InsufficientPrivilege,
+    SqlError,
+    UndefinedFile,
+    UndefinedObject,
+)
+
+if TYPE_CHECKING:
+    from cluster.metadata.command import ReplicationSlot
+    from nodedb.derived.feed.reading import ChangeFeed
+    from nodedb.session.context.context import SessionContext
+    from nodedb.session.statements.replication.commands import Options
+    from nodedb.session.statements.replication.plugin import OutputPlugin
+
+_PLUGINS: Final[dict[str, type[PgOutput | ReadableOutput]]] = {
+    "pgoutput": PgOutput,
+    "test_decoding": ReadableOutput,
+}
+
+
+class Decoded(NamedTuple):
+    """What a plugin has made of one event of the transaction that ``begin`` has begun."""
+
+    begin: FeedBegin
+    is_commit: bool
+    messages: list[bytes]
+
+
+def require_replication(session: SessionContext) -> None:
+    """Raise 42501 unless the current role may use slots."""
+    role = session.node.metadata.catalog.role_by_id(session.user_id)
+    if role is None or not (role.superuser or role.replication):
+        raise InsufficientPrivilege(
+            "must be superuser or replication role to use replication slots"
+        )
+
+
+def require_no_writes(session: SessionContext) -> None:
+    """Raise 25001 in a transaction that has written, as PostgreSQL does."""
+    if has_transaction_id(session):
+        raise ActiveSqlTransaction(
+            "cannot create logical replication slot in transaction that has performed writes"
+        )
+
+
+def require_plugin(name: str) -> None:
+    """Raise 58P01 for a plugin that there is not."""
+    if name not in _PLUGINS:
+        raise UndefinedFile(
+            f'could not access file "{name}": No such file or directory',
+            hint=f"The output plugins are {' and '.join(_PLUGINS)}.",
+        )
+
+
+def refuse_two_phase() -> FeatureNotSupported:
+    """Return the error for a slot that is to have prepared transactions."""
+    return FeatureNotSupported("two-phase decoding is not supported")
+
+
+def slot_named(session: SessionContext, name: str) -> ReplicationSlot:
+    """Find a slot; UndefinedObject (42704)."""
+    slot = session.node.slots.find(name)
+    if slot is None:
+        raise UndefinedObject(f'replication slot "{name}" does not exist')
+    return slot
+
+
+class SlotReader:
+    """An open slot. Whoever has made it closes its ``feed``."""
+
+    def __init__(
+        self, session: SessionContext, slot: ReplicationSlot, plugin: OutputPlugin, feed: ChangeFeed
+    ) -> None:
+        self.feed = feed
+        self._session = session
+        self._plugin = plugin
+        self._begin: FeedBegin | None = None
+        self._counts = session.node.decoded.setdefault((slot.name, slot.created), DecodedCounts())
+
+    async def read(self, seconds_max: float = math.inf) -> list[Decoded]:
+        """Return the next batch; none when all was read, or nothing was wanted for so long."""
+        session, found = self._session, []
+        for event in await self.feed.read(seconds_max):
+            if type(event) is FeedBegin:
+                self._begin = event
+                self._counts.transactions += 1
+            assert self._begin is not None, event
+            messages = self._plugin.messages(event)
+            self._counts.byte_count += sum(map(len, messages))
+            found.append(Decoded(self._begin, type(event) is FeedCommit, messages))
+            if session.time_slice.is_over:
+                await session.time_slice.give_way()
+        return found
+
+
+async def open_slot(
+    session: SessionContext,
+    name: str,
+    options: Options,
+    *,
+    start_lsn: int = 0,
+    is_for_text: bool = False,
+) -> SlotReader:
+    """Take a slot for the session; ``is_for_text``: it cannot take what is no text."""
+    node = session.node
+    await node.slots.catch_up(session.interrupts)
+    slot = slot_named(session, name)
+    try:
+        plugin = _PLUGINS[slot.plugin](session, options)
+    except SqlError as error:
+        error.add_context(f'slot "{name}", output plugin "{slot.plugin}", in the startup callback')
+        raise
+    if is_for_text and not plugin.IS_TEXTUAL:
+        raise FeatureNotSupported(
+            f'logical decoding output plugin "{slot.plugin}" produces binary output, but the'
+            " function expects textual data",
+            hint="Use pg_logical_slot_get_binary_changes or pg_logical_slot_peek_binary_changes.",
+        )
+    for gone in node.decoded.keys() - {(each.name, each.created) for each in node.slots.all()}:
+        del node.decoded[gone]
+    feed = await node.slots.open(
+        name, session.database_id, session.process_id, session.interrupts, plugin.wants, start_lsn
+    )
+    return SlotReader(session, slot, plugin, feed)

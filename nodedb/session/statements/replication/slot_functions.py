@@ -1,0 +1,127 @@
+"""What SQL functions do with replication slots. None of it is undone by a rollback.
+
+Source: PostgreSQL docs, "Replication Management Functions".
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from nodedb.derived.feed.lsn import lsn_of
+from nodedb.session.statements.replication.decoding import (
+    open_slot,
+    refuse_two_phase,
+    require_no_writes,
+    require_plugin,
+    require_replication,
+)
+from nodedb.session.statements.views.replication_rows import reset_decoded
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from nodedb.session.context.context import SessionContext
+    from nodedb.session.statements.replication.decoding import SlotReader
+    from sql.functions.context import MemoryBudget
+    from sql.functions.slot_services import ChangesWanted
+
+_ROW_BYTES: Final = 160
+"""What a row of changes takes besides its data."""
+
+
+class SessionSlots:
+    """Implements ``sql.functions.slot_services.SlotServices``."""
+
+    def __init__(self, session: SessionContext, before_effect: Callable[[], None]) -> None:
+        self._session = session
+        self._slots = session.node.slots
+        self._before_effect = before_effect
+
+    async def current_lsn(self) -> int:
+        """Return a position that all commits so far are at or before."""
+        return await self._slots.current_lsn(self._session.interrupts)
+
+    async def create(self, name: str, plugin: str, *, is_temporary: bool, two_phase: bool) -> int:
+        """Make a slot; returns where it begins."""
+        session = self._enter()
+        if two_phase:
+            raise refuse_two_phase()
+        require_plugin(plugin)
+        require_no_writes(session)
+        slot = await self._slots.create(
+            name,
+            session.database_id,
+            plugin,
+            session.process_id,
+            session.interrupts,
+            is_temporary=is_temporary,
+        )
+        return lsn_of(slot.confirmed)
+
+    async def copy(
+        self, source: str, name: str, plugin: str | None, *, is_temporary: bool | None
+    ) -> int:
+        """Make a slot that stands where another does; returns that position."""
+        session = self._enter()
+        if plugin is not None:
+            require_plugin(plugin)
+        slot = await self._slots.copy(
+            source, name, plugin, session.process_id, session.interrupts, is_temporary=is_temporary
+        )
+        return lsn_of(slot.confirmed)
+
+    async def drop(self, name: str) -> None:
+        """Drop a slot."""
+        session = self._enter()
+        await self._slots.drop(name, session.process_id, session.interrupts)
+
+    async def advance(self, name: str, lsn: int) -> int:
+        """Move a slot on; returns where it stands then."""
+        session = self._enter()
+        return await self._slots.advance(
+            name, lsn, session.database_id, session.process_id, session.interrupts
+        )
+
+    async def reset_statistics(self, name: str | None) -> None:
+        """Forget what was counted for a slot, or for all."""
+        await reset_decoded(self._session, name)
+
+    async def changes(
+        self, wanted: ChangesWanted, memory: MemoryBudget
+    ) -> list[tuple[int, int, bytes]]:
+        """Return (LSN, transaction, message) of whole transactions."""
+        session = self._enter()
+        limit = await self.current_lsn()
+        limit = min(limit, wanted.last_lsn or limit)
+        reader = await open_slot(session, wanted.slot, wanted.options, is_for_text=wanted.is_text)
+        try:
+            rows, reached = await _collect(reader, limit, wanted.row_count, memory)
+            if wanted.consumes:
+                reader.feed.confirm(reached)
+        finally:
+            await reader.feed.close()
+        return rows
+
+    def _enter(self) -> SessionContext:
+        session = self._session
+        require_replication(session)
+        self._before_effect()
+        session.block.note_other_effects()
+        return session
+
+
+async def _collect(
+    reader: SlotReader, limit: int, count: int, memory: MemoryBudget
+) -> tuple[list[tuple[int, int, bytes]], int]:
+    """Read up to a position, or until there are ``count`` rows; returns them and where they end."""
+    rows: list[tuple[int, int, bytes]] = []
+    while batch := await reader.read():
+        for begin, is_commit, messages in batch:
+            if begin.end_lsn > limit:
+                return rows, limit
+            lsn = begin.end_lsn if is_commit else begin.first_lsn
+            memory.charge(sum(len(message) + _ROW_BYTES for message in messages))
+            rows += [(lsn, begin.xid, message) for message in messages]
+            if is_commit and 0 < count <= len(rows):
+                return rows, lsn
+    return rows, min(limit, reader.feed.position)

@@ -1,0 +1,54 @@
+"""COMMIT, by a statement or at the end of a batch: what has to be done before, and what it ends."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from nodedb.session.execution import constraints, cursors
+from nodedb.session.statements.ddl import temporary
+
+if TYPE_CHECKING:
+    from nodedb.session.context.context import SessionContext
+
+
+async def commit(session: SessionContext) -> None:
+    """Commit the running transaction, deferred checks first."""
+    block, portals = session.block, session.portals
+    try:
+        if block.has_waiting_checks() and block.state != "failed":
+            await constraints.check_waiting(session)
+        if portals and block.state != "failed":
+            held = cursors.to_hold(session)
+            if held:
+                await cursors.hold(session, held)
+        if session.has_on_commit_tables:
+            await temporary.before_commit(session)
+    except BaseException:
+        block.rollback()
+        raise
+    if block.state == "failed":
+        await roll_back(session)
+        return
+    if session.trace is not None:
+        session.trace_transaction()
+    await block.commit()
+    if portals:
+        portals.end_transaction(committed=True)
+
+
+async def roll_back(session: SessionContext) -> None:
+    """Roll the running transaction back, and wait until its rows are free."""
+    part = session.block.part
+    session.rollback()
+    if part is not None:
+        await part.unlocked()
+
+
+async def end_copy(session: SessionContext) -> None:
+    """COPY FROM is complete: outside a block it commits now."""
+    if (
+        session.block.state == "implicit"
+        and not session.in_multi_statement
+        and session.block.completes is None
+    ):
+        await commit(session)

@@ -1,0 +1,171 @@
+"""BEGIN, COMMIT, ROLLBACK, SET TRANSACTION and their relatives, as statements.
+
+The block itself is ``nodedb.session.context.block``. A transaction's characteristics (isolation
+level, read only, deferrable) are variables local to it, so savepoints and rollbacks treat them as
+they treat every other variable.
+
+Source: PostgreSQL docs, "BEGIN", "COMMIT", "ROLLBACK", "SET TRANSACTION".
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from nodedb.session.context.api import Result
+from nodedb.session.context.characteristics import apply_modes
+from nodedb.session.execution import as_of
+from nodedb.session.statements.transaction_control.committing import commit as commit_transaction
+from nodedb.session.statements.transaction_control.committing import roll_back
+from sql.errors import (
+    ActiveSqlTransaction,
+    NoActiveSqlTransaction,
+    ObjectNotInPrerequisiteState,
+    SqlError,
+    UndefinedObject,
+)
+
+if TYPE_CHECKING:
+    from nodedb.session.context.context import SessionContext
+    from sql.ast import utility as u
+
+
+def begin(session: SessionContext, statement: u.Begin) -> Result:
+    """BEGIN and START TRANSACTION."""
+    has_begun = session.block.begin(session.now())
+    if has_begun:
+        session.settings.set_characteristics(session.settings.characteristics())
+    else:
+        session.notice("WARNING", "25001", "there is already a transaction in progress")
+    try:
+        apply_modes(session, statement.modes)
+    except SqlError:
+        if has_begun:
+            session.rollback()  # Who gets an error is in no block.
+        raise
+    return Result("START TRANSACTION" if statement.start else "BEGIN")
+
+
+async def begin_as_of(session: SessionContext, statement: u.Begin) -> Result:
+    """BEGIN AS OF SYSTEM TIME, or as its session says: the block cannot write."""
+    if session.block.state in ("open", "failed"):
+        return begin(session, statement)
+    await as_of.enter(session, statement)
+    result = begin(session, statement)
+    as_of.forbid_writes(session)
+    return result
+
+
+async def set_transaction_as_of(session: SessionContext, statement: u.SetTransaction) -> Result:
+    """SET TRANSACTION AS OF SYSTEM TIME."""
+    if session.block.state != "open":
+        return set_transaction(session, statement)
+    await as_of.enter(session, statement)
+    result = set_transaction(session, statement)
+    as_of.forbid_writes(session)
+    return result
+
+
+async def commit(session: SessionContext, statement: u.CommitStatement) -> Result:
+    """COMMIT; of a failed block it is a ROLLBACK."""
+    block = session.block
+    if block.state in ("idle", "implicit"):
+        if statement.chain:
+            raise NoActiveSqlTransaction("COMMIT AND CHAIN can only be used in transaction blocks")
+        session.notice("WARNING", "25P01", "there is no transaction in progress")
+        if block.state == "implicit":
+            await commit_transaction(session)
+        return Result("COMMIT")
+    block.times.end_block(session.query_start - block.started_at)
+    failed = block.state == "failed"
+    characteristics = session.settings.characteristics()
+    session.timeouts.stop_statement()  # As in PostgreSQL, COMMIT has no time limit.
+    await commit_transaction(session)
+    if statement.chain:
+        _chain(session, characteristics)
+    return Result("ROLLBACK" if failed else "COMMIT")
+
+
+async def rollback(session: SessionContext, statement: u.Rollback) -> Result:
+    """ROLLBACK."""
+    if session.block.state in ("idle", "implicit"):
+        if statement.chain:
+            raise NoActiveSqlTransaction(
+                "ROLLBACK AND CHAIN can only be used in transaction blocks"
+            )
+        session.notice("WARNING", "25P01", "there is no transaction in progress")
+        await roll_back(session)
+        return Result("ROLLBACK")
+    session.block.times.end_block(session.query_start - session.block.started_at)
+    characteristics = session.settings.characteristics()
+    await roll_back(session)
+    if statement.chain:
+        _chain(session, characteristics)
+    return Result("ROLLBACK")
+
+
+async def rollback_to(session: SessionContext, statement: u.RollbackToSavepoint) -> Result:
+    """ROLLBACK TO SAVEPOINT."""
+    await session.block.undo_in_turns(statement.name)
+    session.block.rollback_to(statement.name)
+    if (part := session.block.part) is not None:
+        await part.unlocked()
+    return Result("ROLLBACK")
+
+
+def _chain(session: SessionContext, characteristics: tuple[str, str, str]) -> None:
+    """Begin the next block with the characteristics of the one that ended."""
+    session.block.begin(session.now())
+    session.settings.set_characteristics(characteristics)
+    session.block.follow_isolation()
+
+
+def prepare_transaction(
+    session: SessionContext, statement: u.PrepareTransaction, *, in_multi_statement: bool
+) -> Result:
+    """PREPARE TRANSACTION ends the block.
+
+    There are no prepared transactions to commit or roll back.
+    """
+    if statement.action != "prepare":
+        if session.block.state == "open" or in_multi_statement:
+            verb = statement.action.upper()
+            raise ActiveSqlTransaction(f"{verb} PREPARED cannot run inside a transaction block")
+        raise UndefinedObject(
+            f'prepared transaction with identifier "{statement.gid}" does not exist'
+        )
+    state = session.block.state
+    if state == "open":
+        session.rollback()
+        raise ObjectNotInPrerequisiteState(
+            "prepared transactions are disabled",
+            hint="Set max_prepared_transactions to a nonzero value.",
+        )
+    if state != "failed":
+        session.notice("WARNING", "25P01", "there is no transaction in progress")
+    session.rollback()
+    return Result("ROLLBACK")
+
+
+def set_transaction(session: SessionContext, statement: u.SetTransaction) -> Result:
+    """SET TRANSACTION and SET SESSION CHARACTERISTICS."""
+    modes = statement.modes
+    if statement.session:
+        settings = session.settings
+        if modes.isolation is not None:
+            settings.set("default_transaction_isolation", modes.isolation, local=False)
+        if modes.read_only is not None:
+            settings.set(
+                "default_transaction_read_only", "on" if modes.read_only else "off", local=False
+            )
+        if modes.as_of:
+            settings.set("nodedb.as_of_system_time", modes.as_of, local=False)
+        if modes.deferrable is not None:
+            settings.set(
+                "default_transaction_deferrable", "on" if modes.deferrable else "off", local=False
+            )
+        return Result("SET")
+    if not session.is_in_block:
+        session.notice("WARNING", "25P01", "SET TRANSACTION can only be used in transaction blocks")
+        return Result("SET")
+    apply_modes(session, modes)
+    return Result("SET")

@@ -1,0 +1,161 @@
+"""The sizes of relations: the bytes of their committed keys and values in one replica.
+
+Each data group is measured here if it has a vote here, else by its leader.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from nodedb.kv.group import DataGroup
+from nodedb.kv.keys import index_prefix
+from nodedb.kv.range_size import first_key_bytes, range_size
+from nodedb.session.statements.admin.node_reports import Pacer, reports
+from nodedb.storage.long_values import chunks_prefix
+from sql.catalog.descriptor import PRIMARY_INDEX_ID, Sequence, Table
+from sql.errors import CannotConnectNow
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Iterable, Iterator
+
+    from nodedb.session.context.context import NodeContext, SessionContext
+    from sql.catalog.snapshot import CatalogSnapshot
+
+BLOCK_BYTES: Final = 8192
+"""Sizes are whole blocks, which tools take for granted."""
+PREFIXES_MAX: Final = 8
+"""Of one question to the other processes, which have a second to answer."""
+_PREFIX_BYTES: Final = 6
+
+
+async def stored_bytes(
+    session: SessionContext, relation_ids: Iterable[int], *, with_long_values: bool
+) -> int:
+    """Return the bytes of some tables, indexes and sequences together.
+
+    A follower applies a commit after its client was answered. So the replicas here first catch up
+    with the start of the statement, which takes one wait however many relations it measures.
+    """
+    source = session.node.stale_reads.source
+    if source is not None and session.node.transactions.has_lives and not session.is_stale_read:
+        await source.catch_up_to_moment((session.now() - session.query_start) / 1e6)
+    sizes = await bytes_of_each(session, relation_ids, with_long_values=with_long_values)
+    return sum(sizes)
+
+
+async def bytes_of_each(
+    session: SessionContext, relation_ids: Iterable[int], *, with_long_values: bool
+) -> list[int]:
+    """Return the bytes of each of some tables, indexes and sequences.
+
+    Tools skip a table whose ``pg_relation_size`` is 0, which is the one size without long values.
+    So that is not 0 for a table that has rows only in this transaction, and it fails with 57P03
+    where it would be 0 for want of a group's answer.
+    """
+    catalog = session.catalog().all_databases
+    sizes: list[int] = []
+    places: list[int] = []
+    prefixes: list[int] = []
+    for place, oid in enumerate(relation_ids):
+        sizes.append(BLOCK_BYTES * isinstance(catalog.get(oid), Sequence))
+        for prefix in _prefixes(catalog, oid, with_long_values=with_long_values):
+            places.append(place)
+            prefixes.append(int.from_bytes(prefix, "big"))
+    for at in range(0, len(prefixes), PREFIXES_MAX):
+        some = tuple(prefixes[at : at + PREFIXES_MAX])
+        found, is_whole = await _sizes(session, some)
+        for place, start, size in zip(places[at : at + PREFIXES_MAX], some, found, strict=True):
+            if not (size or is_whole or with_long_values):
+                raise CannotConnectNow(
+                    "could not measure the relation: a data group does not answer"
+                )
+            sizes[place] += _whole_blocks(size or _has_own_keys(session, start))
+        await session.checkpoint()
+    return sizes
+
+
+def _has_own_keys(session: SessionContext, prefix: int) -> bool:
+    transaction = session.block.transaction
+    start = prefix.to_bytes(_PREFIX_BYTES, "big")
+    return transaction is not None and transaction.keys_between(start) is not None
+
+
+def guessed_bytes(groups: Iterable[DataGroup], prefix: bytes, row_count: int) -> int | None:
+    """Guess the bytes of a table or an index from its first keys, in a few microseconds.
+
+    None if it has rows, but none in these groups.
+    """
+    for group in groups:
+        if each := first_key_bytes(group.rows, prefix):
+            return _whole_blocks(round(each * max(row_count, 1)))
+    return None if row_count else 0
+
+
+def _whole_blocks(byte_count: int) -> int:
+    return -(-byte_count // BLOCK_BYTES) * BLOCK_BYTES
+
+
+def _prefixes(catalog: CatalogSnapshot, oid: int, *, with_long_values: bool) -> Iterator[bytes]:
+    """Yield where a relation's keys are. A primary key has none: it is the table."""
+    table = catalog.get(oid)
+    if isinstance(table, Table):
+        yield index_prefix(table.storage_id, PRIMARY_INDEX_ID)
+        if with_long_values:
+            yield chunks_prefix(table.storage_id)
+    elif (place := catalog.index_by_id(oid)) is not None and place.definition is not None:
+        yield index_prefix(place.table.storage_id, place.definition.index_id)
+
+
+async def _sizes(session: SessionContext, prefixes: tuple[int, ...]) -> tuple[list[int], bool]:
+    """Return the bytes under each prefix, and whether all groups have answered."""
+    node = session.node
+    here = groups_here(node)
+
+    async def measure_here(_node: NodeContext) -> dict[int, list[int]]:
+        return {g.group_id: await _measure(g, prefixes, session.checkpoint) for g in here}
+
+    owners = set(node.metadata.cluster.vshard_groups())
+    lacking = owners - {group.group_id for group in here}
+    if lacking:
+        found = await reports(session, "sizes", measure_here, (len(lacking), *lacking, *prefixes))
+    else:
+        found = [await measure_here(node)]
+    by_group = {group_id: sizes for report in found for group_id, sizes in report.items()}
+    sums = [sum(sizes[at] for sizes in by_group.values()) for at in range(len(prefixes))]
+    return sums, owners <= by_group.keys()
+
+
+async def report_sizes(node: NodeContext, arguments: tuple[int, ...]) -> dict[int, list[int]]:
+    """Measure the groups led here. Arguments: how many groups are wanted, they, the prefixes."""
+    end = 1 + arguments[0]
+    pace = Pacer(node).checkpoint
+    return {
+        group.group_id: await _measure(group, arguments[end:], pace)
+        for group in groups_led(node)
+        if group.group_id in arguments[1:end]
+    }
+
+
+async def _measure(
+    group: DataGroup, prefixes: tuple[int, ...], pace: Callable[[], Awaitable[None]]
+) -> list[int]:
+    return [
+        (await range_size(group.rows, prefix.to_bytes(_PREFIX_BYTES, "big"), pace)).byte_count
+        for prefix in prefixes
+    ]
+
+
+def groups_here(node: NodeContext) -> list[DataGroup]:
+    """Return the data groups of which this process has a complete replica."""
+    return [
+        replica.machine
+        for replica in node.transactions.replicator.replicas.values()
+        if isinstance(replica.machine, DataGroup)
+        and node.node_id in replica.core.configuration.voters
+    ]
+
+
+def groups_led(node: NodeContext) -> list[DataGroup]:
+    """Return those of them that it leads."""
+    leader_of = node.cluster.leader_of_group
+    return [group for group in groups_here(node) if leader_of(group.group_id) == node.node_id]

@@ -1,0 +1,204 @@
+"""The sums of what all nodes have counted of statements.
+
+They are the views of the extension pg_stat_statements, and ``nodedb_internal.statements``.
+"""
+
+from __future__ import annotations
+
+from functools import partial, reduce
+from typing import TYPE_CHECKING, Final
+from zlib import crc32
+
+from nodedb.runtime.clock import sql_timestamp
+from nodedb.session.context.reports import (
+    CountedStatement,
+    CountedText,
+    StatementsHistory,
+    StatementTimes,
+)
+from nodedb.session.statements.admin.node_reports import let_others_run, quick_reports, reports
+from sql.functions.system_acl import PG_READ_ALL_STATS
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from nodedb.session.context.context import NodeContext, SessionContext
+    from nodedb.session.context.statement_statistics import StatementCounts
+    from sql.types.base import Row
+
+_Parts = list[tuple[int, CountedText]]
+"""What the processes have counted of one statement, each with its machine."""
+_SLICE_STATEMENTS: Final = 1000
+"""Described in one turn of the loop: a few milliseconds."""
+_NO_TIMES: Final = StatementTimes(0, 0.0, 0.0, 0.0, 0.0)
+
+
+async def report_statements(node: NodeContext) -> list[CountedStatement]:
+    """Return what a node has counted by shape."""
+    top = node.statement_statistics
+    found: list[CountedStatement] = []
+    for statistics in (top, top.nested):
+        for (user_id, database_id, text), entry in statistics.shaped():
+            key = user_id, database_id, statistics is top, entry.query_id
+            times = _times(entry.planning), _times(entry)
+            found.append(CountedStatement(key, text, *times, entry.rows))
+            if not len(found) % _SLICE_STATEMENTS:
+                await let_others_run(node)
+    return found
+
+
+def _times(counts: StatementCounts | None) -> StatementTimes:
+    if counts is None or not counts.calls:
+        return _NO_TIMES
+    return StatementTimes(
+        counts.calls, counts.total_ms, counts.min_ms, counts.max_ms, counts.sum_of_squares
+    )
+
+
+async def statement_rows(session: SessionContext) -> list[Row]:
+    """Return the columns up to ``rows``; other roles' texts are hidden from ordinary roles."""
+    sums: dict[tuple[int, int, bool, int], CountedStatement] = {}
+    for report in await reports(session, "statements", report_statements):
+        for each in report:
+            known = sums.setdefault(each.key, each)
+            if known is not each:
+                planning = _sum(known.planning, each.planning)
+                times = planning, _sum(known.execution, each.execution)
+                sums[each.key] = CountedStatement(
+                    each.key, known.text, *times, known.rows + each.rows
+                )
+        await session.time_slice.checkpoint()
+    catalog = session.catalog()
+    may_see_all = catalog.is_superuser or PG_READ_ALL_STATS in catalog.roles_of(session.user_id)
+    rows: list[Row] = []
+    for key, text, planning, execution, row_count in sums.values():
+        is_shown = may_see_all or key[0] == session.user_id
+        named = (key[3], text) if is_shown else (None, "<insufficient privilege>")
+        rows.append((*key[:3], *named, *_columns(planning), *_columns(execution), row_count))
+    return rows
+
+
+def _sum(one: StatementTimes, other: StatementTimes) -> StatementTimes:
+    if not (one.calls and other.calls):
+        return one if one.calls else other
+    return StatementTimes(
+        one.calls + other.calls,
+        one.total_ms + other.total_ms,
+        min(one.min_ms, other.min_ms),
+        max(one.max_ms, other.max_ms),
+        one.sum_of_squares + other.sum_of_squares,
+    )
+
+
+def _columns(times: StatementTimes) -> Row:
+    """Return count, total, least, most, mean and standard deviation."""
+    count = max(times.calls, 1)
+    mean = times.total_ms / count
+    return *times[:4], mean, max(times.sum_of_squares / count - mean * mean, 0.0) ** 0.5
+
+
+async def report_texts(node: NodeContext) -> list[CountedText]:
+    """Return what a node has counted of clients' statements, by shape or by text."""
+    found = []
+    for (user_id, database_id, text), entry in node.statement_statistics.called():
+        figures = entry.query_id, _times(entry), entry.rows, entry.percentile_ms()
+        found.append(CountedText(user_id, database_id, text, *figures))
+        if not len(found) % _SLICE_STATEMENTS:
+            await let_others_run(node)
+    return found
+
+
+async def summed_text_rows(session: SessionContext) -> list[Row]:
+    """Return the rows of ``nodedb_internal.statements``; the percentile is the worst node's."""
+    return await _text_rows(session, await _counted_texts(session))
+
+
+async def heaviest_text_rows(
+    session: SessionContext, count: int, *, longest_ms: float = 0.0, without: str
+) -> list[Row]:
+    """Return some of those rows: the most time together, or the longest from ``longest_ms`` on.
+
+    Texts that begin with ``without`` are left out. Making rows of all takes longer than the rest.
+    """
+
+    def weight(parts: _Parts) -> float:
+        if len(parts) == 1:
+            times = parts[0][1].times
+        else:
+            times = reduce(_sum, [each.times for _, each in parts])
+        return times.max_ms if longest_ms else times.total_ms
+
+    found = [
+        each for each in await _counted_texts(session) if not each[0][1].text.startswith(without)
+    ]
+    found.sort(key=weight, reverse=True)
+    return await _text_rows(session, [each for each in found[:count] if weight(each) >= longest_ms])
+
+
+async def _counted_texts(session: SessionContext) -> Iterable[_Parts]:
+    machine_of = session.node.metadata.cluster.machine_of
+    counted: dict[tuple[int, int, int | str], _Parts] = {}
+    for report, answer in await quick_reports(session, "texts", report_texts):
+        machine_id = machine_of(answer.node_id)
+        for each in report or ():
+            key = each.user_id, each.database_id, each.query_id or each.text
+            counted.setdefault(key, []).append((machine_id, each))
+        await session.time_slice.checkpoint()
+    return counted.values()
+
+
+async def _text_rows(session: SessionContext, counted: Iterable[_Parts]) -> list[Row]:
+    catalog = session.catalog()
+    may_see_all = catalog.is_superuser or PG_READ_ALL_STATS in catalog.roles_of(session.user_id)
+    rows: list[Row] = []
+    for parts in counted:
+        first = parts[0][1]
+        times = reduce(_sum, (each.times for _, each in parts))
+        is_shown = may_see_all or first.user_id == session.user_id
+        owners = catalog.snapshot.get(first.database_id), catalog.snapshot.get(first.user_id)
+        rows.append(
+            (
+                crc32(first.text.encode()) if is_shown else None,
+                *(None if owner is None else owner.name for owner in owners),
+                first.text if is_shown else "<insufficient privilege>",
+                times.calls,
+                sum(each.rows for _, each in parts),
+                times.total_ms,
+                times.total_ms / times.calls,
+                times.min_ms,
+                times.max_ms,
+                len({machine_id for machine_id, _ in parts}),
+                max((each.p99_ms for _, each in parts if each.p99_ms is not None), default=None),
+            )
+        )
+        if not len(rows) % _SLICE_STATEMENTS:
+            await session.time_slice.checkpoint()
+    return rows
+
+
+async def report_history(node: NodeContext) -> StatementsHistory:
+    """Return how often a node has dropped entries, and since when it counts."""
+    statistics = node.statement_statistics
+    count = statistics.shrink_count + statistics.nested.shrink_count
+    return StatementsHistory(count, statistics.reset_us or node.started_us)
+
+
+async def history_rows(session: SessionContext) -> list[Row]:
+    """Return the row of pg_stat_statements_info; the time is that of the longest count."""
+    counts, times = zip(*await reports(session, "statements' history", report_history), strict=True)
+    return [(sum(counts), sql_timestamp(min(times)))]
+
+
+async def reset_here(node: NodeContext, chosen: tuple[int, ...]) -> None:
+    """Forget a node's entries of a role, a database and a shape; 0 stands for any."""
+    top = node.statement_statistics
+    for statistics in (top, top.nested):
+        if any(chosen):
+            statistics.forget(*chosen)
+        else:
+            statistics.reset(node.clock.wall_us())
+
+
+async def reset_everywhere(session: SessionContext, chosen: tuple[int, ...]) -> None:
+    """Have all nodes do ``reset_here``; warns of those that do not answer."""
+    await reports(session, "statements' reset", partial(reset_here, chosen=chosen), chosen)

@@ -1,0 +1,62 @@
+"""Session variables that nodes of earlier releases do not know.
+
+An executor of an earlier release refuses a session if RESET would go back to a value of a variable
+that it has never heard of. So a gateway leaves those out until the cluster's version says that all
+nodes know them. Variables with a dot in their names are nobody's: every release takes them.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from nodedb.session.variables.settings import BY_NAME
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from cluster.metadata.data import ClusterData
+
+VARIABLES_VERSION: Final = 5
+"""The cluster version whose nodes know all of these."""
+_NEWER: Final = frozenset(
+    """
+    archive_cleanup_command archive_command archive_library archive_timeout
+    authentication_timeout backtrace_functions bgwriter_flush_after bgwriter_lru_maxpages
+    bgwriter_lru_multiplier bonjour bonjour_name checkpoint_completion_target
+    checkpoint_flush_after checkpoint_warning data_directory_mode data_sync_retry
+    db_user_namespace default_with_oids dynamic_shared_memory_type external_pid_file
+    hot_standby_feedback huge_page_size ident_file ignore_invalid_pages jit_debugging_support
+    jit_profiling_support jit_provider krb_caseins_users krb_server_keyfile
+    log_autovacuum_min_duration log_checkpoints log_directory log_file_mode log_filename
+    log_hostname log_recovery_conflict_waits log_rotation_age log_rotation_size
+    log_startup_progress_interval log_truncate_on_rotation max_logical_replication_workers
+    max_pred_locks_per_page max_pred_locks_per_relation max_pred_locks_per_transaction
+    max_slot_wal_keep_size max_standby_archive_delay max_standby_streaming_delay
+    max_sync_workers_per_subscription min_dynamic_shared_memory min_wal_size
+    old_snapshot_threshold post_auth_delay pre_auth_delay primary_slot_name promote_trigger_file
+    recovery_end_command recovery_init_sync_method recovery_min_apply_delay recovery_prefetch
+    recovery_target recovery_target_action recovery_target_inclusive recovery_target_lsn
+    recovery_target_name recovery_target_time recovery_target_timeline recovery_target_xid
+    remove_temp_files_after_crash restart_after_crash seed shared_memory_size
+    shared_memory_size_in_huge_pages shared_memory_type ssl_ca_file ssl_cert_file ssl_ciphers
+    ssl_crl_dir ssl_crl_file ssl_dh_params_file ssl_ecdh_curve ssl_key_file
+    ssl_max_protocol_version ssl_min_protocol_version ssl_passphrase_command
+    ssl_passphrase_command_supports_reload ssl_prefer_server_ciphers syslog_facility
+    syslog_ident syslog_sequence_numbers syslog_split_messages trace_recovery_messages
+    unix_socket_group unix_socket_permissions wal_decode_buffer_size wal_keep_size wal_log_hints
+    wal_receiver_create_temp_slot wal_receiver_status_interval wal_receiver_timeout
+    wal_retrieve_retry_interval wal_sync_method wal_writer_delay wal_writer_flush_after
+    """.split()  # noqa: SIM905  a list of them has a line for each
+)
+
+
+def known_everywhere(defaults: Mapping[str, str], cluster: ClusterData) -> dict[str, str]:
+    """Return the values that any node of the cluster may be told of."""
+    if not cluster.cluster_id or cluster.cluster_version >= VARIABLES_VERSION:
+        return dict(defaults)
+    return {name: value for name, value in defaults.items() if name not in _NEWER}
+
+
+def known_here(defaults: Mapping[str, str]) -> dict[str, str]:
+    """Return the values of those that this release knows: the sender's may be a newer one."""
+    return {name: value for name, value in defaults.items() if name in BY_NAME or "." in name}

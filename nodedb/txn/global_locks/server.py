@@ -1,0 +1,336 @@
+"""One edition of the book: kept in the metadata leader's memory for as long as it leads.
+
+An entry waits in a lock table of the book's own. When its turn has come, and if it conflicts with
+weak table locks, a proxy takes it in every living process; then it is granted.
+
+A keeper grants nothing until every living process has said what it holds (PROTOCOL rule 74). It
+needs no lease: a process that has answered a later keeper hears no earlier one, and what it was
+granted before is in its answer. Entries go when they are given back or their life has ended.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from functools import partial
+from itertools import count, dropwhile
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from nodedb.kv.locks.table import CONFLICTS, LockTable
+from nodedb.txn.global_locks import message as m
+from nodedb.txn.global_locks.cached_locks import StandIn
+from nodedb.txn.global_locks.channel import BookChannel
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection, Hashable
+
+    from nodedb.runtime.schedule import Schedule
+
+RELEASES_MAX: Final = 10_000
+"""Of so many resources it is remembered when they were last given back."""
+
+
+class BookEntry(StandIn):
+    """One lock that is held or wanted."""
+
+    def __init__(self, name: m.EntryName, want: m.WantLock) -> None:
+        super().__init__(name, want)
+        self.attempt = 0
+        """Names the present request to its proxies; 0 while it is not the entry's turn."""
+        self.missing: set[int] = set()
+        """Lives whose answer it waits for: of a proxy, or without an ``attempt`` an echo."""
+        self.has_proxies = False
+
+
+class BookKeeper:
+    """``send`` takes a letter to the process of its life; later editions have higher numbers."""
+
+    def __init__(
+        self,
+        edition: int,
+        schedule: Schedule,
+        send: Callable[[m.Letter], None],
+        catalog_index: Callable[[], int],
+        catalog_next_id: Callable[[], int],
+    ) -> None:
+        self.locks = LockTable()
+        self.is_open = False
+        self._edition = edition
+        self._schedule = schedule
+        self._send = send
+        self._applied_index = catalog_index
+        self._catalog_next_id = catalog_next_id
+        self._heard_index = 0
+        self._channels: dict[int, BookChannel] = {}
+        self._untold: set[int] = set()
+        self._entries: dict[m.EntryName, BookEntry] = {}
+        self._wanted: dict[m.EntryName, BookEntry] = {}
+        """Those that are not granted, in their order."""
+        self._attempts = count(1)
+        self._awaited: set[int] = set()
+        self._released: OrderedDict[Hashable, dict[int, int]] = OrderedDict()
+        """The catalog's index when a resource was last given back, by mode."""
+        self._released_floor = 0
+        self._next_id = 0
+        self._wanted_ids: list[tuple[int, m.WantIds]] = []
+
+    @property
+    def may_be_changing(self) -> bool:
+        """Tell whether a catalog change may have a timestamp, and not be applied here yet."""
+        return (
+            not self.is_open
+            or self._heard_index > self._applied_index()
+            or bool(self.locks.holders(m.CATALOG_COMMIT, m.COMMIT_MODE))
+        )
+
+    def follow_lives(self, lives: Collection[int]) -> None:
+        """Take note of who lives; by no entry after the one that a later keeper began with."""
+        for life in sorted(set(lives) - self._channels.keys()):
+            self._greet(life)
+        for life in sorted(self._channels.keys() - set(lives)):
+            self._bar(life)
+        self._maybe_open()
+
+    def close(self) -> None:
+        """Leave the book to the next keeper."""
+        for channel in self._channels.values():
+            channel.close()
+
+    def on_letter(self, letter: m.Letter) -> None:
+        """Hear a process."""
+        channel = self._channels.get(letter.life)
+        if channel is not None and letter.edition == self._edition:
+            self._heard_index = max(self._heard_index, letter.catalog_index)
+            for note in channel.receive(letter):
+                self._on_note(letter.life, note)
+
+    def take_awaited_lives(self) -> set[int]:
+        """Return the lives that somebody waits for, or has since this was last asked."""
+        awaited, self._awaited = self._awaited | self._untold, set()
+        for entry in self._wanted.values():
+            awaited |= entry.missing
+        for lock in {request.lock for request in self.locks.waiting()}:
+            owners = (*lock.holders, *(request.owner for request in lock.queue))
+            awaited |= _lives_of(owners)
+        # Reads on followers wait for a catalog change that is under way, listeners for a commit.
+        for turn in (m.CATALOG_COMMIT, m.NOTIFY_COMMIT):
+            awaited |= _lives_of(self.locks.holders(turn, m.COMMIT_MODE))
+        return awaited
+
+    def _catalog_index(self) -> int:
+        return max(self._applied_index(), self._heard_index)
+
+    def _on_note(self, life: int, note: m.BookNote) -> None:
+        match note:
+            case m.WantLock():
+                self._on_want(BookEntry((life, note.number), note))
+            case m.GiveBack() if entry := self._entries.get((life, note.number)):
+                self._remove(entry)
+            case m.ProxyOutcome() if entry := self._wanted.get(note.name):
+                if note.attempt == entry.attempt:
+                    self._on_proxy_outcome(entry, life, is_held=note.is_held)
+            case m.Echoed() if entry := self._wanted.get(note.name):
+                self._on_answer(entry, life)
+            case m.StillWaiting():
+                self._awaited.update(note.lives)
+            case m.AllTold():
+                self._next_id = max(self._next_id, note.next_id)
+                self._untold.discard(life)
+                self._maybe_open()
+            case m.WantIds():
+                self._wanted_ids.append((life, note))
+                self._give_ids()
+            case _:
+                pass  # About an entry that is over.
+
+    # Lives
+
+    def _greet(self, life: int) -> None:
+        channel = self._channels[life] = BookChannel(
+            self._schedule,
+            self._send,
+            self._catalog_index,
+            is_to_keeper=False,
+            edition=self._edition,
+            life=life,
+        )
+        channel.post(m.Survey())
+        if self.is_open:
+            self._list_proxies(life)
+            channel.post(m.AllListed())
+        else:
+            self._untold.add(life)
+
+    def _list_proxies(self, life: int) -> None:
+        channel = self._channels[life]
+        proxied = [entry for entry in self._entries.values() if entry.has_proxies]
+        for entry in sorted(proxied, key=lambda each: not each.want.is_granted):
+            channel.post(m.PlaceProxy(entry.name, entry.want, entry.attempt))
+            if entry.attempt:
+                entry.missing.add(life)
+
+    def _bar(self, life: int) -> None:
+        self._channels.pop(life).close()
+        self._untold.discard(life)
+        for entry in [each for name, each in self._entries.items() if name[0] == life]:
+            self._remove(entry)
+        for entry in list(self._wanted.values()):
+            self._on_answer(entry, life)
+
+    def _maybe_open(self) -> None:
+        if self.is_open or self._untold:
+            return
+        self.is_open = True
+        self._released_floor = self._catalog_index()
+        for life in self._channels:
+            self._list_proxies(life)
+        wanted, self._wanted = self._wanted, {}
+        line = sorted(wanted.values(), key=lambda each: each.want.since_us)
+        for entry in line:
+            self._place_proxies(entry)  # Whose turn it was under the last keeper steps back.
+        self._post_all(m.AllListed())
+        for entry in line:
+            self._on_want(entry)
+        self._give_ids()
+
+    # Entries
+
+    def _on_want(self, entry: BookEntry) -> None:
+        want = entry.want
+        self._entries[entry.name] = entry
+        if want.is_granted:
+            entry.has_proxies = m.needs_proxies(want.resource, want.mode)
+            self.locks.impose(entry, want.resource, want.mode)
+        elif self.is_open:
+            self._admit(entry, is_sure=False)
+        else:
+            self._wanted[entry.name] = entry
+
+    def _admit(self, entry: BookEntry, *, is_sure: bool) -> None:
+        """Put an entry in line: before those that wait for its session, or it would for them."""
+        overtaken = self._overtaken_by(entry.want)
+        for each in reversed(overtaken):
+            had_turn, each.attempt, each.missing = each.attempt, 0, set()
+            del self._wanted[each.name]
+            if had_turn:
+                self._place_proxies(each)
+        for each in reversed(overtaken):
+            self.locks.forget(each)
+            self.locks.release_all(each)
+        for each in (entry, *overtaken):
+            self._queue(each, is_sure=is_sure)
+
+    def _overtaken_by(self, want: m.WantLock) -> list[BookEntry]:
+        if not want.held:
+            return []
+        line = [
+            each
+            for each in self._wanted.values()
+            if each.want.resource == want.resource and each.want.waits
+        ]
+        return list(dropwhile(lambda each: not CONFLICTS[each.want.mode] & want.held, line))
+
+    def _queue(self, entry: BookEntry, *, is_sure: bool) -> None:
+        want = entry.want
+        self._wanted[entry.name] = entry
+        if self.locks.try_acquire(entry, want.resource, want.mode):
+            self._on_turn(entry)
+        elif want.waits:
+            self._place_proxies(entry)
+            waiter = self.locks.enqueue(entry, want.resource, want.mode, now_us=want.since_us)
+            waiter.on_done(partial(self._on_turn, entry))
+        elif is_sure or not self._ask_for_echoes(entry):
+            self._refuse(entry)
+
+    def _ask_for_echoes(self, entry: BookEntry) -> bool:
+        """Ask who is in the way: its client may have been told already that the lock is free."""
+        want = entry.want
+        waiting = (each for each in self._wanted.values() if each.want.resource == want.resource)
+        others = (*self.locks.holders(want.resource, want.mode), *waiting)
+        entry.missing = (_lives_of(others) - {entry.name[0]}) & self._channels.keys()
+        for life in sorted(entry.missing):
+            self._post(life, m.Echo(entry.name))
+        return bool(entry.missing)
+
+    def _on_turn(self, entry: BookEntry) -> None:
+        if not entry.held or entry.attempt or entry.name not in self._wanted:
+            return  # It was overtaken, or removed, since the lock table let it in.
+        if not m.needs_proxies(entry.want.resource, entry.want.mode):
+            self._grant(entry)
+            return
+        entry.attempt, entry.missing = next(self._attempts), set(self._channels)
+        self._place_proxies(entry)
+
+    def _place_proxies(self, entry: BookEntry) -> None:
+        if m.needs_proxies(entry.want.resource, entry.want.mode):
+            entry.has_proxies = True
+            self._post_all(m.PlaceProxy(entry.name, entry.want, entry.attempt))
+
+    def _on_proxy_outcome(self, entry: BookEntry, life: int, *, is_held: bool) -> None:
+        if is_held:
+            self._on_answer(entry, life)
+        else:
+            self._refuse(entry)
+
+    def _on_answer(self, entry: BookEntry, life: int) -> None:
+        if life not in entry.missing:
+            return
+        entry.missing.remove(life)
+        if entry.missing:
+            return
+        if entry.attempt:
+            self._grant(entry)
+        else:
+            self._admit(entry, is_sure=True)
+
+    def _grant(self, entry: BookEntry) -> None:
+        want = entry.want = msgspec.structs.replace(entry.want, is_granted=True)
+        entry.attempt = 0
+        del self._wanted[entry.name]
+        released = self._released.get(want.resource, {})
+        indexes = [index for mode, index in released.items() if mode & CONFLICTS[want.mode]]
+        changed_index = max([self._released_floor, *indexes])
+        verdict = m.Verdict(want.number, is_granted=True, changed_index=changed_index)
+        self._post(entry.name[0], verdict)
+
+    def _refuse(self, entry: BookEntry) -> None:
+        self._post(entry.name[0], m.Verdict(entry.want.number, is_granted=False))
+        self._remove(entry)
+
+    def _remove(self, entry: BookEntry) -> None:
+        del self._entries[entry.name]
+        self._wanted.pop(entry.name, None)
+        want = entry.want
+        if want.is_granted and not isinstance(want.resource, tuple):
+            self._note_release(want)
+        if entry.has_proxies:
+            self._post_all(m.DropProxy(entry.name))
+        self.locks.forget(entry)
+        self.locks.release_all(entry)
+
+    def _note_release(self, want: m.WantLock) -> None:
+        self._released.setdefault(want.resource, {})[want.mode] = self._catalog_index()
+        self._released.move_to_end(want.resource)
+        if len(self._released) > RELEASES_MAX:
+            _, oldest = self._released.popitem(last=False)
+            self._released_floor = max(self._released_floor, *oldest.values())
+
+    def _give_ids(self) -> None:
+        while self.is_open and self._wanted_ids:
+            life, want = self._wanted_ids.pop(0)
+            first = max(self._next_id, self._catalog_next_id())
+            self._next_id = first + want.count
+            self._post(life, m.IdsGiven(want.number, first))
+
+    def _post(self, life: int, note: m.KeeperNote) -> None:
+        if life in self._channels:
+            self._channels[life].post(note)
+
+    def _post_all(self, note: m.KeeperNote) -> None:
+        for channel in self._channels.values():
+            channel.post(note)
+
+
+def _lives_of(owners: Collection[object]) -> set[int]:
+    return {owner.name[0] for owner in owners if isinstance(owner, BookEntry)}

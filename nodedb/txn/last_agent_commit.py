@@ -1,0 +1,248 @@
+"""The commit of a transaction that is not long, where every process coordinates.
+
+All its groups but one prepare. The last, its primary, then commits as an only group does: it
+validates, takes the timestamp, which so is above all marks (PROTOCOL rule 72), and writes rows and
+decision in one entry. The client is answered, the others are told, and once they have confirmed it
+the decision is forgotten (rule 20).
+
+Only a request that has to be repeated takes a coroutine.
+
+Source: the "last agent" of Samaras, Britton, Citron, Mohan, "Two-Phase Commit Optimizations in a
+Commercial Distributed Environment" (1995).
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Final, Protocol
+
+from msgspec.structs import replace
+
+from nodedb.kv import request as r
+from nodedb.runtime.waiter import Waiter
+from nodedb.txn.leader_requests import COMMIT_SECONDS, LeaderRequests
+from nodedb.txn.refusals import conflict, outcome_unknown, refusal_error
+from sql.errors import CannotConnectNow, SqlError, StatementCompletionUnknown
+
+if TYPE_CHECKING:
+    from nodedb.kv.log_commands import Write
+    from nodedb.kv.recent_writes import Range, ReadSet
+    from nodedb.kv.request import OnAnswer
+    from nodedb.runtime.tracing import TraceSpan
+
+RENEWALS_MAX: Final = 10
+
+
+class CommittingPart(Protocol):
+    """What is needed of ``nodedb.txn.distributed.DistributedTransaction``."""
+
+    id: int
+    life: int
+    snapshot: int
+    lock_leases: dict[int, int]
+    reads: dict[int, ReadSet]
+    trace: TraceSpan | None
+    open_until: int
+    """The last timestamp that it may get, once a request had to be repeated."""
+
+
+class ShortCommit(Waiter[int]):
+    """Gives the commit timestamp. 40003: nobody knows; any other error: surely not committed.
+
+    After an error the caller frees the locks.
+    """
+
+    __slots__ = (
+        "_edits",
+        "_issued",
+        "_leaders",
+        "_left",
+        "_others",
+        "_part",
+        "_presumed",
+        "_primary",
+        "_writes",
+    )
+
+    def __init__(
+        self,
+        leaders: LeaderRequests,
+        part: CommittingPart,
+        writes: dict[int, list[Write]],
+        presumed: dict[int, r.Presumed] | None = None,
+        edits: r.Edits = (),
+    ) -> None:
+        """Begin it, with what it writes and presumes in each group; it may have failed at once."""
+        Waiter.__init__(self)
+        self._leaders = leaders
+        self._part = part
+        self._edits = edits
+        self._issued = issued = leaders.newest.value
+        # The primary's locks are free first, and rows that many want tend to be locked last.
+        for primary in reversed(part.lock_leases):
+            if primary in writes:
+                break
+        else:
+            primary = next(iter(writes))
+        self._primary, self._writes = primary, writes[primary]
+        self._presumed = presumed[primary] if presumed else None
+        groups = writes | part.lock_leases
+        if part.reads:
+            groups.update((group_id, 0) for group_id, reads in part.reads.items() if reads)
+        del groups[primary]
+        self._others = tuple(groups)
+        self._left = len(groups)
+        """So many of the others have still to answer."""
+        if not groups:
+            self._decide()
+        for group_id in groups:
+            reads, ranges = self._reads_in(group_id) if part.reads else ((), ())
+            held, written = part.lock_leases.get(group_id, 0), writes.get(group_id, [])
+            request = r.Prepare(
+                part.id,
+                held,
+                issued,
+                part.snapshot,
+                primary,
+                written,
+                reads,
+                ranges,
+                (),
+                issued,
+                presumed[group_id] if presumed else None,
+            )
+            send = leaders.send if part.trace is None else self._send_traced
+            send(group_id, request, partial(self._on_prepare, group_id, request))
+            if self.done:
+                break
+
+    def _reads_in(self, group_id: int) -> tuple[tuple[bytes, ...], tuple[Range, ...]]:
+        reads = self._part.reads.get(group_id)
+        return ((), ()) if reads is None else (tuple(sorted(reads.keys)), tuple(reads.ranges))
+
+    def _on_prepare(self, group_id: int, request: r.Prepare, answer: r.Answer | None) -> None:
+        if not isinstance(answer, r.Prepared):
+            self._leaders.later(self._prepare_again(group_id, request, answer))
+            return
+        self._left -= 1
+        if answer.bound > self._leaders.newest.value:
+            self._leaders.newest.observe(answer.bound)
+        if not self._left:
+            self._decide()
+
+    def _decide(self) -> None:
+        part, primary = self._part, self._primary
+        reads, ranges = self._reads_in(primary) if part.reads else ((), ())
+        request = r.Commit(
+            part.id,
+            part.lock_leases.get(primary, 0),
+            self._issued,
+            part.snapshot,
+            self._writes,
+            reads,
+            ranges,
+            life=part.life,
+            renewed=self._leaders.newest.value,  # The timestamp has to be above the others' bounds.
+            groups=self._others,
+            presumed=self._presumed,
+            edits=self._edits,
+        )
+        send = self._leaders.send if part.trace is None else self._send_traced
+        send(primary, request, partial(self._on_commit, request))
+
+    def _on_commit(self, request: r.Commit, answer: r.Answer | None) -> None:
+        leaders = self._leaders
+        if not isinstance(answer, r.Ended) or (timestamp := answer.outcome) <= 0:
+            leaders.later(self._commit_again(request, answer))
+            return
+        if timestamp > leaders.newest.value:
+            leaders.newest.observe(timestamp)
+        if self._others:
+            self._left = len(self._others)
+            told = r.Finish(request.transaction_id, timestamp)
+            for group_id in self._others:
+                leaders.send(group_id, told, partial(self._on_finish, group_id, told))
+        self.set_result(timestamp)
+
+    def _on_finish(self, group_id: int, request: r.Finish, answer: r.Answer | None) -> None:
+        if not isinstance(answer, r.Ended) or answer.outcome != request.commit_timestamp:
+            # The primary has it confirmed by itself, later.
+            self._leaders.later(self._leaders.tell(group_id, request))
+            return
+        self._left -= 1
+        if not self._left:
+            self._leaders.forget(self._primary, request.transaction_id)
+
+    # When the first answer is not the one hoped for
+
+    async def _prepare_again(
+        self, group_id: int, request: r.Prepare, first: r.Answer | None
+    ) -> None:
+        try:
+            answer, _ = await self._repeat(group_id, request, first)
+        except CannotConnectNow as error:
+            self._abort(error)
+            return
+        if isinstance(answer, r.Refused):
+            self._abort(refusal_error(answer))
+        else:
+            assert isinstance(answer, r.Prepared)
+            self._on_prepare(group_id, request, answer)
+
+    async def _commit_again(self, request: r.Commit, first: r.Answer | None) -> None:
+        try:
+            answer, is_open = await self._repeat(self._primary, request, first)
+        except CannotConnectNow as error:
+            self._abort(error)
+            return
+        except StatementCompletionUnknown as error:
+            self.set_error(error)
+            return
+        match answer:
+            case r.Ended(outcome) if outcome > 0:
+                self._on_commit(request, answer)
+            case r.Ended(r.FORGOTTEN) | r.Refused(r.FENCED) if is_open:
+                self.set_error(outcome_unknown())  # The others ask the primary.
+            case r.Refused():
+                self._abort(refusal_error(answer))
+            case _:
+                self._abort(conflict())
+
+    async def _repeat(
+        self, group_id: int, request: r.Commit | r.Prepare, answer: r.Answer | None
+    ) -> tuple[r.Answer, bool]:
+        """Return the final answer, and whether an earlier try may have been carried out."""
+        leaders, is_open, renewals = self._leaders, False, 0
+        while True:
+            match answer:
+                case None | r.Ended(r.UNKNOWN):
+                    is_open = True
+                case r.Refused(r.BEFORE_TERM) if renewals < RENEWALS_MAX:
+                    renewals += 1
+                    request = replace(request, renewed=await leaders.timestamp(COMMIT_SECONDS))
+                case r.Refused(r.NOT_SERVED):
+                    pass
+                case _:
+                    return answer, is_open
+            if isinstance(request, r.Commit):
+                self._part.open_until = request.open_until
+            answer, is_open = await leaders.until_served(
+                group_id, request, COMMIT_SECONDS, is_open=is_open
+            )
+
+    def _abort(self, error: SqlError) -> None:
+        if not self.done:
+            for group_id in self._others:
+                self._leaders.later(self._leaders.tell(group_id, r.Finish(self._part.id, 0)))
+            self.set_error(error)
+
+    def _send_traced(self, group_id: int, request: r.Request, on_answer: OnAnswer) -> None:
+        assert self._part.trace is not None
+        span = self._part.trace.child(type(request).__name__, {"nodedb.group": group_id})
+
+        def answered(answer: r.Answer | None) -> None:
+            if span is not None:
+                span.end()
+            on_answer(answer)
+
+        self._leaders.send(group_id, request, answered)

@@ -1,0 +1,144 @@
+"""Who serves the rows: what the statement path asks before it reads or writes anything.
+
+The node that leads the first data group under a lease coordinates the statements that touch rows or
+descriptors. The other nodes forward whole batches to it.
+"""
+
+from collections.abc import Callable
+from typing import Final, Protocol
+
+from nodedb.runtime.waiter import Waiter
+
+GROUP_WITH_THE_ROWS: Final = "Group 1, which has the rows,"
+METADATA_LEADER: Final = "The leader of the metadata group"
+
+
+class Leadership(Protocol):
+    """The data group's leadership as this node knows it."""
+
+    @property
+    def may_serve(self) -> bool:
+        """Tell whether this node may run a strong statement that begins in this very turn.
+
+        Looks at a fresh clock each time (PROTOCOL rule 37), so it is asked after the request was
+        read and in the turn that reads the state.
+        """
+
+    @property
+    def has_lease(self) -> bool:
+        """Tell the same without asking for a lease that has run out: nobody is woken by it."""
+
+    @property
+    def leader_term(self) -> int:
+        """The term this node leads in, 0 when it does not.
+
+        What was read, locked or validated in one term is never committed in another (rule 3).
+        """
+
+    @property
+    def leader_address(self) -> str | None:
+        """The rpc address of the leader if that is another node and known; None otherwise."""
+
+    @property
+    def may_serve_stale(self) -> bool:
+        """Tell whether this node's replica may answer ``eventual`` reads from its applied state.
+
+        Not while it is installing a snapshot, nor after it was removed (rule 51).
+        """
+
+    @property
+    def awaited(self) -> str:
+        """Whom a node that may not serve has to reach, as the subject of an error's detail."""
+
+    def changed(self) -> Waiter[None]:
+        """Return a waiter that is done as soon as one of these may have changed."""
+
+
+class AlwaysLeader:
+    """A node by itself."""
+
+    may_serve: Final = True
+    has_lease: Final = True
+    leader_term: Final = 1
+    leader_address: Final = None
+    may_serve_stale: Final = True
+    awaited: Final = GROUP_WITH_THE_ROWS
+
+    def changed(self) -> Waiter[None]:
+        """Return a waiter that is never done."""
+        return Waiter()
+
+
+class WithReplica:
+    """Who may answer a read that a replica would do for: the leader, or this node once it can."""
+
+    def __init__(self, leadership: Leadership, can_read: Callable[[], bool]) -> None:
+        self._leadership = leadership
+        self._can_read = can_read
+
+    @property
+    def may_serve(self) -> bool:
+        """Tell whether this node may answer now."""
+        return self._leadership.may_serve or self._can_read()
+
+    @property
+    def has_lease(self) -> bool:
+        """Tell whether this node leads under a lease."""
+        return self._leadership.has_lease
+
+    @property
+    def leader_term(self) -> int:
+        """The term this node leads in, 0 when it does not."""
+        return self._leadership.leader_term
+
+    @property
+    def leader_address(self) -> str | None:
+        """The leader's address."""
+        return self._leadership.leader_address
+
+    @property
+    def may_serve_stale(self) -> bool:
+        """Tell whether this node's replica may answer."""
+        return self._leadership.may_serve_stale
+
+    @property
+    def awaited(self) -> str:
+        """Whom this node has to reach."""
+        return self._leadership.awaited
+
+    def changed(self) -> Waiter[None]:
+        """Return a waiter that is done as soon as the leadership may have changed."""
+        return self._leadership.changed()
+
+
+class LeadershipWatch:
+    """Tells any number of listeners whenever the leadership may have changed.
+
+    It asks for one waiter at a time, so whoever stops listening leaves nothing behind.
+    """
+
+    def __init__(self, leadership: Leadership) -> None:
+        self._leadership = leadership
+        self._listeners: dict[int, Callable[[], None]] = {}
+        self._next_key = 0
+        self._arm()
+
+    def subscribe(self, listener: Callable[[], None]) -> Callable[[], None]:
+        """Call ``listener`` at every change; returns what ends that, which may be called twice."""
+        key = self._next_key
+        self._next_key += 1
+        self._listeners[key] = listener
+        return lambda: self._forget(key)
+
+    def _forget(self, key: int) -> None:
+        self._listeners.pop(key, None)
+
+    def _arm(self) -> None:
+        self._leadership.changed().on_done(self._on_change)
+
+    def _on_change(self) -> None:
+        # First: a listener may cause the next change.
+        self._arm()
+        for key, listener in list(self._listeners.items()):
+            if key in self._listeners:
+                listener()

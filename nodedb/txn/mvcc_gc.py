@@ -1,0 +1,297 @@
+"""Garbage collection in the background: a watermark behind now, and versions below it removed.
+
+The watermark is an entry of the group's log, so the leader raises it; each replica removes for
+itself what it allows.
+
+A round goes at a leisurely pace, which writers can outrun. So once it has lasted as long as the
+wait between two rounds, each new version adds to a debt, which is paid with up to half the time.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Final, Protocol
+
+from cluster.metadata.oracle import pack_timestamp
+from nodedb.kv.log_commands import CollectGarbage, encode_effects
+from nodedb.runtime.errors import StorageError
+from nodedb.runtime.waiter import Waiter
+from nodedb.txn.liveness.calls import started
+from nodedb.txn.running import REMOVED_BYTES
+from sql.errors import CannotConnectNow
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from nodedb.kv.group import DataGroup
+    from nodedb.kv.replication.replicator import Replicator
+    from nodedb.runtime.clock import Clock
+    from nodedb.runtime.schedule import Schedule, Timer
+    from nodedb.txn.liveness.process import Lives
+
+BATCH: Final = 2000
+PIECE: Final = 125
+"""Of a batch, between two looks at the clock."""
+STEP_SECONDS: Final = 0.005
+TIME_SHARE: Final = 0.2
+"""Of a process's time, for all its groups together; unless in debt, or short of room."""
+DEBT_PER_VERSION: Final = 4
+"""Versions to go over for each new one. With two or fewer, each round may outlast the last."""
+COUNTED_SECONDS_MAX: Final = 0.2
+"""A step that has taken longer was held up by something else."""
+ROUNDS_PER_TTL: Final = 4
+PAUSE_SECONDS: Final = 0.05
+REPLICATED_TTL_SECONDS_MIN: Final = 10
+"""Where readers run at another node than the leader, that is told only of snapshots of some age."""
+HURRIED_TTL_SECONDS: Final = 1
+"""How long replaced versions are kept while the disk is short of room, if only this node reads."""
+HURRIED_PAUSE_SECONDS: Final = 0.005
+
+
+class Versions(Protocol):
+    """A group's versions, as far as they may go. ``TransactionManager`` is one."""
+
+    group: DataGroup
+    is_replicated: bool
+
+    @property
+    def leader_term(self) -> int:
+        """The leader's term, 0 where this node does not lead the group."""
+
+    def raise_watermark(self, watermark: int) -> Waiter[int]:
+        """Propose a new watermark, held back by who still reads."""
+
+    def collect(self, position: bytes, limit: int) -> tuple[bytes | None, int]:
+        """Remove some of what the watermark allows."""
+
+
+class LeaderVersions:
+    """The versions of a group whose transactions run elsewhere (``kv.leader.leaseholder``)."""
+
+    is_replicated = True
+
+    def __init__(
+        self, group: DataGroup, replicator: Replicator, readable_from: Callable[[], int]
+    ) -> None:
+        self.group = group
+        self._replicator = replicator
+        self._readable_from = readable_from
+        self._core = replicator.replicas[group.group_id].core
+
+    @property
+    def leader_term(self) -> int:
+        """The leader's term, 0 where this node does not lead the group."""
+        core = self._core
+        return core.term if core.is_leader else 0
+
+    def raise_watermark(self, watermark: int) -> Waiter[int]:
+        """Propose a new watermark, held back by who still reads."""
+        effects = CollectGarbage(min(watermark, self._readable_from()))
+        payload = encode_effects(effects)
+        return self._replicator.propose(self.group.group_id, payload, effects)
+
+    def collect(self, position: bytes, limit: int) -> tuple[bytes | None, int]:
+        """Remove some of what the watermark allows."""
+        following, removed = self.group.collect(position, limit)
+        if removed:
+            self._replicator.note_local_change(removed * REMOVED_BYTES)
+        return following, removed
+
+
+class Horizon:
+    """Who else reads: with lives any process may, in any group (PROTOCOL rule 80)."""
+
+    lives: Lives | None = None
+
+    @property
+    def is_shared(self) -> bool:
+        """Tell whether the metadata leader has to be asked."""
+        return self.lives is not None and self.lives.is_on
+
+    async def below(self, watermark: int) -> int:
+        """Return how far up to a watermark nobody reads; 0 while a living process does not say."""
+        assert self.lives is not None
+        try:
+            return min(watermark, await self.lives.horizon())
+        except CannotConnectNow:
+            return 0
+
+
+class Collection:
+    """The collection of one group on one node."""
+
+    def __init__(
+        self,
+        transactions: Versions,
+        clock: Clock,
+        schedule: Schedule,
+        ttl_seconds: int,
+        *,
+        line_at: Callable[[int], int] | None = None,
+        horizon: Horizon | None = None,
+        amid_round: set[Collection] | None = None,
+    ) -> None:
+        """``line_at`` turns a time of the clock into one of the timestamps (milliseconds).
+
+        ``amid_round`` is one set for all groups of a process, which share ``TIME_SHARE`` by it.
+        """
+        self._amid_round = set() if amid_round is None else amid_round
+        self._horizon = horizon or Horizon()
+        self._line_at = line_at or int
+        self._transactions = transactions
+        self._clock = clock
+        self._schedule = schedule
+        self._ttl_seconds = ttl_seconds
+        self._is_hurried = False
+        self._is_stopped = False
+        self._next_round: Timer | None = None
+        """The wait between two rounds."""
+        self._round_began = self._step_due = 0.0
+        self._version_count: int | None = None
+        """Of the group, after the last step of a round that is overdue."""
+        self._debt = 0
+
+    @property
+    def _ttl(self) -> int:
+        if not self._is_hurried:
+            # A timestamp that is on its way to a process is nobody's snapshot yet.
+            least = REPLICATED_TTL_SECONDS_MIN if self._horizon.is_shared else 0
+            return max(self._ttl_seconds, least)
+        is_replicated = self._transactions.is_replicated
+        return min(
+            REPLICATED_TTL_SECONDS_MIN if is_replicated else HURRIED_TTL_SECONDS, self._ttl_seconds
+        )
+
+    @property
+    def _interval(self) -> float:
+        return max(self._ttl / ROUNDS_PER_TTL, 1.0)
+
+    def schedule_rounds(self) -> None:
+        """Collect again and again, ``ROUNDS_PER_TTL`` times in each ``ttl_seconds``."""
+        self._next_round = self._schedule.later(self._interval, self._begin_round)
+
+    def stop(self) -> None:
+        """Collect no more: the replica is removed."""
+        self._is_stopped = True
+        self._amid_round.discard(self)
+        if self._next_round is not None:
+            self._next_round.cancel()
+            self._next_round = None
+
+    def hurry(self, is_hurried: bool) -> None:  # noqa: FBT001  a listener's shape
+        """Keep replaced versions for seconds only, from now on, or as long as ever."""
+        if is_hurried == self._is_hurried:
+            return
+        self._is_hurried = is_hurried
+        if self._next_round is not None:
+            self._next_round.cancel()
+            self.schedule_rounds()
+
+    def _begin_round(self) -> None:
+        self._next_round = None
+        self._transactions.group.collection_round += 1
+        self._raise_watermark()
+        self._round_began, self._debt = self._clock.monotonic(), 0
+        self._version_count = None
+        self._step(b"\0")
+
+    def _step(self, position: bytes) -> None:
+        if self._is_stopped:
+            return
+        if self._transactions.group.unseen_timestamp and not self._is_hurried:
+            # It would run after what a long commit replaces, none of which may go yet.
+            self._step_later(PAUSE_SECONDS, position)
+            return
+        began = self._clock.monotonic()
+        self._amid_round.add(self)
+        try:
+            if self._version_count is not None:
+                self._debt += DEBT_PER_VERSION * max(self._count() - self._version_count, 0)
+            following, count = self._collect_until(position, began + self._step_seconds(began))
+            is_overdue = began > self._round_began + self._interval
+            self._version_count = self._count() if is_overdue else None
+        except StorageError:
+            return  # The engine is closed, or has failed: the node stops.
+        if following is None:
+            self._amid_round.discard(self)
+            self.schedule_rounds()
+        else:
+            self._debt = max(self._debt - count, 0)
+            self._step_later(self._pause_after(count, self._clock.monotonic() - began), following)
+
+    def _step_later(self, pause: float, position: bytes) -> None:
+        self._step_due = self._clock.monotonic() + pause
+        self._schedule.later(pause, partial(self._step, position))
+
+    def _count(self) -> int:
+        """Count the newest versions too: they are garbage once their table is dropped."""
+        group = self._transactions.group
+        return group.rows.count() + group.history.count()
+
+    @property
+    def _steps_between(self) -> int:
+        """How many steps' time lies between two of a group, if all groups together take half."""
+        return 2 * len(self._amid_round) - 1
+
+    def _step_seconds(self, now: float) -> float:
+        """In debt, make up for coming late: a turn of the loop has one step, however long it is."""
+        late = min(now - self._step_due, COUNTED_SECONDS_MAX) if self._debt else 0.0
+        return STEP_SECONDS + late / self._steps_between
+
+    def _collect_until(self, position: bytes, deadline: float) -> tuple[bytes | None, int]:
+        """Go over a batch or the debt, while there is time; returns where to go on, and how much.
+
+        Versions of scattered rows take many times as long as those of neighbours.
+        """
+        limit = BATCH if self._is_hurried else PIECE
+        for count in range(limit, max(BATCH, self._debt) + limit, limit):
+            following, _ = self._transactions.collect(position, limit)
+            if following is None or self._clock.monotonic() > deadline:
+                return following, count
+            position = following
+        return position, count
+
+    def _pause_after(self, count: int, seconds: float) -> float:
+        if self._is_hurried:
+            return HURRIED_PAUSE_SECONDS
+        if self._debt:
+            return STEP_SECONDS * self._steps_between
+        cycle = min(seconds, COUNTED_SECONDS_MAX) * len(self._amid_round) / TIME_SHARE
+        return max(PAUSE_SECONDS * min(count / BATCH, 1), cycle - seconds)
+
+    def _raise_watermark(self) -> Waiter[int] | None:
+        """Propose a watermark ``ttl_seconds`` behind now.
+
+        None when nothing was written since, or another node leads.
+        """
+        manager = self._transactions
+        kept_from_ms = self._line_at(self._clock.wall_us() // 1000 - self._ttl * 1000)
+        watermark = min(pack_timestamp(max(kept_from_ms, 1)), manager.group.last_timestamp)
+        if not manager.leader_term or watermark <= manager.group.watermark:
+            return None
+        if self._horizon.is_shared:
+            return started(self._raise_to_horizon(watermark))
+        return manager.raise_watermark(watermark)
+
+    async def _raise_to_horizon(self, watermark: int) -> int:
+        manager, watermark = self._transactions, await self._horizon.below(watermark)
+        if self._is_stopped or not manager.leader_term or watermark <= manager.group.watermark:
+            return 0
+        return await manager.raise_watermark(watermark)
+
+    async def collect_now(self) -> None:
+        """Collect everything the watermark allows, and all that was dropped."""
+        self._transactions.group.collection_round += 2
+        waiter = self._raise_watermark()
+        if waiter is not None:
+            await waiter
+        position: bytes | None = b"\0"
+        while position is not None and not self._is_stopped:
+            position, _ = self._transactions.collect(position, BATCH)
+            pause: Waiter[None] = Waiter()
+            self._schedule.soon(partial(_wake, pause))
+            await pause
+
+
+def _wake(waiter: Waiter[None]) -> None:
+    waiter.set_result(None)

@@ -1,0 +1,1 @@
+"""One statement's access to rows: reads, scans, row locks and writes."""

@@ -1,0 +1,337 @@
+"""How a transaction locks rows where every process coordinates: at their leaders and nowhere else.
+
+A leader in this process is called, others are sent requests (``nodedb.kv.leader.lock_grants``).
+Many keys are tried at all their groups at once, but only one is waited for at a time, and nothing
+that comes after it is kept meanwhile: transactions that lock in one order do not deadlock.
+
+Whatever ends a request early, a timeout, a cancel or a deadlock, takes it back at the leader.
+"""
+
+from __future__ import annotations
+
+import math
+from typing import TYPE_CHECKING, Final, cast
+
+from msgspec.structs import replace
+
+from cluster.ids import FIRST_DATA_GROUP
+from nodedb.kv import request as r
+from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID
+from nodedb.kv.leader.lock_grants import BATCH_KEYS_MIN
+from nodedb.kv.locks.table import BULK_KEYS
+from nodedb.kv.ranged_dict import get_all
+from nodedb.kv.request_locks import Granted, Inspected, InspectKeys, TakeLocks
+from nodedb.runtime.errors import LeaderChanged
+from nodedb.runtime.fibers import send_notices
+from nodedb.txn.distributed import Version, keys_by_group
+from nodedb.txn.leader_requests import PAUSE_SECONDS_MAX, PAUSE_SECONDS_MIN, REQUEST_SECONDS
+from nodedb.txn.participants import FreshLocks, RowWait, StrongerLock, interruptible
+from nodedb.txn.refusals import refusal_error, unreachable
+from sql.errors import LockNotAvailable, SqlError
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from nodedb.txn.participants import Part
+    from nodedb.txn.router import Router
+    from nodedb.txn.transaction import Transaction
+
+POLL_MS: Final = 1000
+"""How long one request waits in line: asking again also tells the leader that the asker lives."""
+
+
+class LeaderLocks:
+    """One transaction's way to its row locks; what it holds is noted in its part."""
+
+    __slots__ = ("_part", "_pause", "_router", "_transaction", "_unserved_until")
+
+    def __init__(self, router: Router, transaction: Transaction, part: Part) -> None:
+        self._router = router
+        self._transaction = transaction
+        self._part = part
+        self._pause = self._unserved_until = 0.0
+
+    def try_plainly(self, key: bytes, vshard: int, mode: int) -> bool:
+        """Lock a key whose leader is here, if nothing stands in the way."""
+        group_id, vshards = self._route(key, vshard)
+        leader = self._router.local.leaders.get(group_id)
+        if leader is None or not leader.is_leading:
+            return False
+        granted = leader.take_at_once(self._request(group_id, [key], vshards, mode, 0, 0))
+        if granted is None:
+            return False
+        self._hold(group_id, key, vshard, mode, granted)
+        if granted.left:
+            self._part.note_left(granted.left)
+        return True
+
+    async def try_all(
+        self, places: Mapping[bytes, int], mode: int, *, in_order: bool, present_at: int = 0
+    ) -> None:
+        """Lock those of some keys that are free; ``in_order``: up to the first that is not."""
+        part = self._part
+        granted: list[tuple[int, list[bytes], Granted]] = []
+        asked: list[tuple[int, list[bytes]]] = []
+        keys = list(places)
+        self._begin_tries()
+        try:
+            while keys:
+                calls = []
+                for group_id, (some, vshards) in self._by_group(keys, places).items():
+                    asked.append((group_id, some))
+                    request = self._request(group_id, some, vshards, mode, 0, present_at)
+                    calls.append((group_id, some, part.send(group_id, request)))
+                keys = []
+                for group_id, some, call in calls:
+                    answer = await self._transaction.interrupts.wait(call)
+                    if not isinstance(answer, Granted):
+                        await self._before_next_try(group_id, answer)
+                        keys += some
+                    elif answer.lock_lease:
+                        part.note_left(answer.left)
+                        granted.append((group_id, some, answer))
+        except SqlError:
+            part.take_back((group_id, key) for group_id, some in asked for key in some)
+            raise
+        if len(places) >= BATCH_KEYS_MIN and self._hold_all(places, mode, granted):
+            return
+        taken = {
+            key: (group_id, answer, at)
+            for group_id, some, answer in granted
+            for at, key in enumerate(some)
+            if answer.versions[at]
+        }
+        for key, vshard in places.items():
+            if key in taken:
+                group_id, found, at = taken[key]
+                self._hold(group_id, key, vshard, mode, found, at)
+            elif in_order:
+                # Also what was refused: a request may be carried out once more.
+                later = {each for each in places if part.modes.get(each, 0) < mode} - {key}
+                part.take_back((g, each) for g, some in asked for each in some if each in later)
+                break
+
+    def ask_for(
+        self, key: bytes, vshard: int, mode: int, purpose: str, present_at: int = 0
+    ) -> RowWait | None:
+        """Ask for a key; None: it is locked. Else ``take_if_free`` or ``wait_for`` must follow."""
+        part, transaction = self._part, self._transaction
+        group_id, vshards = self._route(key, vshard)
+        is_timed = transaction.lock_timeout_ms or transaction.log_waits_ms
+        wait_ms = self._poll_ms(0.0, is_logged=False) if is_timed else POLL_MS
+        request = self._request(group_id, [key], vshards, mode, wait_ms, present_at)
+        leader = self._router.local.leaders.get(group_id)
+        if leader is not None and (granted := leader.take_at_once(request)) is not None:
+            self._hold(group_id, key, vshard, mode, granted)
+            if granted.left:
+                part.note_left(granted.left)
+            return None
+        since = self._router.running.lock_waits.clock.monotonic()
+        part.wait = RowWait(request, vshard, purpose, since, group_id, part.send(group_id, request))
+        return part.wait
+
+    def take_if_free(self, wait: RowWait) -> bool:
+        """Have the lock if the first answer grants a row that has stayed under its key."""
+        answer, request = wait.call.value, wait.request
+        if not isinstance(answer, Granted) or not answer.lock_lease or answer.left:
+            return False
+        version = answer.versions[0]
+        if version is None or version[1] is None:
+            return False
+        self._part.wait = None
+        self._hold(wait.group_id, request.keys[0], wait.vshard, request.mode, answer)
+        return True
+
+    async def wait_for(self, wait: RowWait) -> Granted:
+        """Stay in a key's line until it is granted, or ``TakeLocks.present_at`` says not to.
+
+        Raises what cancels the statement, DeadlockDetected (40P01), LockNotAvailable (55P03).
+        """
+        part, transaction, (key,) = self._part, self._transaction, wait.request.keys
+        self._begin_tries(self._ms(wait) / 1000)
+        try:
+            while True:
+                answer = await transaction.interrupts.wait(wait.call)
+                if not isinstance(answer, Granted):
+                    await self._before_next_try(wait.group_id, answer)
+                    wait.group_id, _ = self._route(key, wait.vshard)
+                elif answer.versions[0] is None:
+                    await self._go_on_waiting(wait)
+                else:
+                    break
+                again = replace(
+                    wait.request,
+                    lock_lease=part.lock_lease_for(wait.group_id),
+                    wait_ms=self._poll_ms(self._ms(wait), is_logged=wait.logged is not None),
+                )
+                wait.call = part.send(wait.group_id, again)
+        except SqlError as error:
+            part.take_back([(wait.group_id, key)])
+            # Who inserts has looked at the key before waiting for it.
+            is_there = part.seen.get(key, (0, b""))[1] is not None
+            waits = self._router.running.lock_waits
+            error.where = error.where or waits.row_context(key, wait.purpose, is_there=is_there)
+            raise
+        finally:
+            part.wait = None
+        if answer.lock_lease:
+            self._hold(wait.group_id, key, wait.vshard, wait.request.mode, answer)
+            part.note_left(answer.left)
+        if wait.logged:
+            self._router.running.lock_waits.log_acquired(transaction, wait.logged, self._ms(wait))
+        return answer
+
+    async def inspect(self, places: Mapping[bytes, int]) -> list[tuple[bytes, int, int]]:
+        """Have the newest versions of keys in ``Part.seen``; returns ``Inspected.lockers``."""
+        part, keys = self._part, list(places)
+        lockers: list[tuple[bytes, int, int]] = []
+        self._begin_tries()
+        while keys:
+            calls = [
+                (group_id, some, part.send(group_id, InspectKeys(part.id, some, vshards)))
+                for group_id, (some, vshards) in self._by_group(keys, places).items()
+            ]
+            keys = []
+            for group_id, some, call in calls:
+                answer = await self._transaction.interrupts.wait(call)
+                if isinstance(answer, Inspected):
+                    part.seen.update(zip(some, answer.versions, strict=True))
+                    part.note_left(answer.left)
+                    part.left_since = max(part.left_since, answer.known_since)
+                    lockers += answer.lockers
+                else:
+                    await self._before_next_try(group_id, answer)
+                    keys += some
+        return lockers
+
+    def _route(self, key: bytes, vshard: int) -> tuple[int, list[int]]:
+        """Return a key's group, and what that has to have: the system's rows never move."""
+        if key < FIRST_TABLE_STORAGE_ID:
+            return FIRST_DATA_GROUP, []
+        return self._router.routing.group_at(vshard), [vshard]
+
+    def _by_group(
+        self, keys: list[bytes], places: Mapping[bytes, int]
+    ) -> dict[int, tuple[list[bytes], list[int]]]:
+        found: dict[int, tuple[list[bytes], list[int]]] = {}
+        if len(keys) >= BATCH_KEYS_MIN and min(keys) >= FIRST_TABLE_STORAGE_ID:
+            vshard_of = places.__getitem__
+            groups = self._router.routing.group_of_each(keys, map(vshard_of, keys))
+            by_group = keys_by_group(zip(groups, keys, strict=True))
+            return {g: (some, list(map(vshard_of, some))) for g, some in by_group.items()}
+        for key in keys:
+            group_id, vshards = self._route(key, places[key])
+            if (known := found.get(group_id)) is None:
+                found[group_id] = [key], vshards
+            else:
+                known[0].append(key)
+                known[1].extend(vshards)
+        return found
+
+    def _request(
+        self,
+        group_id: int,
+        keys: list[bytes],
+        vshards: list[int],
+        mode: int,
+        wait_ms: int,
+        present_at: int,
+    ) -> TakeLocks:
+        part, life = self._part, self._transaction.life
+        number = part.lock_count = part.lock_count + 1
+        held = part.lock_lease_for(group_id)
+        return TakeLocks(part.id, life, held, number, keys, vshards, mode, wait_ms, present_at)
+
+    def _hold(
+        self, group_id: int, key: bytes, vshard: int, mode: int, granted: Granted, at: int = 0
+    ) -> None:
+        """Note the lock of the key at a position of an answer."""
+        part, transaction, version = self._part, self._transaction, granted.versions[at]
+        assert version is not None
+        if part.lock_leases.setdefault(group_id, granted.lock_lease) != granted.lock_lease:
+            raise LeaderChanged
+        if (
+            transaction.is_snapshot
+            and version[1] is None
+            and self._router.routing.group_of(key, vshard, part.snapshot) != group_id
+        ):
+            # A deletion since its snapshot would have stayed behind in the vshard's old group.
+            version = part.snapshot + 1, None
+        if granted.known_since > part.left_since:  # noqa: PLR1730  no call for each row
+            part.left_since = granted.known_since
+        before = part.modes.get(key)
+        transaction.held.append(StrongerLock(key, before) if before else key)
+        part.known[key], part.modes[key], part.places[key] = version, mode, group_id
+
+    def _hold_all(
+        self,
+        places: Mapping[bytes, int],
+        mode: int,
+        granted: list[tuple[int, list[bytes], Granted]],
+    ) -> bool:
+        """Do the same for all keys of answers; False, and for none, unless all are ordinary."""
+        part, transaction, keys = self._part, self._transaction, list(places)
+        if sum(len(some) for _, some, answer in granted if all(answer.versions)) < len(keys):
+            return False
+        if any(get_all(part.modes, keys, 0)):
+            return False
+        group_at, leases = self._router.routing.group_at, part.lock_leases
+        for group_id, some, answer in granted:
+            if leases.setdefault(group_id, answer.lock_lease) != answer.lock_lease:
+                raise LeaderChanged
+            vshards = set(map(places.__getitem__, some)) if transaction.is_snapshot else ()
+            if any(group_at(vshard, part.snapshot) != group_id for vshard in vshards):
+                return False
+        keys, groups, versions = [], list[int](), list[Version]()
+        for group_id, some, answer in granted:
+            part.left_since = max(part.left_since, answer.known_since)
+            keys += some
+            groups += [group_id] * len(some)
+            versions += cast("list[Version]", answer.versions)
+        part.note_locks(keys, mode, groups, versions)
+        transaction.held += keys if len(transaction.held) < BULK_KEYS else [FreshLocks(tuple(keys))]
+        return True
+
+    def _begin_tries(self, seconds_ago: float = 0.0) -> None:
+        """Count the time for which no leader serves from when the first request has left."""
+        self._pause = 0.0
+        self._unserved_until = self._router.coordinator.now() - seconds_ago + REQUEST_SECONDS
+
+    async def _before_next_try(self, group_id: int, answer: r.Answer | None) -> None:
+        """Pause after a request that was not served; raises where another try is of no use."""
+        assert answer is None or isinstance(answer, r.Refused)
+        coordinator = self._router.coordinator
+        if answer is not None and answer.reason not in (r.NOT_SERVED, r.MOVED):
+            raise refusal_error(answer)
+        is_busy = answer is not None and (answer.reason == r.MOVED or answer.blockers)
+        if is_busy:
+            self._unserved_until = coordinator.now() + REQUEST_SECONDS
+        if coordinator.now() > self._unserved_until or coordinator.is_silent(group_id):
+            reason = "its leader does not answer" if answer is None else answer.detail
+            raise unreachable(group_id, reason or "it has no leader")
+        self._pause = min(2 * self._pause, PAUSE_SECONDS_MAX) or PAUSE_SECONDS_MIN
+        await interruptible(coordinator.pause(self._pause), self._transaction.interrupts)
+        if self._transaction.part is not self._part:
+            raise LeaderChanged
+
+    def _ms(self, wait: RowWait) -> float:
+        return (self._router.running.lock_waits.clock.monotonic() - wait.since) * 1000
+
+    def _poll_ms(self, waited_ms: float, *, is_logged: bool) -> int:
+        """Return how long the leader may keep a request: until something is due here."""
+        transaction = self._transaction
+        limits = transaction.lock_timeout_ms, 0 if is_logged else transaction.log_waits_ms
+        due = [math.ceil(limit - waited_ms) for limit in limits if limit]
+        return max(min([POLL_MS, *due]), 1)
+
+    async def _go_on_waiting(self, wait: RowWait) -> None:
+        transaction, waited_ms = self._transaction, self._ms(wait)
+        self._begin_tries()
+        if transaction.part is not self._part:
+            raise LeaderChanged
+        if 0 < transaction.lock_timeout_ms <= waited_ms:
+            raise LockNotAvailable("canceling statement due to lock timeout")
+        send_notices()
+        if wait.logged is None and 0 < transaction.log_waits_ms <= waited_ms:
+            logging = self._router.running.lock_waits.log_row_wait(transaction, waited_ms)
+            wait.logged = await interruptible(logging, transaction.interrupts)

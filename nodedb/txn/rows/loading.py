@@ -1,0 +1,80 @@
+"""Rows that are known to be good, put into a table that nobody else uses.
+
+What INSERT makes sure of is taken for granted: the rows come from a table with the same columns,
+keys and constraints, as of one timestamp. So nothing is looked up and nothing is checked, and the
+same rows may be put again: they replace themselves.
+"""
+
+from __future__ import annotations
+
+from hashlib import blake2b
+from typing import TYPE_CHECKING
+
+from msgspec.msgpack import Ext
+
+from nodedb.storage.long_values import NAME_BYTES
+from nodedb.storage.row_codec import decode_stored, encode_stored
+from nodedb.txn.rows.long_writes import ChunkWrites
+from nodedb.txn.table_codec import codec_of, index_values
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from nodedb.txn.rows.store import StatementStore
+    from nodedb.txn.transaction import Transaction
+    from sql.executor.store import TableAccess
+    from sql.types.base import Row
+
+
+async def put_long(
+    store: StatementStore, transaction: Transaction, access: TableAccess, stored: bytes
+) -> None:
+    """Do as ``put_stored`` for a long row, whose long values go outside it."""
+    codec = codec_of(access.table)
+    row, values = codec.decode(stored), decode_stored(stored)
+    # The row stays as short as it is: backups are compared by their bytes.
+    defaulted = {position for position in codec.long_positions if position >= len(values)}
+    own = tuple([None if position in defaulted else each for position, each in enumerate(row)])
+    made = await ChunkWrites(store, transaction, codec, _name_of).come(own)
+    outside = {position: each for position, each in enumerate(made) if type(each) is Ext}
+    stored = encode_stored(tuple([outside.get(at, each) for at, each in enumerate(values)]))
+    _put(transaction, access, [stored], [row])
+
+
+async def _name_of(key: bytes, position: int) -> bytes:
+    """Name a value after its place, so that its chunks replace themselves too."""
+    return blake2b(key + position.to_bytes(2, "big"), digest_size=NAME_BYTES).digest()
+
+
+def put_stored(transaction: Transaction, access: TableAccess, rows: Sequence[bytes]) -> None:
+    """Buffer rows in the form in which they are stored, with their index entries.
+
+    The transaction has locked the table ACCESS EXCLUSIVE. Raises 53200 when it writes too much.
+    """
+    _put(transaction, access, rows, codec_of(access.table).batch_decoder(None)(rows, 0))
+
+
+def _put(
+    transaction: Transaction, access: TableAccess, rows: Sequence[bytes], decoded: Sequence[Row]
+) -> None:
+    codec = codec_of(access.table)
+    makers, put = dict(access.makers), transaction.put
+    for stored, row in zip(rows, decoded, strict=True):
+        clustering = codec.clustering_of(row)
+        key = codec.rows.key(clustering)
+        put(key, stored, codec.vshard(key, clustering))
+        if not codec.filled_indexes:
+            continue
+        pointer = codec.encode_clustering(clustering)
+        for index in codec.filled_indexes:
+            values = index_values(index, makers, row)
+            if values is None:
+                continue
+            if index.tokens is not None:
+                vshard = codec.vshard(key, clustering)
+                for entry in index.tokens.keys(values, key):
+                    put(entry, index.tokens.pointer(key, vshard), vshard)
+                continue
+            entry, is_exclusive = index.entry_key(values, clustering)
+            shared = index.shared_key(values) if index.is_deferrable else None
+            put(entry, pointer, codec.entry_vshard(entry if is_exclusive else shared, clustering))

@@ -1,0 +1,202 @@
+"""Long values (``nodedb.storage.long_values``) are written and deleted with their rows.
+
+New chunks are buffered before the row, and those that it no longer refers to are deleted after it.
+They need no locks: only who has locked the row knows of them. A value that stays as it was keeps
+its chunks, unless the row goes to another vshard.
+
+Any row may keep a long value inside, and those of the fast path do. No row with a reference gets
+there, or to any other writer but ``StatementStore.update`` and ``delete``: decoding it is refused.
+"""
+
+from __future__ import annotations
+
+from copy import copy
+from itertools import repeat
+from operator import contains, itemgetter
+from typing import TYPE_CHECKING, Final
+
+from msgspec.msgpack import Ext
+
+from nodedb.storage.long_values import (
+    CHUNK_BYTES,
+    HEAD_LENGTH,
+    LONG_LENGTH,
+    MARK,
+    UnreadBytes,
+    UnreadText,
+    ValueReference,
+    chunk_keys,
+)
+from nodedb.storage.row_codec import decode_stored
+from nodedb.txn.local_groups import NotAtHand
+from nodedb.txn.rows.long_reads import fetch
+from sql.errors import TriggeredDataChangeViolation
+from sql.functions.long_calls import TakesLong
+from sql.functions.long_text import widest_in
+from sql.types.catalog import JSONB
+from sql.types.json_directory import object_directory
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Sequence
+
+    from nodedb.txn.rows.row_reads import RowReads
+    from nodedb.txn.table_codec import TableCodec
+    from nodedb.txn.transaction import Transaction
+    from sql.types.base import Row
+
+STEP_LENGTH: Final = 1 << 20
+"""Characters, or bytes, that are cut into chunks in one turn."""
+STEP_CHUNKS: Final = 4096
+"""Deleted in one turn."""
+_UNREAD: Final = (UnreadText, UnreadBytes)
+
+
+def has_long_values(codec: TableCodec, rows: Sequence[Row]) -> bool:
+    """Tell whether any of some rows has a value that should lie outside."""
+    for position in codec.long_positions:
+        if len(rows) == 1:
+            value = rows[0][position]
+            if value is not None and len(value) > LONG_LENGTH:
+                return True
+        elif max(map(len, filter(None, map(itemgetter(position), rows))), default=0) > LONG_LENGTH:
+            return True
+    return False
+
+
+def has_references(store: RowReads, codec: TableCodec, rows: Sequence[Row]) -> bool:
+    """Tell whether any of some locked rows may refer to a value outside it."""
+    if not store.may_meet_chunks(codec):
+        return False
+    if any(isinstance(row[at], _UNREAD) for at in codec.long_positions for row in rows):
+        return True
+    payloads = filter(None, map(store.newest_payload, codec.keys_of(rows)))
+    return any(map(contains, payloads, repeat(MARK)))
+
+
+def references_in(payload: bytes | None) -> dict[int, ValueReference]:
+    """Return those of a stored row by position, of dropped columns too."""
+    if payload is None or MARK not in payload:
+        return {}
+    stored = enumerate(decode_stored(payload))
+    return {position: ValueReference.read(each) for position, each in stored if type(each) is Ext}
+
+
+class ChunkWrites:
+    """What some rows of one table need besides being written, which ``codec`` is for."""
+
+    def __init__(
+        self,
+        store: RowReads,
+        transaction: Transaction,
+        codec: TableCodec,
+        name_of: Callable[[bytes, int], Awaitable[bytes]] | None,
+    ) -> None:
+        """``name_of`` names the value at a position of a key's row; None: values stay inside."""
+        self._store = store
+        self._transaction = transaction
+        self._undo = len(transaction.undo)
+        self._name_of = name_of
+        self._dead: list[ValueReference] = []
+        self._stored: dict[int, Row] = {}
+        """Rows with references in them, by the identity of those with values."""
+        self.codec = copy(codec)
+        # Indexes and errors need the values, so it is rows with those that are handed on.
+        self.codec.encode = lambda row: codec.encode(self._stored.get(id(row), row))
+
+    async def come(self, row: Row, old: Row | None = None) -> Row:
+        """Buffer the chunks of a row that is about to be written, in place of a locked one.
+
+        Returns the row with its references.
+        """
+        codec = self.codec
+        key = codec.key_of(row)
+        vshard = codec.vshard(key, codec.clustering_of(row))
+        had = {} if old is None else references_in(self._store.newest_payload(codec.key_of(old)))
+        stored = list(row)
+        for position in codec.long_positions:
+            value, reference = row[position], had.get(position)
+            if isinstance(value, _UNREAD):
+                if value.reference != reference:
+                    raise _changed_meanwhile()
+                if value.reference.vshard != vshard:
+                    value = await fetch(self._store, codec.table, value.reference)
+            elif value is None or len(value) <= LONG_LENGTH:
+                continue
+            if old and reference and reference.vshard == vshard and value == old[position]:
+                stored[position] = had.pop(position).stored()
+            elif self._name_of is None:
+                stored[position] = value
+            else:
+                name = await self._name_of(key, position)
+                stored[position] = (await self._put(value, position, name, vshard)).stored()
+        self._stored[id(row)] = tuple(stored)
+        self._dead += had.values()
+        return self._stored[id(row)]
+
+    async def write(self, rows: Awaitable[None]) -> None:
+        """Have the rows written, and delete the chunks that they no longer refer to."""
+        try:
+            await rows
+        except (TakesLong, NotAtHand):
+            # The statement begins anew in another way, and takes it that nothing was written.
+            self._transaction.undo_to(self._transaction.mark()._replace(undo=self._undo))
+            raise
+        await self._delete_dead()
+
+    def go(self, old: Row) -> None:
+        """Note the chunks of a locked row that is about to be deleted."""
+        self._dead += references_in(self._store.newest_payload(self.codec.key_of(old))).values()
+
+    async def _delete_dead(self) -> None:
+        storage_id, unpaused = self.codec.table.storage_id, 0
+        for reference in self._dead:
+            count = reference.chunk_count + reference.directory_count
+            for start in range(0, count, STEP_CHUNKS):
+                if unpaused >= STEP_CHUNKS:
+                    unpaused = 0
+                    await self._store.let_others_run()
+                keys = chunk_keys(
+                    storage_id, reference.name, start, min(start + STEP_CHUNKS, count)
+                )
+                self._transaction.put_all(keys, [b""] * len(keys), [reference.vshard] * len(keys))
+                unpaused += len(keys)
+
+    async def _put(
+        self, value: str | bytes, position: int, name: bytes, vshard: int
+    ) -> ValueReference:
+        self._transaction.has_chunks = True
+        count, byte_count, widest = await self._put_chunks(value, name, vshard, 0)
+        more = 0
+        if isinstance(value, str) and self.codec.table.columns[position].type.base is JSONB:
+            more, _, _ = await self._put_chunks(object_directory(value), name, vshard, count)
+        head = _bytes(value[:HEAD_LENGTH])
+        return ValueReference(name, vshard, count, more, byte_count, len(value), widest, head)
+
+    async def _put_chunks(
+        self, value: str | bytes, name: bytes, vshard: int, first: int
+    ) -> tuple[int, int, int]:
+        """Buffer chunks from the number ``first`` on; returns their count, bytes and ``widest``."""
+        number, byte_count, widest, rest = first, 0, 0, b""
+        for start in range(0, len(value), STEP_LENGTH):
+            await self._store.let_others_run()
+            part = value[start : start + STEP_LENGTH]
+            if isinstance(part, str):
+                widest = max(widest, widest_in(part))
+            data = rest + _bytes(part)
+            is_last = start + STEP_LENGTH >= len(value)
+            end = len(data) if is_last else len(data) - len(data) % CHUNK_BYTES
+            chunks = [data[at : at + CHUNK_BYTES] for at in range(0, end, CHUNK_BYTES)]
+            keys = chunk_keys(self.codec.table.storage_id, name, number, number + len(chunks))
+            self._transaction.put_all(keys, chunks, [vshard] * len(keys))
+            number, byte_count, rest = number + len(chunks), byte_count + end, data[end:]
+        return number - first, byte_count, widest
+
+
+def _bytes(value: str | bytes) -> bytes:
+    return value.encode() if isinstance(value, str) else value
+
+
+def _changed_meanwhile() -> TriggeredDataChangeViolation:
+    return TriggeredDataChangeViolation(
+        "tuple to be updated was already modified by an operation triggered by the current command"
+    )

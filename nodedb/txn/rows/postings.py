@@ -1,0 +1,176 @@
+"""Postings: the pointers (``nodedb.txn.token_entries``) under a token, or in stretches of tokens.
+
+They are read a part at a time, so that a search can leave long ones unfinished.
+"""
+
+from __future__ import annotations
+
+from operator import itemgetter
+from typing import TYPE_CHECKING, Final, Protocol
+
+from nodedb.kv.keys import HEADER_BYTES
+from nodedb.storage.key_codec import prefix_end
+from nodedb.txn.rows.scan import in_order
+from nodedb.txn.token_entries import token_in, token_key
+from sql.indexes.classes import TAG_BYTES
+
+if TYPE_CHECKING:
+    from nodedb.kv.posting_cache import KeptToken
+    from nodedb.txn.rows.scan import BufferedScan
+    from sql.catalog.tokens import Sifted
+
+FIRST_POINTERS: Final = 32
+_SIFTING_COST: Final = 8
+"""Asking a class about an entry takes as long as reading so many."""
+_WITHOUT_HEADER: Final = itemgetter(slice(HEADER_BYTES, None))
+_RANGES_ASKED_MAX: Final = 4
+"""More ranges of other processes are first looked over for those that are empty."""
+
+
+class KeyReader(Protocol):
+    """What postings need of a statement's view."""
+
+    @property
+    def is_routed(self) -> bool:
+        """Tell whether each range costs a request."""
+
+    def scan_keys(
+        self, ranges: list[tuple[bytes, bytes]], *, reverse: bool = False, limit: int | None = None
+    ) -> BufferedScan:
+        """Scan ranges of keys."""
+
+    def kept_token(self, start: bytes, end: bytes) -> KeptToken | None:
+        """Return what earlier searches have kept of a token's range."""
+
+    def keep_pointers(
+        self, token: KeptToken, pointers: list[bytes], following: bytes | None
+    ) -> None:
+        """Add to that."""
+
+
+class Postings:
+    """What has been read of some ranges of entries. One token's come in the order of the rows."""
+
+    __slots__ = ("_ranges", "_reader", "_scan", "is_done", "members", "pointers", "read_count")
+
+    def __init__(self, reader: KeyReader, ranges: list[tuple[bytes, bytes]]) -> None:
+        self.pointers: list[bytes] = []
+        self.members: set[bytes] | None = None
+        """All pointers, once somebody has made the set."""
+        self.read_count = 0
+        self.is_done = False
+        self._reader = reader
+        self._ranges = ranges
+        self._scan: BufferedScan | None = None
+
+    async def read_some(self) -> int:
+        """Read on; returns the work done, in entries."""
+        scan = self._scan
+        if scan is None:
+            ranges = self._ranges
+            if len(ranges) > _RANGES_ASKED_MAX and self._reader.is_routed:
+                ranges = await self._inhabited(in_order(ranges))
+            scan = self._scan = self._reader.scan_keys(ranges, limit=FIRST_POINTERS)
+        count = len(self.pointers)
+        values = scan.next_values()
+        if values is None:
+            self.pointers += map(itemgetter(1), await scan.next_batch())
+        else:
+            self.pointers += map(_WITHOUT_HEADER, values)
+        self.is_done = scan.is_done
+        self.read_count += len(self.pointers) - count
+        return len(self.pointers) - count
+
+    @property
+    def is_kept(self) -> bool:
+        """Tell whether later searches get what is read next."""
+        return False
+
+    def take_members(self, members: set[bytes]) -> None:
+        """Remember the set of all pointers."""
+        self.members = members
+
+    async def _inhabited(self, ranges: list[tuple[bytes, bytes]]) -> list[tuple[bytes, bytes]]:
+        """Leave out ranges without entries: the first key from one on passes over many."""
+        found, following = [], b""
+        for start, end in ranges:
+            if following < start:
+                # A scan stays inside one index.
+                last = max(stop for begin, stop in ranges if begin[:6] == start[:6])
+                items = await self._reader.scan_keys([(start, last)], limit=1).next_batch()
+                following = items[0][0] if items else last
+            if following < end:
+                found.append((start, end))
+        return found
+
+
+class SharedPostings(Postings):
+    """Those of one token, beginning with what earlier searches have kept, and adding to it."""
+
+    __slots__ = ("_kept",)
+
+    def __init__(self, reader: KeyReader, kept: KeptToken, end: bytes) -> None:
+        super().__init__(reader, [(kept.following or end, end)])
+        self._kept = kept
+        self.is_done = kept.following is None
+        self.pointers = kept.pointers if self.is_done else kept.pointers.copy()
+        self.members = kept.members
+
+    @property
+    def is_kept(self) -> bool:
+        """Tell whether later searches get what is read next: not if another one is ahead."""
+        kept = self._kept
+        return kept.is_open and kept.following == self._ranges[0][0]
+
+    async def read_some(self) -> int:
+        """Read on, and keep it."""
+        before = len(self.pointers)
+        work = await super().read_some()
+        assert self._scan is not None
+        place = self._scan.place()
+        if self.is_kept and (self.is_done or place is not None):
+            self._reader.keep_pointers(self._kept, self.pointers[before:], place and place[0])
+        self._ranges = [place or (b"", b"")]
+        return work
+
+    def take_members(self, members: set[bytes]) -> None:
+        """Remember the set of all pointers, for later searches too."""
+        self.members = members
+        if self._kept.following is None:
+            self._kept.members = members
+
+
+def token_postings(reader: KeyReader, start: bytes, end: bytes) -> Postings:
+    """Return the postings of one token's range."""
+    kept = reader.kept_token(start, end)
+    return Postings(reader, [(start, end)]) if kept is None else SharedPostings(reader, kept, end)
+
+
+class SiftedPostings(Postings):
+    """Those of the tokens that a class accepts; it tells where the next of them may be."""
+
+    __slots__ = ("_query", "_storage")
+
+    def __init__(self, reader: KeyReader, storage: bytes, query: Sifted) -> None:
+        end = prefix_end(storage + query.start[:TAG_BYTES])
+        super().__init__(reader, [(token_key(storage, query.start), end)])
+        self._storage = storage
+        self._query = query
+
+    async def read_some(self) -> int:
+        """Read on; a skip begins with a small batch again."""
+        scan = self._scan or self._reader.scan_keys(self._ranges, limit=FIRST_POINTERS)
+        items = await scan.next_batch()
+        tokens = [token_in(key) for key, _ in items]
+        accepted = set(filter(self._query.accepts, set(tokens)))
+        self.pointers += [
+            pointer for token, (_, pointer) in zip(tokens, items, strict=True) if token in accepted
+        ]
+        self.read_count += len(items)
+        following = None if scan.is_done else self._query.following(tokens[-1])
+        self.is_done = following is None
+        self._scan = scan
+        if following is not None and following > tokens[-1]:
+            self._ranges = [(token_key(self._storage, following), self._ranges[0][1])]
+            self._scan = None
+        return len(items) * _SIFTING_COST

@@ -1,0 +1,510 @@
+"""Keys in several data groups, as one statement reads and locks them.
+
+What a statement means is decided by ``nodedb.txn.rows.store.StatementStore``, by plain calls on a
+group and a lock table. This stands for both. A key whose group is led in this process is at hand.
+Others are because they were asked for: before a batch of rows is written, all keys that this takes
+are locked at their leaders, in one request for each group, and what those say of the newest
+versions is final until the transaction ends. A key that turns out to be needed as well stops the
+batch as one that somebody else has locked would, and is asked for by itself.
+
+Which group has a key: ``vshard_of`` its distribution key, by the routing table.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from itertools import compress, islice, repeat
+from operator import gt, itemgetter
+from typing import TYPE_CHECKING, Any, Final
+
+from nodedb.kv.keys import PREFIX, TIMESTAMP_MAX, vshard_of, vshards_of_keys
+from nodedb.kv.leader.lock_grants import BATCH_KEYS_MIN
+from nodedb.kv.locks.table import ROW_KEY_SHARE, ROW_UPDATE, LockOwner
+from nodedb.kv.ranged_dict import get_all
+from nodedb.storage.long_values import HasLongValues
+from nodedb.txn.distributed import Version, gather, keys_by_group
+from nodedb.txn.large_buffer import PAYLOAD
+from nodedb.txn.liveness.calls import started
+from nodedb.txn.local_groups import NotAtHand
+from nodedb.txn.moves import OTHER_TABLE, follow, lost_track
+from nodedb.txn.participants import RowWait, interruptible
+from nodedb.txn.rows.leader_locks import LeaderLocks
+from nodedb.txn.table_codec import IndexCodec, TableCodec, Values, former_values
+from nodedb.txn.transaction import Transaction
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+
+    from nodedb.kv.recent_writes import ReadSet
+    from nodedb.runtime.waiter import Waiter
+    from nodedb.txn.router import Router
+    from sql.executor.store import WaitPolicy
+    from sql.types.base import Row
+
+ShardedKey = tuple[bytes, int]
+"""A key and its vshard."""
+AHEAD_KEYS: Final = 64
+"""So many keys of a batch are tried after a wait: the next one may be taken too."""
+_NO_KEYS: Final[frozenset[bytes]] = frozenset()
+
+
+class RoutedKeys:
+    """One statement's: as of ``timestamp``, with what commands before ``before_command`` wrote."""
+
+    __slots__ = (
+        "_ahead",
+        "_found",
+        "_locks",
+        "at_leaders",
+        "before_command",
+        "part",
+        "router",
+        "settled",
+        "timestamp",
+        "transaction",
+    )
+
+    def __init__(
+        self, router: Router, transaction: Transaction, timestamp: int, before_command: int
+    ) -> None:
+        self.router = router
+        self.transaction = transaction
+        self.part = transaction.part or router.part_of(transaction)
+        self.timestamp = timestamp
+        self.before_command = before_command
+        self._locks = router.running.locks
+        self.at_leaders = (
+            LeaderLocks(router, transaction, self.part) if router.running.has_lives else None
+        )
+        """Where rows are locked if every process coordinates; what follows is for that case."""
+        self.settled: frozenset[bytes] = _NO_KEYS
+        """Keys that nobody was changing when they were looked at, since the last wait."""
+        self._found = -1
+        """``Granted.found`` of the last wait."""
+        self._ahead: tuple[deque[ShardedKey], int] | None = None
+        """What a batch has still to lock, and in which mode."""
+
+    # Places
+
+    def row_place(self, codec: TableCodec, clustering: Values) -> ShardedKey:
+        """Return a row's key and vshard, noted where its distribution key is not all of it."""
+        key = codec.rows.key(clustering)
+        vshard = codec.vshard(key, clustering)
+        if codec.vshard_positions:
+            if codec.distribution_end is None:
+                self.part.vshards[key] = vshard
+            else:
+                self.part.distributions[key[:6]] = codec.distribution_end
+        return key, vshard
+
+    def row_places(self, codec: TableCodec, rows: Sequence[Row]) -> list[ShardedKey]:
+        """Do the same for many rows."""
+        if len(rows) < BATCH_KEYS_MIN or codec.vshard_positions:
+            return [self.row_place(codec, codec.clustering_of(row)) for row in rows]
+        keys = codec.keys_of(rows)
+        return list(zip(keys, vshards_of_keys(keys), strict=True))
+
+    def _group_of(self, key: bytes, timestamp: int = TIMESTAMP_MAX) -> int:
+        return self.router.routing.group_of(key, self.part.vshard_of(key), timestamp)
+
+    def reads_beside(self, key: bytes) -> ReadSet | None:
+        """Return what a serializable transaction has read in a key's group, else None."""
+        return self.part.reads_in(self._group_of(key))
+
+    # Plain calls
+
+    def newest_version(self, key: bytes) -> tuple[int, bytes | None]:
+        """Return (commit timestamp, payload) of a key that was locked, or looked at."""
+        return self.part.known.get(key) or self.part.seen.get(key, (0, None))
+
+    def newest(self, key: bytes) -> bytes | None:
+        """Return the payload of the same; None: absent, or unknown."""
+        return self.newest_version(key)[1]
+
+    def read_now(self, key: bytes, vshard: int) -> bytes | None:
+        """Return a row at the transaction's snapshot, without one the newest. Raises NotAtHand."""
+        part, transaction = self.part, self.transaction
+        # Under KEY SHARE others may change the row.
+        version = part.known[key] if part.modes.get(key, 0) > ROW_KEY_SHARE else None
+        if not transaction.is_snapshot:
+            if version is not None:
+                return version[1]
+            if part.absent == (key, transaction.command):
+                part.absent = None
+                return None
+            if transaction.is_gateway:
+                raise NotAtHand  # Where rows are is known for sure at the coordinator.
+            return self.router.newest(key, vshard)
+        group_id = self.router.routing.group_at(vshard, self.timestamp)
+        if (reads := part.reads_in(group_id)) is not None:
+            reads.add_key(key)
+        if version is not None and version[0] <= self.timestamp:
+            return version[1]
+        group = self.router.local.showing(group_id, (key,), self.timestamp)
+        if group is None:
+            raise NotAtHand
+        return group.read(key, self.timestamp)
+
+    def is_being_committed(self, key: bytes) -> bool:
+        """Tell whether a transaction of this node is committing a write to a key."""
+        return any(
+            isinstance(each, Transaction) and not each.is_active and key in each.writes
+            for each in self._locks.holders(key, ROW_UPDATE)
+        )
+
+    def try_acquire(self, owner: LockOwner, key: bytes, mode: int) -> bool:
+        """Lock a key if nobody stands in the way, and nobody has to be asked."""
+        if self.at_leaders is not None:
+            return self.part.modes.get(key, 0) >= mode or self.at_leaders.try_plainly(
+                key, self.part.vshard_of(key), mode
+            )
+        return self._locks.try_acquire(owner, key, mode) and (
+            self.part.modes.get(key, 0) >= mode
+            or self._lock_plainly(key, self.part.vshard_of(key), mode)
+        )
+
+    def claim(self, owner: LockOwner, key: bytes) -> bool:
+        """Do the same for an exclusive lock."""
+        return self.try_acquire(owner, key, ROW_UPDATE)
+
+    def _lock_plainly(self, key: bytes, vshard: int, mode: int) -> bool:
+        router, part = self.router, self.part
+        return (
+            not part.is_gateway
+            and router.relocation.try_enter(part, vshard)
+            and part.lock_plainly(
+                router.routing.group_of(key, vshard), key, mode, self.transaction.life
+            )
+        )
+
+    def release_since(self, owner: LockOwner, mark: int) -> None:
+        """Release what was taken since ``held`` had so many entries."""
+        released = owner.held[mark:]
+        self._locks.release_since(owner, mark)
+        self.router.unlock_rows(self.transaction, released)
+
+    def has_left(self, key: bytes) -> bool:
+        """Tell whether the row that was just waited for has left its key meanwhile."""
+        left = self.part.left
+        return key in left and self._found >= 0 and left[key][-1][0] > self._found
+
+    def has_changed(self, key: bytes) -> bool:
+        """Tell whether the row that was just waited for has got a new version meanwhile."""
+        return 0 <= self._found < self.newest_version(key)[0]
+
+    # Requests
+
+    async def acquire(self, key: bytes, mode: int, purpose: str) -> None:
+        """Lock a key: in its leader's line, or first in that of the one coordinator."""
+        transaction, vshard = self.transaction, self.part.vshard_of(key)
+        if self.at_leaders is None:
+            if not self._locks.try_acquire(transaction, key, mode):
+                await self.router.running.wait_for_lock(transaction, key, mode, purpose)
+            await self.lock_keys([(key, vshard)], mode)
+            return
+        self.settled, self._found = _NO_KEYS, -1
+        if self.part.modes.get(key, 0) < mode:
+            wait = self.at_leaders.ask_for(key, vshard, mode, purpose)
+            if wait is not None:
+                self._found = (await self.at_leaders.wait_for(wait)).found
+        if self._ahead is not None and self._ahead[1] == mode:
+            ahead, modes = self._ahead[0], self.part.modes
+            while ahead and modes.get(ahead[0][0], 0) >= mode:
+                ahead.popleft()
+            wanted = {k: v for k, v in islice(ahead, AHEAD_KEYS) if modes.get(k, 0) < mode}
+            await self.at_leaders.try_all(wanted, mode, in_order=True)
+
+    def begin_free(self, places: Sequence[ShardedKey], mode: int) -> Waiter[None] | None:
+        """Begin to lock keys as far as they are free; None: they are locked already."""
+        locks, modes = self.at_leaders, self.part.modes
+        assert locks is not None
+        wanted: dict[bytes, int] = {}
+        for key, vshard in places:
+            if modes.get(key, 0) < mode and (wanted or not locks.try_plainly(key, vshard, mode)):
+                wanted[key] = vshard
+        return started(locks.try_all(wanted, mode, in_order=True)) if wanted else None
+
+    async def wait_for_present(self, wait: RowWait) -> None:
+        """Wait for the one row of a statement, which is given back if it turns out to be gone."""
+        transaction, (key,) = self.transaction, wait.request.keys
+        assert self.at_leaders is not None
+        mark = len(transaction.held)
+        granted = await self.at_leaders.wait_for(wait)
+        self._found = granted.found
+        if not transaction.is_snapshot and (
+            not granted.lock_lease or self.part.known[key][1] is None or self.has_left(key)
+        ):
+            self.release_since(transaction, mark)
+            self.part.absent = key, transaction.command
+
+    async def successor(self, key: bytes, since: int) -> bytes | None:
+        """Ask the leaders which key a row has for this statement that had this one earlier."""
+        assert self.at_leaders is not None
+        asked: set[bytes] = set()
+        current: bytes | None = key
+        while current is not None and current != OTHER_TABLE and current not in asked:
+            asked.add(current)
+            await self.at_leaders.inspect({current: self.part.vshard_of(current)})
+            current = follow(self.part.left, key, since, self.timestamp)
+        await self._check_left(key, self.part.seen[key], since)
+        return current
+
+    async def check_followed(self, places: Iterable[ShardedKey]) -> None:
+        """Raise 40001 if rows that were read, and then locked, may have left their keys unnoted."""
+        part = self.part
+        if max(part.left_since, self.router.routing.last_cut) > self.timestamp:
+            for key, _ in places:
+                if key in part.known and key not in self.transaction.writes:
+                    await self._check_left(key, part.known[key], self.timestamp)
+
+    async def _check_left(self, key: bytes, newest: tuple[int, bytes | None], since: int) -> None:
+        part, table = self.part, key[: PREFIX.size]
+        until = max(part.left_since, self.router.routing.last_cut)
+        is_unchanged = newest[1] is not None and newest[0] <= since
+        if until <= since or is_unchanged or part.vouched == (table, since, until):
+            return
+        asked = started(self.router.may_keys_have_changed(table, since))
+        if await self.transaction.interrupts.wait(asked):
+            raise lost_track()
+        part.vouched = table, since, until
+
+    async def read_keys(self, places: Sequence[ShardedKey]) -> list[bytes | None]:
+        """Return payloads for this statement: own earlier writes, else as of its timestamp."""
+        found: dict[bytes, bytes | None] = {}
+        missing: list[ShardedKey] = []
+        transaction, before, known = self.transaction, self.before_command, self.part.known
+        modes = self.part.modes
+        for place in places:
+            key = place[0]
+            write = transaction.visible(key, before) if transaction.writes else None
+            if write is not None:
+                found[key] = write[PAYLOAD] or None
+            elif (
+                (version := known.get(key)) is not None
+                and version[0] <= self.timestamp
+                and modes[key] > ROW_KEY_SHARE  # Under which others may change the row.
+            ):
+                found[key] = version[1]
+                if (
+                    reads := self.part.reads_in(self.part.places[key])
+                ) is not None and self.timestamp == self.part.snapshot:
+                    reads.add_key(key)  # The lock may go with a savepoint.
+            else:
+                missing.append(place)
+        if missing:
+            found.update(await self.read_at_leaders(missing))
+        return [found[key] for key, _ in places]
+
+    async def read_at_leaders(
+        self, places: Sequence[ShardedKey], *, wants_xmins: bool = False
+    ) -> dict[bytes, bytes | None]:
+        """Ask the groups that had the keys at this statement's timestamp."""
+        routing, timestamp = self.router.routing, self.timestamp
+        while True:
+            version = routing.version
+            payloads = await self.part.read_at(
+                [(routing.group_of(key, vshard, timestamp), key) for key, vshard in places],
+                timestamp,
+                self.transaction.interrupts,
+                wants_xmins=wants_xmins,
+            )
+            if version == routing.version:
+                return dict(zip([key for key, _ in places], payloads, strict=True))
+
+    async def lock_unseen(
+        self, codec: TableCodec, clustering: Values, mode: int, *, is_alone: bool = False
+    ) -> Row | None:
+        """Lock a row before it was read, and return it as this statement sees it.
+
+        None: it is not there, or others are in its way or have changed it, and it has to be looked
+        at before anything is done about that. ``is_alone``: the statement reads nothing else; where
+        each has its own snapshot, it may as well have begun after such a change.
+        """
+        place = self.row_place(codec, clustering)
+        key, transaction = place[0], self.transaction
+        if key in transaction.writes:
+            return None
+        mark = len(transaction.held)
+        if self.at_leaders is None:
+            await self.lock_keys([place], mode)
+        elif self.part.modes.get(key, 0) < mode:
+            wanted = {key: place[1]}
+            await self.at_leaders.try_all(wanted, mode, in_order=True, present_at=self.timestamp)
+        if self.part.modes.get(key, 0) < mode:
+            return None
+        timestamp, payload = self.part.known[key]
+        if payload is None:
+            self.release_since(transaction, mark)
+            return None
+        if timestamp > self.timestamp and (transaction.is_snapshot or not is_alone):
+            return None
+        reads = self.part.reads_in(self.part.places[key])
+        if reads is not None:
+            reads.add_key(key)  # The lock may go with a savepoint.
+        try:
+            return codec.decode(payload)
+        except HasLongValues:
+            return None
+
+    async def lock_keys(
+        self, places: Iterable[ShardedKey], mode: int, wait: WaitPolicy = "wait"
+    ) -> list[ShardedKey]:
+        """Lock keys as far as nobody stands in the way.
+
+        Rows are waited for one after the other, by the caller: so the first that is not free ends
+        it, unless none is waited for. Returns what was not locked.
+        """
+        if self.at_leaders is None:
+            return await self._lock_twice(places, mode, wait)
+        places = list(places)
+        await self.at_leaders.try_all(
+            dict(self._lacking(places, mode)), mode, in_order=wait == "wait"
+        )
+        left = self._lacking(places, mode)
+        self._ahead = None
+        if left and wait == "wait":
+            self._ahead = deque(left), mode
+            return places[places.index(left[0]) :]
+        return left
+
+    def _lacking(self, places: list[ShardedKey], mode: int) -> list[ShardedKey]:
+        """Return those of some keys that are not locked in a mode."""
+        modes = self.part.modes
+        if len(places) < BATCH_KEYS_MIN:
+            return [place for place in places if modes.get(place[0], 0) < mode]
+        held = get_all(modes, list(map(itemgetter(0), places)), 0)
+        return list(compress(places, map(gt, repeat(mode), held)))
+
+    def holds_all(self, keys: Sequence[bytes], mode: int) -> bool:
+        """Tell whether many keys are locked at their leaders."""
+        return min(get_all(self.part.modes, keys, 0)) >= mode
+
+    def versions_of(self, keys: Sequence[bytes]) -> list[Version]:
+        """Return the newest versions of many keys that are locked."""
+        return get_all(self.part.known, keys, (0, None))
+
+    async def _lock_twice(
+        self, places: Iterable[ShardedKey], mode: int, wait: WaitPolicy
+    ) -> list[ShardedKey]:
+        """Lock keys in the table of the one coordinator, and then at their leaders."""
+        transaction, locks = self.transaction, self._locks
+        modes = self.part.modes
+        free: dict[bytes, int] = {}
+        places = list(places)
+        left: list[ShardedKey] = []
+        for position, (key, vshard) in enumerate(places):
+            if modes.get(key, 0) >= mode:
+                continue
+            if locks.try_acquire(transaction, key, mode):
+                if not self._lock_plainly(key, vshard, mode):
+                    free[key] = vshard
+            elif wait == "wait":
+                left = places[position:]
+                break
+            else:
+                left.append((key, vshard))
+        if free:
+            await self.router.relocation.enter(transaction, self.part, free.values())
+            group_of = self.router.routing.group_of
+            self.router.check_name(transaction)
+            wanted = keys_by_group((group_of(key, vshard), key) for key, vshard in free.items())
+            locking = [self.part.lock_keys(g, keys, mode) for g, keys in wanted.items()]
+            await interruptible(gather(locking), transaction.interrupts)
+        return left
+
+    async def look(self, places: Sequence[ShardedKey], *, to_insert: bool = True) -> None:
+        """Look at keys that are not locked: whether there is something decides what is done."""
+        known = self.part.known
+        unknown = [(k, v) for k, v in places if k not in known]
+        if self.at_leaders is not None and unknown:
+            lockers = await self.at_leaders.inspect(dict(unknown))
+            if to_insert:
+                await self._note_settled({key for key, _ in unknown}, lockers)
+            return
+        routing, version = self.router.routing, -1
+        while unknown and version != routing.version:  # Keys may move meanwhile.
+            version = routing.version
+            await self.part.look(
+                [(routing.group_of(key, vshard), key) for key, vshard in unknown],
+                self.transaction.interrupts,
+            )
+
+    async def _note_settled(self, keys: set[bytes], lockers: list[tuple[bytes, int, int]]) -> None:
+        """Ask the processes of those who have locked rows whether they have written them too."""
+        self.settled |= keys
+        if lockers := [each for each in lockers if self.newest(each[0]) is not None]:
+            waits, settled = self.router.running.lock_waits.cluster, self.settled
+            assert waits is not None
+            self.settled = _NO_KEYS
+            written = await interruptible(waits.written(lockers), self.transaction.interrupts)
+            self.settled = settled - written
+
+    async def has_rows(self, start: bytes, end: bytes, timestamp: int) -> bool:
+        """Tell whether a range may have committed rows at a timestamp."""
+        groups, interrupts = self.router.routing.groups_of(start), self.transaction.interrupts
+        answers = await self.part.scan_at(
+            groups, (start, end), timestamp, 1, reverse=False, pushdown=None, interrupts=interrupts
+        )
+        return any(answer.items or answer.bound for answer in answers)
+
+    def places_to_write(
+        self, codec: TableCodec, makers: dict[int, Any], gone: Sequence[Row], come: Sequence[Row]
+    ) -> list[ShardedKey]:
+        """Return the keys, of rows and of unique entries, that change as rows go and come."""
+        if (
+            gone
+            and come
+            and not codec.vshard_positions
+            and codec.keys_of(gone) == codec.keys_of(come)
+        ):
+            rows = []
+        else:
+            rows = _differing(self.row_places(codec, gone), self.row_places(codec, come))
+        entries: list[ShardedKey] = []
+        for index in codec.indexes if gone else codec.filled_indexes:
+            entries += _differing(
+                *(_unique_places(codec, index, makers, each) for each in (gone, come))
+            )
+        return rows + entries
+
+    async def lock_to_write(
+        self, codec: TableCodec, makers: dict[int, Any], gone: Sequence[Row], come: Sequence[Row]
+    ) -> None:
+        """Have these keys at hand: locked, or else looked at."""
+        places = self.places_to_write(codec, makers, gone, come)
+        if left := await self.lock_keys(places, ROW_UPDATE):
+            await self.look(left)
+        if not gone and codec.filled_indexes:
+            # An entry that is taken is worth waiting for if somebody changes its row.
+            entries = [key for key, _ in places if not key.startswith(codec.rows.prefix)]
+            pointers = filter(None, map(self.newest, entries))
+            await self.look([self.row_place(codec, codec.decode_clustering(p)) for p in pointers])
+
+
+def _differing(gone: list[ShardedKey], come: list[ShardedKey]) -> list[ShardedKey]:
+    """Return what is in one of both only, in order."""
+    if not gone or not come:
+        return gone or come
+    both = set(gone).intersection(come)
+    return [place for place in gone + come if place not in both]
+
+
+def _unique_places(
+    codec: TableCodec, index: IndexCodec, makers: dict[int, Any], rows: Sequence[Row]
+) -> list[ShardedKey]:
+    """Return the keys that an index's entries of rows must be alone under."""
+    if not (index.is_unique or index.is_deferrable):
+        return []
+    is_plain = len(rows) >= BATCH_KEYS_MIN and index.is_unique and index.columns is not None
+    if is_plain and (keys := index.keys_of(rows)) is not None:
+        return list(zip(keys, vshards_of_keys(keys), strict=True))
+    places = []
+    for row in rows:
+        values = former_values(index, makers, row)
+        if values is None:
+            continue
+        key, is_alone = index.entry_key(values, codec.clustering_of(row))
+        locked = key if is_alone else index.shared_key(values) if index.is_deferrable else None
+        if locked is not None:
+            places.append((locked, vshard_of(locked[6:])))
+    return places

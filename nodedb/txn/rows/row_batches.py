@@ -1,0 +1,305 @@
+"""Many rows are written without a step for each, where nothing about them is out of the ordinary.
+
+Each method does for a batch what ``nodedb.txn.rows.store.StatementStore`` does for row after row,
+or returns False with nothing written and nothing locked: a key is taken or locked, a row's key
+changes, an index's expression fails, an index is deferrable or being built. The caller then goes
+row by row, which finds out who is waited for, and which row is at fault.
+
+With ``routed`` the rows are in several data groups, and the caller has asked their leaders for the
+locks of the unique keys. Without, all are in the first one.
+"""
+
+from __future__ import annotations
+
+from itertools import compress
+from operator import itemgetter, ne
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from nodedb.kv.keys import vshard_of, vshards_of_keys
+from nodedb.kv.locks.table import ACCESS_EXCLUSIVE, ROW_UPDATE
+from nodedb.txn.table_codec import index_values, token_changes
+from sql.errors import SqlError
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+
+    from nodedb.txn.large_buffer import KeyBatch
+    from nodedb.txn.rows.routed_keys import RoutedKeys
+    from nodedb.txn.running import RunningTransactions
+    from nodedb.txn.table_codec import IndexCodec, TableCodec, Values
+    from nodedb.txn.transaction import Transaction
+    from sql.types.base import Row
+
+BATCH_ROWS_MIN: Final = 8
+"""Fewer rows are as quick one by one."""
+TOKEN_ROWS_MAX: Final = 128
+"""Rows of a table with an inverted index that are written in one turn."""
+_NO_ROWS_FAULT: Final = ("40", "53", "55", "57")
+"""Classes of errors that another try would not raise again: deadlocks, limits, cancellations."""
+
+
+class RowChange:
+    """What one row's change does to keys: those that go, then those that come."""
+
+    __slots__ = ("come", "gone")
+
+    def __init__(self) -> None:
+        self.gone: list[tuple[bytes, int]] = []
+        self.come: list[tuple[bytes, bytes, int]] = []
+
+
+async def portions(pause: Callable[[], Awaitable[None]], count: int) -> AsyncIterator[slice]:
+    """Cut up rows that may have hundreds of entries each; others run in between."""
+    for start in range(0, count, TOKEN_ROWS_MAX):
+        if start:
+            await pause()
+        yield slice(start, start + TOKEN_ROWS_MAX)
+
+
+class _Writes(NamedTuple):
+    """Keys of one index, and what they get; ``is_unique``: a writer has to lock them."""
+
+    keys: list[bytes]
+    payloads: list[bytes]
+    vshards: list[int]
+    is_unique: bool
+
+
+class BatchWriter:
+    """Writes rows of one table for one transaction; ``makers`` as in ``index_values``."""
+
+    __slots__ = ("_codec", "_makers", "_manager", "_routed", "_transaction")
+
+    def __init__(
+        self,
+        manager: RunningTransactions,
+        transaction: Transaction,
+        codec: TableCodec,
+        makers: dict[int, Any],
+        routed: RoutedKeys | None = None,
+    ) -> None:
+        self._manager = manager
+        self._transaction = transaction
+        self._codec = codec
+        self._makers = makers
+        self._routed = routed
+
+    def insert(self, rows: Sequence[Row]) -> bool:
+        """Insert rows whose keys, and unique entries, are free and were not written before."""
+        codec = self._codec
+        if not codec.has_settled_indexes:
+            return False
+        keys = codec.keys_of(rows)
+        vshards = codec.vshards_of(keys, rows)
+        entries = self._all_entries(codec.indexes, rows, vshards)
+        if entries is None:
+            return False
+        come = [_Writes(keys, list(map(codec.encode, rows)), vshards, is_unique=True), *entries]
+        # Where nobody else may read the table, nobody locks its rows: a table just emptied or
+        # rewritten is filled without a million locks.
+        is_alone = self._manager.locks.holds(self._transaction, codec.table.id, ACCESS_EXCLUSIVE)
+        return self._write(come, is_alone=is_alone)
+
+    def enter(self, index: IndexCodec, rows: Sequence[Row], *, is_alone: bool = False) -> bool:
+        """Write one index's entries of rows that nobody changes; ``is_alone``: nor any other."""
+        if index.is_deferrable:
+            return False
+        vshards = self._codec.vshards_of(self._codec.keys_of(rows), rows)
+        entries = self._all_entries((index,), rows, vshards)
+        return entries is not None and self._write(entries, is_alone=is_alone)
+
+    def put_entries(self, index: IndexCodec, entries: KeyBatch) -> bool:
+        """Do the same with entries that are made already; of a unique index none has a null."""
+        keys, payloads, vshards = entries
+        return self._write([_Writes(list(keys), list(payloads), list(vshards), index.is_unique)])
+
+    def put_tokens(self, index: IndexCodec, rows: Sequence[Row]) -> None:
+        """Write an inverted index's entries of rows that nobody changes; raises as it comes."""
+        keys = self._codec.keys_of(rows)
+        changes = [
+            token_changes(index, self._makers, None, new) for new in zip(keys, rows, strict=True)
+        ]
+        self._write(_token_writes(index, changes, keys, self._codec.vshards_of(keys, rows)))
+
+    def _changed_tokens(
+        self,
+        index: IndexCodec,
+        olds: Sequence[Row] | None,
+        news: Sequence[Row] | None,
+        vshards: list[int],
+    ) -> list[_Writes] | None:
+        """Return an inverted index's writes as rows go, come or both; None if it fails for one."""
+        keys = self._codec.keys_of(news or olds or ())
+        before, after = (
+            [None] * len(keys) if rows is None else list(zip(keys, rows, strict=True))
+            for rows in (olds, news)
+        )
+        try:
+            changes = [
+                token_changes(index, self._makers, *row) for row in zip(before, after, strict=True)
+            ]
+        except SqlError as error:
+            if error.sqlstate[:2] in _NO_ROWS_FAULT:
+                raise
+            return None
+        return _token_writes(index, changes, keys, vshards)
+
+    def update(self, olds: Sequence[Row], news: Sequence[Row]) -> bool:
+        """Replace locked rows that keep their keys."""
+        codec = self._codec
+        if not codec.has_settled_indexes:
+            return False
+        keys = codec.keys_of(news)
+        if keys != codec.keys_of(olds) or (
+            codec.indexes and not codec.has_one_form and any(map(codec.is_respelled, olds, news))
+        ):
+            return False
+        vshards = codec.vshards_of(keys, news)
+        gone: list[_Writes] = []
+        come = [_Writes(keys, list(map(codec.encode, news)), vshards, is_unique=False)]
+        for index in codec.indexes:
+            if index.tokens is not None:
+                if (tokens := self._changed_tokens(index, olds, news, vshards)) is None:
+                    return False
+                come += tokens
+                continue
+            before = self._values(index, olds)
+            if before is None or (after := self._values(index, news)) is None:
+                return False
+            changed = list(map(ne, before, after))
+            if any(changed):
+                theirs = list(compress(vshards, changed))
+                for rows, values, found in ((olds, before, gone), (news, after, come)):
+                    chosen = list(compress(rows, changed)), list(compress(values, changed))
+                    found.extend(self._entries(index, *chosen, theirs, go=found is gone))
+        return self._write([*gone, *come])
+
+    def delete(self, rows: Sequence[Row]) -> bool:
+        """Delete rows that are locked for it already."""
+        codec, routed = self._codec, self._routed
+        keys = codec.keys_of(rows)
+        if not codec.has_settled_indexes or not (
+            self._manager.locks.holds_all(self._transaction, keys, ROW_UPDATE)
+            if routed is None
+            else routed.holds_all(keys, ROW_UPDATE)
+        ):
+            return False
+        vshards = codec.vshards_of(keys, rows)
+        entries = self._all_entries(codec.indexes, rows, vshards, go=True)
+        tombstones = _Writes(keys, [b""] * len(keys), vshards, is_unique=False)
+        return entries is not None and self._write([*entries, tombstones])
+
+    def _values(self, index: IndexCodec, rows: Sequence[Row]) -> list[Values | None] | None:
+        """Return what ``index_values`` does for each row; None if it fails for one."""
+        if index.columns is not None:
+            return list(map(index.columns, rows))
+        try:
+            return [index_values(index, self._makers, row) for row in rows]
+        except SqlError as error:
+            if error.sqlstate[:2] in _NO_ROWS_FAULT:
+                raise
+            return None
+
+    def _all_entries(
+        self,
+        indexes: Sequence[IndexCodec],
+        rows: Sequence[Row],
+        vshards: list[int],
+        *,
+        go: bool = False,
+    ) -> list[_Writes] | None:
+        found: list[_Writes] = []
+        for index in indexes:
+            if index.tokens is not None:
+                olds, news = (rows, None) if go else (None, rows)
+                if (tokens := self._changed_tokens(index, olds, news, vshards)) is None:
+                    return None
+                found += tokens
+                continue
+            values = None
+            if index.columns is None and (values := self._values(index, rows)) is None:
+                return None
+            found += self._entries(index, rows, values, vshards, go=go)
+        return found
+
+    def _entries(
+        self,
+        index: IndexCodec,
+        rows: Sequence[Row],
+        values: list[Values | None] | None,
+        vshards: list[int],
+        *,
+        go: bool,
+    ) -> list[_Writes]:
+        """Return the entries of rows in these vshards; ``values`` may be left to plain indexes."""
+        codec = self._codec
+        payloads = [b""] * len(rows) if go else codec.pointers_of(rows)
+        if index.columns is not None:
+            if (keys := index.keys_of(rows)) is not None:
+                theirs = vshards_of_keys(keys) if index.is_unique else vshards
+                return [_Writes(keys, payloads, theirs, index.is_unique)]
+            values = self._values(index, rows)
+        assert values is not None
+        shared, unique = (_Writes([], [], [], is_unique) for is_unique in (False, True))
+        for row, own, payload, vshard in zip(rows, values, payloads, vshards, strict=True):
+            if own is not None:
+                key, is_unique = index.entry_key(own, codec.clustering_of(row))
+                kind = unique if is_unique else shared
+                kind.keys.append(key)
+                kind.payloads.append(payload)
+                kind.vshards.append(vshard_of(key[6:]) if is_unique else vshard)
+        return [each for each in (shared, unique) if each.keys]
+
+    def _write(self, everything: Sequence[_Writes], *, is_alone: bool = False) -> bool:
+        """Lock the unique keys, see that those that come are free, and buffer all."""
+        manager, transaction, routed = self._manager, self._transaction, self._routed
+        locks, mark = manager.locks, len(transaction.held)
+        for keys, payloads, _, is_unique in everything:
+            if not is_unique:
+                continue
+            if routed is not None:
+                if not _are_at_hand(routed, keys, to_insert=bool(payloads[0])):
+                    return False
+                continue
+            is_ours = (
+                len(set(keys)) == len(keys) if is_alone else locks.claim_all(transaction, keys)
+            )
+            if not is_ours or (payloads[0] and not _are_free(manager, transaction, keys)):
+                locks.release_since(transaction, mark)
+                return False
+        for keys, payloads, vshards, is_unique in everything:
+            transaction.put_all(keys, payloads, vshards, are_new=is_unique and bool(payloads[0]))
+        return True
+
+
+def _token_writes(
+    index: IndexCodec,
+    changes: list[tuple[set[bytes], set[bytes]]],
+    row_keys: list[bytes],
+    vshards: list[int],
+) -> list[_Writes]:
+    """Return the writes for what goes and comes with each row."""
+    assert index.tokens is not None
+    writes = _Writes([], [], [], is_unique=False)
+    for (gone, come), key, vshard in zip(changes, row_keys, vshards, strict=True):
+        writes.keys.extend((*gone, *come))
+        writes.payloads.extend([b""] * len(gone) + [index.tokens.pointer(key, vshard)] * len(come))
+        writes.vshards.extend([vshard] * (len(gone) + len(come)))
+    return [writes] if writes.keys else []
+
+
+def _are_at_hand(routed: RoutedKeys, keys: list[bytes], *, to_insert: bool) -> bool:
+    """Tell whether keys differ and are locked; ``to_insert``: and are free, as below."""
+    if len(set(keys)) < len(keys) or not routed.holds_all(keys, ROW_UPDATE):
+        return False
+    return not to_insert or not (
+        routed.transaction.has_written(keys) or any(map(itemgetter(1), routed.versions_of(keys)))
+    )
+
+
+def _are_free(manager: RunningTransactions, transaction: Transaction, keys: list[bytes]) -> bool:
+    """Tell whether no key has a row, nor was written by this transaction."""
+    group = manager.group
+    if transaction.has_written(keys):
+        return False
+    return not group.has_keys(min(keys), max(keys)) or not any(map(group.newest, keys))

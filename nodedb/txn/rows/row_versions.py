@@ -1,0 +1,140 @@
+"""What the system columns of a row say, for one statement (ADR 0076).
+
+A part of ``nodedb.txn.rows.store.StatementStore``. Implements
+``sql.functions.system_columns.RowFacts``. Guarantee: an ``xmin`` that a transaction is shown of its
+own row is the one that others see once it has committed, because its rows of that table are then
+stamped (``stamp_rows``).
+"""
+
+from __future__ import annotations
+
+import struct
+from typing import TYPE_CHECKING, Final
+
+from msgspec import MsgspecError
+
+from nodedb.kv.keys import PREFIX
+from nodedb.kv.row_xmins import xmin_at
+from nodedb.storage.long_values import HasLongValues
+from nodedb.storage.stamps import stamped, xmin_of
+from nodedb.txn.large_buffer import COMMAND, OLDER, PAYLOAD, VSHARD
+from nodedb.txn.rows.row_ids import RowIds
+from nodedb.txn.table_codec import codec_of
+from nodedb.txn.transaction import COMMAND_MAX, COMMAND_STEP
+from sql.errors import FeatureNotSupported, SqlError
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Sequence
+
+    from nodedb.txn.table_codec import Values
+    from nodedb.txn.transaction import Transaction
+    from sql.catalog.descriptor import Table
+
+_XID_MASK: Final = 0xFFFFFFFF
+_STAMPED_AT_ONCE: Final = 1024
+_AHEAD_MAX: Final = 8192
+_NO_KEY: Final = (ArithmeticError, AttributeError, LookupError, TypeError, ValueError, struct.error)
+"""What codecs raise for values of other types than theirs: anybody can make up a tid."""
+
+
+def stamp_rows(transaction: Transaction) -> Iterator[None]:
+    """Stamp the rows of the tables in ``stamped``, before the commit; yields to let others run."""
+    prefixes, transaction.stamped = transaction.stamped, frozenset()
+    xid = transaction.id & _XID_MASK
+    for at, key in enumerate(list(transaction.writes)):
+        if key[: PREFIX.size] in prefixes:
+            write = transaction.writes[key]
+            if write[PAYLOAD] and (payload := stamped(write[PAYLOAD], xid)) != write[PAYLOAD]:
+                transaction.put(key, payload, write[VSHARD])
+        if at % _STAMPED_AT_ONCE == _STAMPED_AT_ONCE - 1:
+            yield
+
+
+class RowVersions(RowIds):
+    """Tells of rows that the statement has read or written."""
+
+    __slots__ = ()
+
+    def _check_cluster(self) -> None:
+        if not self._manager.may_write_chunks():
+            raise FeatureNotSupported(
+                'system column "xmin" is not supported until all nodes are upgraded'
+            )
+
+    def own_xid(self, tables: Iterable[Table]) -> int:
+        """Return the transaction's xid, which its rows of these tables will keep as ``xmin``."""
+        transaction = self._transaction
+        for table in tables:
+            prefix = codec_of(table).rows.prefix
+            if prefix not in transaction.stamped:
+                self._check_cluster()
+                transaction.stamped |= {prefix}
+        return transaction.id & _XID_MASK
+
+    async def xmin(
+        self, table: Table, clustering: Values, *, is_newest: bool = False
+    ) -> int | None:
+        """Return that of a row as it was read; as it is now if that has been locked and shown."""
+        codec = codec_of(table)
+        key = codec.rows.key(clustering)
+        renewed = self.renewed.get(key) if self.renewed else None
+        if self._transaction.visible(key, COMMAND_MAX if is_newest else self.before_command):
+            return self.own_xid((table,))
+        if is_newest:
+            renewed = self._versions.newest_version(key)
+        if renewed is not None:
+            timestamp, payload = renewed
+            return None if payload is None else xmin_of(timestamp, payload)
+        if self._routed is None:
+            return xmin_at(self._group, key, self.timestamp)
+        if not self.xmins or key not in self.xmins:
+            await self.read_xmins(table, (clustering,))
+        assert self.xmins is not None
+        return self.xmins[key]
+
+    async def read_xmins(self, table: Table, clusterings: Sequence[Values]) -> None:
+        """Ask each group once for what ``xmin`` is about to be called with."""
+        routed = self._routed
+        if routed is None:
+            return
+        self._check_cluster()
+        codec = codec_of(table)
+        places = [routed.row_place(codec, each) for each in clusterings]
+        found = await routed.read_at_leaders(places, wants_xmins=True)
+        if self.xmins is None or len(self.xmins) > _AHEAD_MAX:
+            self.xmins = {}
+        for key, xmin in found.items():
+            self.xmins[key] = None if xmin is None else int.from_bytes(xmin, "big")
+
+    def command_of(self, table: Table, clustering: Values, *, is_newest: bool = False) -> int:
+        """Return the number of this transaction's command that wrote a row; 0 for others' rows."""
+        key = codec_of(table).rows.key(clustering)
+        write = self._transaction.visible(key, COMMAND_MAX if is_newest else self.before_command)
+        return 0 if write is None else write[COMMAND] // COMMAND_STEP
+
+    def has_replaced(self, table: Table, clustering: Values) -> bool:
+        """Tell whether a row that was just written, under a lock, took the place of another."""
+        key, transaction = codec_of(table).rows.key(clustering), self._transaction
+        older = transaction.writes[key][OLDER]
+        if self._versions.newest(key) if older is None else older[PAYLOAD]:
+            return True
+        return any(move.new_key == key for move in reversed(transaction.moves))
+
+    async def new_row_id(self) -> int:
+        """Return the hidden key for a row that is about to be inserted."""
+        return await self._rowids(1)
+
+    def packed_key(self, table: Table, clustering: Values) -> bytes:
+        """Return a row's clustering key as bytes that ``unpacked_key`` reads."""
+        return codec_of(table).encode_clustering(clustering)
+
+    def unpacked_key(self, table: Table, data: bytes) -> Values | None:
+        """Return the clustering key of such bytes; None if they are none of this table."""
+        codec = codec_of(table)
+        try:
+            clustering = codec.decode_clustering(data)
+            codec.rows.key(clustering)
+            is_key = None not in clustering and codec.encode_clustering(clustering) == data
+        except (MsgspecError, HasLongValues, SqlError, *_NO_KEY):
+            return None
+        return clustering if is_key else None

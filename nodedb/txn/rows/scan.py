@@ -1,0 +1,545 @@
+"""Scans of one statement.
+
+Committed versions at a timestamp, with the transaction's earlier writes merged in.
+
+No engine cursor outlives a batch: each batch re-seeks by key. Batches grow from
+the limit's size to ``BATCH_ROWS``, so ``LIMIT 1`` reads little and a full scan reads much at a
+time.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from itertools import islice, repeat
+from operator import contains, itemgetter
+from typing import TYPE_CHECKING, Final, cast
+
+from nodedb.kv.keys import HEADER_BYTES
+from nodedb.kv.row_cache import KeptBatch
+from nodedb.storage.long_values import MARK, HasLongValues
+from nodedb.txn.large_buffer import PAYLOAD
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Sequence
+
+    from nodedb.kv.group import DataGroup
+    from nodedb.kv.group_reads import Item
+    from nodedb.kv.recent_writes import ReadSet
+    from nodedb.kv.row_cache import KeptScan
+    from nodedb.txn.rows.long_reads import LongRows
+    from nodedb.txn.table_codec import EntryReader, TableCodec, Values
+    from nodedb.txn.transaction import Transaction
+    from sql.catalog.descriptor import Table
+    from sql.types.base import Row
+
+    Fetching = Callable[[Table, Sequence[Row], frozenset[int] | None], LongRows]
+
+BATCH_ROWS: Final = 1024
+BATCH_BYTES: Final = 1 << 20
+"""A batch of wide rows ends soon after so many bytes."""
+FIRST_BATCH_ROWS: Final = 64
+_FEW_BYTES: Final = 1 << 16
+"""Ranges are read together up to so much: each batch has its own cost above."""
+_RUN_ROWS_MIN: Final = 32
+"""Fewer rows are found one by one."""
+EMPTY_READS_MAX: Final = 4
+"""After so many reads in a row that find no row and are not the last, a scan lets others run."""
+
+
+class BufferedScan:
+    """Yields (key, payload) batches of several ranges in key order, or descending.
+
+    The ranges may come in any.
+    """
+
+    __slots__ = (
+        "_before_command",
+        "_give_way",
+        "_group",
+        "_limit",
+        "_ranges",
+        "_reads",
+        "_reverse",
+        "_timestamp",
+        "_transaction",
+    )
+
+    def __init__(
+        self,
+        group: DataGroup,
+        transaction: Transaction,
+        ranges: list[tuple[bytes, bytes]],
+        *,
+        timestamp: int,
+        before_command: int,
+        reverse: bool,
+        limit: int | None,
+        reads: ReadSet | None = None,
+        give_way: Callable[[], Awaitable[None]] | None = None,
+    ) -> None:
+        """Start before the first range; ``reads`` takes down what the batches cover.
+
+        ``give_way`` lets others run while ``next_batch`` finds no row for long.
+        """
+        self._give_way = give_way
+        self._reads = reads
+        self._group = group
+        self._transaction = transaction
+        if len(ranges) > 1:
+            ranges = in_order(ranges)
+        self._ranges = ranges if reverse else ranges[::-1]
+        self._timestamp = timestamp
+        self._before_command = before_command
+        self._reverse = reverse
+        self._limit = min(max(limit or FIRST_BATCH_ROWS, 1), BATCH_ROWS)
+
+    @property
+    def is_done(self) -> bool:
+        """Tell whether nothing is left to read."""
+        return not self._ranges
+
+    async def next_batch(self) -> list[Item]:
+        """Do as ``next_items``, and let others run; where groups are asked this is the only way."""
+        while not (items := self.some_items()) and self._ranges:
+            await self._pause()
+        return items
+
+    async def _pause(self) -> None:
+        if self._give_way is not None:
+            await self._give_way()
+            self._transaction.interrupts.check()
+
+    def next_items(self) -> list[Item]:
+        """Return the next batch, at most ``BATCH_ROWS``; [] at the end."""
+        while not (items := self.some_items()) and self._ranges:
+            pass
+        return items
+
+    def some_items(self) -> list[Item]:
+        """Do as ``next_items`` for a few milliseconds at most: [] need not be the end."""
+        found: list[Item] = []
+        limit, byte_count, empty_count = self._limit, 0, 0
+        while self._ranges and empty_count < EMPTY_READS_MAX:
+            if self._transaction.writes and self._sort_some():
+                return found
+            start, end = self._ranges.pop()
+            if start >= end:
+                continue
+            room = limit - len(found)
+            items, bound = self._group.scan(
+                start, end, self._timestamp, room, reverse=self._reverse
+            )
+            if self._transaction.writes:
+                items, bound = self._merge(items, start, end, bound, room)
+            if self._reads is not None:
+                self._take_down(start, end, bound)
+            if bound is not None:
+                self._ranges.append((start, bound) if self._reverse else (bound, end))
+            if items:
+                byte_count += sum([len(payload) for _, payload in items])
+                found += items
+                if bound is not None or len(found) == limit or byte_count >= _FEW_BYTES:
+                    break
+            elif bound is not None:
+                empty_count += 1
+        fitting = BATCH_BYTES * len(found) // byte_count if byte_count > BATCH_BYTES else BATCH_ROWS
+        self._limit = max(1, min(limit * 4, fitting, BATCH_ROWS))
+        return found
+
+    def _sort_some(self) -> bool:
+        """Sort some of very many own writes that the next range needs; False: there are few."""
+        start, transaction = self._ranges[-1][0], self._transaction
+        if not transaction.is_unsorted(start, self._before_command):
+            return False
+        transaction.sort_some(start, self._before_command)
+        return True
+
+    def _may_meet_writes(self, start: bytes) -> bool:
+        transaction, before = self._transaction, self._before_command
+        return (
+            transaction.is_unsorted(start, before)
+            or transaction.keys_between(start, before) is not None
+        )
+
+    def next_values(self) -> list[bytes] | None:
+        """Return the values of the next batch, headers included; [] at the end.
+
+        None when only ``next_batch`` or ``next_items`` can tell: descending, over the transaction's
+        own writes, or where no row was found for long.
+        """
+        if self._reverse:
+            return None
+        transaction = self._transaction
+        found: list[bytes] = []
+        limit, byte_count, empty_count = self._limit, 0, 0
+        while self._ranges:
+            start, end = self._ranges[-1]
+            if empty_count == EMPTY_READS_MAX or (
+                start < end and transaction.writes and self._may_meet_writes(start)
+            ):
+                return found or None
+            self._ranges.pop()
+            if start >= end:
+                continue
+            values, bound = self._group.scan_values(
+                start, end, self._timestamp, limit - len(found), BATCH_BYTES
+            )
+            if self._reads is not None:
+                self._take_down(start, end, bound)
+            if bound is not None:
+                self._ranges.append((bound, end))
+            if values:
+                found += values
+                if bound is not None or len(found) == limit or not self._ranges:
+                    break
+                byte_count += sum(map(len, values))
+                if byte_count >= _FEW_BYTES:
+                    break
+            elif bound is not None:
+                empty_count += 1
+        self._limit = min(limit * 4, BATCH_ROWS)
+        return found
+
+    def place(self) -> tuple[bytes, bytes] | None:
+        """Return what is still to be read, forward and of committed rows alone; else None."""
+        if self._reverse or len(self._ranges) != 1:
+            return None
+        start, end = self._ranges[0]
+        transaction = self._transaction
+        if start >= end or (transaction.writes and self._may_meet_writes(start)):
+            return None
+        return start, end
+
+    def pass_over(self, batch: KeptBatch) -> bool:
+        """Go on behind a batch that was kept, if its rows are what this scan would find."""
+        if self._timestamp < batch.newest:
+            return False
+        start, end = self._ranges.pop()
+        self._group.check_range(start, self._timestamp)
+        if batch.following is not None:
+            self._ranges.append((batch.following, end))
+        if self._reads is not None:
+            self._take_down(start, end, batch.following)
+        self._limit = BATCH_ROWS
+        return True
+
+    def as_batch(self, start: bytes, end: bytes, rows: Sequence[Row]) -> KeptBatch | None:
+        """Return the rows just read, from ``start`` on, as a batch that others may read too."""
+        following = self._ranges[0][0] if self._ranges else None
+        newest = self._group.newest_in(start, following or end, len(rows), self._timestamp)
+        return KeptBatch(tuple(rows), following, newest) if newest else None
+
+    def _take_down(self, start: bytes, end: bytes, bound: bytes | None) -> None:
+        """Add to what was read: all of [start, end) up to ``bound``."""
+        assert self._reads is not None
+        if bound is None:
+            self._reads.add_range(start, end)
+        elif self._reverse:
+            self._reads.add_range(bound, end)
+        else:
+            self._reads.add_range(start, bound)
+
+    def _merge(
+        self, items: list[Item], start: bytes, end: bytes, bound: bytes | None, limit: int
+    ) -> tuple[list[Item], bytes | None]:
+        """Put the transaction's earlier writes over committed items.
+
+        ``items`` cover ``[start, end)`` up to ``bound``.
+
+        Returns at most ``limit`` of both together, and the bound that these cover.
+        """
+        transaction, reverse = self._transaction, self._reverse
+        keys = transaction.keys_between(start, self._before_command)
+        if keys is None:
+            return items, bound
+        if bound is not None:
+            if reverse:
+                start = bound
+            else:
+                end = bound
+        chosen = list(
+            islice(keys.irange(start, end, inclusive=(True, False), reverse=reverse), limit + 1)
+        )
+        if len(chosen) > limit:
+            # More buffered keys than fit: cover less, and read the committed rest again with the
+            # next batch.
+            chosen.pop()
+            if reverse:
+                bound = chosen[-1]
+                items = [item for item in items if item[0] >= bound]
+            else:
+                bound = chosen[-1] + b"\0"
+                items = [item for item in items if item[0] < bound]
+        before = self._before_command
+        changed = {
+            key: write[PAYLOAD]
+            for key in chosen
+            if (write := transaction.visible(key, before)) is not None
+        }
+        if changed:
+            items = [item for item in items if item[0] not in changed]
+            items.extend((key, payload) for key, payload in changed.items() if payload)
+            items.sort(reverse=reverse)
+            if len(items) > limit:
+                del items[limit:]
+                bound = items[-1][0] if reverse else items[-1][0] + b"\0"
+        return items, bound
+
+
+def in_order(ranges: list[tuple[bytes, bytes]]) -> list[tuple[bytes, bytes]]:
+    """Sort ranges and join those that overlap.
+
+    A row then comes once, and in the index's order.
+    """
+    joined: list[tuple[bytes, bytes]] = []
+    for start, end in sorted(ranges):
+        if start >= end:
+            continue
+        if joined and start <= joined[-1][1]:
+            joined[-1] = (joined[-1][0], max(joined[-1][1], end))
+        else:
+            joined.append((start, end))
+    return joined
+
+
+class _DecodingScan:
+    """Makes rows of what is stored. A batch with long values comes some of its rows at a time."""
+
+    __slots__ = ("_codec", "_columns", "_decode", "_fetching", "_long")
+
+    def __init__(
+        self, codec: TableCodec, columns: frozenset[int] | None, fetching: Fetching
+    ) -> None:
+        self._codec = codec
+        self._columns = columns
+        self._decode = codec.batch_decoder(columns)
+        self._fetching = fetching
+        self._long: LongRows | None = None
+
+    async def _begin_long(self, rows: Sequence[Row]) -> list[Row]:
+        self._long = self._fetching(self._codec.table, rows, self._columns)
+        return await self._long.next_batch()
+
+
+class RowScan(_DecodingScan):
+    """Clustered rows."""
+
+    __slots__ = ("_source",)
+
+    def __init__(
+        self,
+        source: BufferedScan,
+        codec: TableCodec,
+        columns: frozenset[int] | None,
+        fetching: Fetching,
+    ) -> None:
+        super().__init__(codec, columns, fetching)
+        self._source = source
+
+    async def next_batch(self) -> list[Row]:
+        """Return the next rows, [] at the end."""
+        if self._long:
+            return await self._long.next_batch()
+        values, skipped = self._source.next_values(), HEADER_BYTES
+        if values is None:
+            values, skipped = [payload for _, payload in await self._source.next_batch()], 0
+        try:
+            return self._decode(values, skipped) if values else []
+        except HasLongValues as long:
+            return await self._begin_long(long.rows)
+
+
+class KeyScan(_DecodingScan):
+    """Rows of whole clustering keys: each is looked up."""
+
+    __slots__ = ("_at", "_keys", "_limit", "_read")
+
+    def __init__(
+        self,
+        keys: list[bytes],
+        codec: TableCodec,
+        read: Callable[[list[bytes]], tuple[list[bytes | None], int]],
+        columns: frozenset[int] | None,
+        fetching: Fetching,
+        *,
+        limit: int | None = None,
+    ) -> None:
+        """``read`` returns what many keys hold, and how many bytes to skip in each."""
+        super().__init__(codec, columns, fetching)
+        self._keys = keys
+        self._at = 0
+        self._read = read
+        self._limit = min(max(limit or FIRST_BATCH_ROWS, 1), BATCH_ROWS)
+
+    async def next_batch(self) -> list[Row]:
+        """Return the next rows, [] at the end."""
+        if self._long:
+            return await self._long.next_batch()
+        while self._at < len(self._keys):
+            keys = self._keys[self._at : self._at + self._limit]
+            self._at += len(keys)
+            payloads, skipped = self._read(keys)
+            present = [payload for payload in payloads if payload is not None]
+            size = sum(map(len, present))
+            fitting = BATCH_BYTES * len(present) // size if size > BATCH_BYTES else BATCH_ROWS
+            self._limit = max(1, min(self._limit * 4, fitting, BATCH_ROWS))
+            if present:
+                try:
+                    return self._decode(present, skipped)
+                except HasLongValues as long:
+                    return await self._begin_long(long.rows)
+        return []
+
+
+class KeptRowScan:
+    """Rows of which some have been kept by an earlier scan; this one keeps others."""
+
+    __slots__ = ("_cursor", "_kept", "_source", "_whole")
+
+    def __init__(
+        self, source: BufferedScan, kept: KeptScan, cursor: LocalCursor, whole: LocalCursor
+    ) -> None:
+        """``whole`` makes rows of the form that is kept, ``cursor`` those that suffice here."""
+        self._source = source
+        self._kept = kept
+        self._cursor = cursor
+        self._whole = whole
+
+    async def next_batch(self) -> list[Row]:
+        """Return the next rows, [] at the end."""
+        source, kept = self._source, self._kept
+        place = source.place()
+        if place is None:
+            return await self._cursor.next_batch()
+        start, end = place
+        batch = kept.batches.get(start)
+        if batch is not None and source.pass_over(batch):
+            return list(batch.rows)
+        if batch is not None or not kept.is_growing:
+            return await self._cursor.next_batch()
+        rows = await self._whole.next_batch()
+        made = source.as_batch(start, end, rows) if rows else None
+        if made is not None:
+            kept.add(start, made)
+        return rows
+
+
+class StoredScan:
+    """Clustered rows as they are stored, but with all their values inside."""
+
+    __slots__ = ("_inline", "_source", "_waiting")
+
+    def __init__(self, source: BufferedScan, inline: Callable[[bytes], Awaitable[bytes]]) -> None:
+        """``inline`` returns a row with the long values inside that lie outside it."""
+        self._source = source
+        self._inline = inline
+        self._waiting: deque[bytes] = deque()
+
+    async def next_batch(self) -> list[bytes]:
+        """Return the next rows, [] at the end."""
+        waiting = self._waiting
+        if not waiting:
+            rows = await self._next_stored()
+            if not any(map(contains, rows, repeat(MARK))):
+                return rows
+            waiting += rows
+        rows, byte_count = [], 0
+        while waiting and byte_count < BATCH_BYTES:
+            rows.append(await self._inline(waiting.popleft()))
+            byte_count += len(rows[-1])
+        return rows
+
+    async def _next_stored(self) -> list[bytes]:
+        values = self._source.next_values()
+        if values is None:
+            return [payload for _, payload in await self._source.next_batch()]
+        return [value[HEADER_BYTES:] for value in values]
+
+
+class IndexOnlyScan:
+    """Rows of which the entries of a secondary index have all that is wanted."""
+
+    __slots__ = ("_reader", "_source")
+
+    def __init__(self, source: BufferedScan, reader: EntryReader) -> None:
+        self._source = source
+        self._reader = reader
+
+    async def next_batch(self) -> list[Row]:
+        """Return the next rows, [] at the end."""
+        reader = self._reader
+        if reader.of_values is not None:
+            values = self._source.next_values()
+            if values is not None:
+                return reader.of_values(values, HEADER_BYTES)
+        return reader.of_entries(await self._source.next_batch())
+
+
+LocalCursor = RowScan | IndexOnlyScan
+
+
+class IndexScan(_DecodingScan):
+    """Rows through the entries of a secondary index."""
+
+    __slots__ = ("_read", "_read_run", "_source")
+
+    def __init__(
+        self,
+        source: BufferedScan,
+        codec: TableCodec,
+        read: Callable[[Sequence[Values]], Awaitable[tuple[list[bytes | None], int]]],
+        read_run: Callable[[bytes, bytes, int], list[bytes] | None],
+        columns: frozenset[int] | None,
+        fetching: Fetching,
+    ) -> None:
+        """``read`` returns the rows of many clustering keys, and how many bytes to skip in each.
+
+        ``read_run`` returns the values between two keys if there are as many as it is told.
+        """
+        super().__init__(codec, columns, fetching)
+        self._source = source
+        self._read = read
+        self._read_run = read_run if codec.has_numbers else None
+
+    async def next_batch(self) -> list[Row]:
+        """Return the next rows, [] at the end."""
+        if self._long:
+            return await self._long.next_batch()
+        codec, skipped = self._codec, HEADER_BYTES
+        pointers = self._source.next_values()
+        if pointers is None:
+            pointers, skipped = [pointer for _, pointer in await self._source.next_batch()], 0
+        if not pointers:
+            return []
+        clusterings = codec.decode_clusterings(pointers, skipped)
+        values, skipped = None, HEADER_BYTES
+        if self._read_run is not None and len(clusterings) >= _RUN_ROWS_MIN:
+            values = self._neighbours(list(map(itemgetter(0), clusterings)))
+        if values is None:
+            payloads, skipped = await self._read(clusterings)
+            assert None not in payloads, "an index entry without its row"
+            values = cast("list[bytes]", payloads)
+        try:
+            return self._decode(values, skipped)
+        except HasLongValues as long:
+            return await self._begin_long(long.rows)
+
+    def _neighbours(self, numbers: list[int]) -> list[bytes] | None:
+        """Return the values of rows that lie together: times often grow with the rows' numbers.
+
+        If there are as many rows as numbers from the first to the last, each has its place.
+        """
+        ordered = sorted(numbers)  # One pass where they are, and then nothing is put in order.
+        first, last = ordered[0], ordered[-1]
+        count = last - first + 1
+        if count > 2 * len(numbers):
+            return None
+        assert self._read_run is not None
+        key = self._codec.rows.key
+        values = self._read_run(key((first,)), key((last,)), count)
+        if values is None:
+            self._read_run = None
+            return None
+        if count == len(numbers) and ordered == numbers:
+            return values
+        return [values[number - first] for number in numbers]

@@ -1,0 +1,128 @@
+"""A table's rows with their commit timestamps, for whoever keeps a copy that statements share."""
+
+from __future__ import annotations
+
+from itertools import islice
+from typing import TYPE_CHECKING
+
+from cluster.ids import FIRST_DATA_GROUP
+from nodedb.kv import request as r
+from nodedb.kv.copy_reads import read_changes, read_versions
+from nodedb.txn.large_buffer import PAYLOAD, VSHARD
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Sequence
+
+    from nodedb.kv.group import DataGroup
+    from nodedb.kv.recent_writes import ReadSet
+    from nodedb.txn.rows.routed_keys import RoutedKeys, ShardedKey
+    from nodedb.txn.transaction import Transaction
+
+
+class TableVersions:
+    """One table as one statement reads it, where this process has the only data group.
+
+    ``groups`` have its rows, for as long as ``last_cut`` stays.
+    """
+
+    def __init__(
+        self,
+        group: DataGroup,
+        transaction: Transaction,
+        keys: tuple[bytes, bytes],
+        timestamp: int,
+        before_command: int,
+        reads: ReadSet | None = None,
+    ) -> None:
+        """``keys`` is the range of its rows; all of it counts as read with its changes."""
+        self._reads = reads
+        self._group = group
+        self._transaction = transaction
+        self._before_command = before_command
+        self.start, self._end = keys
+        self.timestamp = timestamp
+
+    @property
+    def groups(self) -> Sequence[int]:
+        """The data groups that have its rows."""
+        return (FIRST_DATA_GROUP,)
+
+    @property
+    def last_cut(self) -> int:
+        """When vshards have moved last."""
+        return 0
+
+    async def changes(self, group_id: int, place: r.ChangesPlace | None) -> r.ChangedKeys:
+        """Return the next keys that were written; those up to the timestamp are all there."""
+        del group_id
+        if self._reads is not None:
+            self._reads.add_range(self.start, self._end)
+        request = r.ReadChanges(self.start, self._end, self.timestamp, place)
+        return read_changes(self._group, request, 0)
+
+    async def newest(self, group_id: int, start: bytes, limit: int) -> r.Items:
+        """Return the newest versions from a key on, with their headers, tombstones too."""
+        del group_id
+        return read_versions(self._group, r.ReadVersions(start, self._end, self.timestamp, limit))
+
+    async def rows_of(self, places: Sequence[ShardedKey]) -> list[bytes | None]:
+        """Return the rows of some keys as the statement sees them."""
+        found = []
+        for key, _ in places:
+            write = self._transaction.visible(key, self._before_command)
+            found.append(self._group.read(key, self.timestamp) if write is None else write[PAYLOAD])
+        return found
+
+    async def own_keys(
+        self, count_max: int, checkpoint: Callable[[], Awaitable[None]]
+    ) -> dict[bytes, int] | None:
+        """Return the keys that its transaction has written, with their vshards; None if many."""
+        transaction, before = self._transaction, self._before_command
+        while transaction.is_unsorted(self.start, before):
+            transaction.sort_some(self.start, before)
+            await checkpoint()
+        keys, writes = transaction.keys_between(self.start, before), transaction.writes
+        found = [] if keys is None else list(islice(keys, count_max + 1))
+        if len(found) > count_max:
+            return None
+        return {key: writes[key][VSHARD] for key in found if key in writes}
+
+
+class RoutedVersions(TableVersions):
+    """The same where the groups' leaders are asked."""
+
+    def __init__(self, routed: RoutedKeys, keys: tuple[bytes, bytes]) -> None:
+        group = routed.router.running.group
+        super().__init__(group, routed.transaction, keys, routed.timestamp, routed.before_command)
+        self._routed = routed
+
+    @property
+    def groups(self) -> Sequence[int]:
+        """The data groups that have its rows."""
+        return self._routed.router.routing.groups_of(self.start, (), self.timestamp)
+
+    @property
+    def last_cut(self) -> int:
+        """When vshards have moved last."""
+        return self._routed.router.routing.last_cut
+
+    async def changes(self, group_id: int, place: r.ChangesPlace | None) -> r.ChangedKeys:
+        """Return the next keys that were written; those up to the timestamp are all there."""
+        answer = await self._ask(
+            group_id, r.ReadChanges(self.start, self._end, self.timestamp, place)
+        )
+        assert isinstance(answer, r.ChangedKeys), answer
+        return answer
+
+    async def newest(self, group_id: int, start: bytes, limit: int) -> r.Items:
+        """Return the newest versions from a key on, with their headers, tombstones too."""
+        answer = await self._ask(group_id, r.ReadVersions(start, self._end, self.timestamp, limit))
+        assert isinstance(answer, r.Items), answer
+        return answer
+
+    async def _ask(self, group_id: int, request: r.ReadChanges | r.ReadVersions) -> r.Answer:
+        return await self._routed.part.copy_from(group_id, request, self._transaction.interrupts)
+
+    async def rows_of(self, places: Sequence[ShardedKey]) -> list[bytes | None]:
+        """Return the rows of some keys as the statement sees them."""
+        return await self._routed.read_keys(places)

@@ -1,0 +1,431 @@
+"""Answers token queries (``sql.catalog.tokens``) with sets of pointers, and fetches their rows.
+
+Nothing is known beforehand of how common a token is. The parts of a conjunction are read side by
+side, most of the one that has come farthest among the rows, until one ends. The others only thin
+out its rows: by reading on where those are many, else by looking each one up.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left, bisect_right
+from collections import Counter
+from itertools import compress, islice
+from math import inf
+from typing import TYPE_CHECKING, Final, Protocol, cast
+
+from nodedb.kv.keys import PREFIX, storage_prefix, vshard_of
+from nodedb.storage.long_values import HasLongValues
+from nodedb.txn.rows.postings import (
+    FIRST_POINTERS,
+    KeyReader,
+    Postings,
+    SharedPostings,
+    SiftedPostings,
+    token_postings,
+)
+from nodedb.txn.rows.scan import BATCH_BYTES, BATCH_ROWS, FIRST_BATCH_ROWS
+from nodedb.txn.sliced_sort import RUN_KEYS, in_sorted_pieces
+from nodedb.txn.token_entries import (
+    has_vshard_in_pointer,
+    pointer_reader,
+    token_in,
+    token_key,
+    token_range,
+    value_encoder,
+)
+from sql.catalog.tokens import AtLeast, Sifted, TokenRange, Without
+from sql.executor.node import row_bytes
+from sql.indexes.classes import is_bounded
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncGenerator, Sequence
+
+    from nodedb.kv.row_cache import KeptScan
+    from nodedb.txn.rows.long_reads import LongRows
+    from nodedb.txn.table_codec import TableCodec
+    from sql.catalog.descriptor import Table
+    from sql.catalog.tokens import TokenQuery
+    from sql.types.base import Row
+
+POINTERS_IN_TURN: Final = 16_384
+"""Others run after so many were read or counted."""
+_POINTER_BYTES: Final = 120
+"""What one takes in a list and a set."""
+_LOOKUP_COST: Final = 6
+"""Looking one entry up takes as long as reading so many."""
+_FETCH_COST: Final = 16
+"""And so does testing a row."""
+_BISECTION_COST: Final = 16
+_USELESS_MAX: Final = 2
+"""After so many parts in a row that removed hardly a row, the test of the rows is left to do it."""
+_Ranking = tuple[list[bytes], Counter[bytes]]
+"""Pointers by how many parts find them, and these counts."""
+
+
+def _among(rows: set[bytes], ordered: list[bytes]) -> set[bytes]:
+    """Return the rows that are in a list; by bisection where they are few."""
+    if _BISECTION_COST * len(rows) >= len(ordered):
+        return rows.intersection(ordered)
+    return {row for row in rows if ordered[bisect_right(ordered, row) - 1] == row}
+
+
+class SearchedRows(KeyReader, Protocol):
+    """What a search needs of a statement's view."""
+
+    async def read_at(
+        self, keys: list[bytes], vshards: list[int] | None
+    ) -> tuple[list[bytes | None], int]:
+        """Return what keys hold, and how many bytes to skip in each."""
+
+    def kept_fetches(self, codec: TableCodec, columns: frozenset[int] | None) -> KeptScan | None:
+        """Return the rows that earlier searches have fetched."""
+
+    def fetching(
+        self, table: Table, rows: Sequence[Row], columns: frozenset[int] | None = None
+    ) -> LongRows:
+        """Return what completes rows whose long values are missing."""
+
+    async def let_others_run(self) -> None:
+        """Pause."""
+
+    def ensure_memory(self, byte_count: int) -> None:
+        """Raise OutOfMemory (53200) unless the node has room."""
+
+
+class TokenSearch:
+    """Implements ``sql.executor.store.Searcher`` for one table; it keeps what it has read."""
+
+    encoder = staticmethod(value_encoder)
+
+    def __init__(self, store: SearchedRows, codec: TableCodec) -> None:
+        self._store = store
+        self._codec = codec
+        self._storage = storage_prefix(codec.table.storage_id)
+        self._has_vshard = has_vshard_in_pointer(codec.table)
+        self._postings: dict[TokenQuery, Postings] = {}
+        self._counts: dict[tuple[TokenQuery, ...], _Ranking | None] = {}
+        self._fetches: dict[frozenset[int] | None, KeptScan | None] = {}
+        self._unpaused = 0
+
+    async def find(
+        self, query: TokenQuery, *, most: float = inf, is_exact: bool = True
+    ) -> set[bytes] | None:
+        """Return the pointers of a query's rows; without ``is_exact`` maybe others too.
+
+        None where that needs all rows, or reading more than ``most`` entries of some postings.
+        Nobody may change the set.
+        """
+        if not is_bounded(query):
+            return None
+        return await self._find(query, most, is_exact=is_exact)
+
+    async def extent(self, query: TokenRange) -> tuple[bytes, bytes]:
+        """Return the least and the greatest token of a stretch that has some."""
+        first, last = [
+            await self._store.scan_keys([self._range(query)], reverse=reverse, limit=1).next_batch()
+            for reverse in (False, True)
+        ]
+        return token_in(first[0][0]), token_in(last[0][0])
+
+    async def _find(self, query: TokenQuery, most: float, *, is_exact: bool) -> set[bytes] | None:
+        if (postings := self._postings_of(query)) is not None:
+            while not postings.is_done and postings.read_count <= most:
+                await self._work(await postings.read_some())
+            return await self._members(postings) if postings.is_done else None
+        if isinstance(query, Without):
+            kept = await self._find(query.kept, most, is_exact=is_exact)
+            return kept and await self._without(query, kept)
+        assert isinstance(query, AtLeast)
+        if query.count not in (1, len(query.parts)) and most == inf:
+            # Nearest neighbours ask for ever fewer of the same parts.
+            if query.parts in self._counts and all(map(is_bounded, query.parts)):
+                ranked, counts = await self._count_all(query.parts)
+                return await self._as_set(
+                    ranked[bisect_left(ranked, query.count, key=counts.__getitem__) :]
+                )
+            self._counts[query.parts] = None
+        return await self._find_among(query, most, is_exact=is_exact)
+
+    async def _count_all(self, parts: tuple[TokenQuery, ...]) -> _Ranking:
+        ranking = self._counts[parts]
+        if ranking is None:
+            counts: Counter[bytes] = Counter()
+            for part in parts:
+                counts.update(self._as_stored(await self._find(part, inf, is_exact=True) or set()))
+                await self._work(len(counts))
+            ranking = self._counts[parts] = sorted(counts, key=counts.__getitem__), counts
+        return ranking
+
+    async def _find_among(
+        self, query: AtLeast, most: float, *, is_exact: bool
+    ) -> set[bytes] | None:
+        """Find all rows of so many parts that each row of the answer is in one of them."""
+        parts, needed = query.parts, len(query.parts) - query.count + 1
+        waiting = [number for number, part in enumerate(parts) if is_bounded(part)]
+        waiting.sort(key=lambda number: self._known_size(parts[number]))
+        found: dict[int, set[bytes]] = {}
+        budget = most if needed == len(waiting) else min(most, FIRST_POINTERS - 1)
+        while len(found) < needed:
+            favoured = waiting[: needed - len(found)]
+            for number in waiting:
+                share = budget if number in favoured else budget / 8
+                pointers = await self._find(parts[number], share, is_exact=is_exact)
+                if pointers is not None:
+                    found[number] = pointers
+                    if len(found) == needed:
+                        break
+            waiting = [number for number in waiting if number not in found]
+            if len(found) < needed and budget >= most:
+                return None
+            waiting.sort(key=lambda number: self._progress(parts[number]), reverse=True)
+            budget = min(most, budget * 4)
+        rest = [parts[number] for number in waiting] + [p for p in parts if not is_bounded(p)]
+        if needed == 1:
+            return await self._keep_all(rest, found.popitem()[1], is_exact=is_exact)
+        if not rest:
+            return set().union(*found.values())
+        counts: Counter[bytes] = Counter()
+        for pointers in found.values():
+            counts.update(self._as_stored(pointers))
+            await self._work(len(pointers))
+        return await self._keep_counted(query.count, rest, counts, set(counts), is_exact=is_exact)
+
+    def _known_size(self, query: TokenQuery) -> int:
+        """Return how many rows a part is known to find at least."""
+        postings = self._postings_of(query) if isinstance(query, bytes) else None
+        return 0 if postings is None else len(postings.pointers)
+
+    def _progress(self, query: TokenQuery) -> bytes:
+        """Return how far among the rows a part has come: the farther, the rarer it is."""
+        postings = self._postings.get(query) if isinstance(query, bytes) else None
+        if postings is None or not postings.pointers:
+            return b""
+        return postings.pointers[-1]
+
+    async def _keep(self, query: TokenQuery, rows: set[bytes], *, is_exact: bool) -> set[bytes]:
+        """Return those of some rows that a query finds."""
+        if not rows:
+            return rows
+        if isinstance(query, bytes):
+            return await self._keep_token(query, rows)
+        if isinstance(query, Without):
+            return await self._without(query, await self._keep(query.kept, rows, is_exact=is_exact))
+        if isinstance(query, AtLeast):
+            if query.count == len(query.parts):
+                return await self._keep_all(query.parts, rows, is_exact=is_exact)
+            if not any(isinstance(part, TokenRange) for part in query.parts) or (
+                self._postings_of(query) is None
+            ):
+                parts = query.parts
+                return await self._keep_counted(
+                    query.count, parts, Counter(), rows, is_exact=is_exact
+                )
+        most = inf if is_exact else _FETCH_COST * len(rows)
+        found = await self._find(query, most, is_exact=is_exact)
+        return rows if found is None else rows & found
+
+    async def _without(self, query: Without, rows: set[bytes]) -> set[bytes]:
+        return rows - await self._keep(query.removed, rows, is_exact=True)
+
+    async def _keep_all(
+        self, parts: Sequence[TokenQuery], rows: set[bytes], *, is_exact: bool
+    ) -> set[bytes]:
+        useless = 0
+        for part in parts:
+            if not is_exact and useless == _USELESS_MAX:
+                break
+            before = len(rows)
+            rows = await self._keep(part, rows, is_exact=is_exact)
+            useless = useless + 1 if 8 * len(rows) > 7 * before else 0
+        return rows
+
+    async def _keep_counted(
+        self,
+        count: int,
+        parts: Sequence[TokenQuery],
+        counts: Counter[bytes],
+        rows: set[bytes],
+        *,
+        is_exact: bool,
+    ) -> set[bytes]:
+        """Return the rows that reach ``count`` with what some more parts add to their counts."""
+        for number, part in enumerate(parts, 1):
+            counts.update(await self._keep(part, rows, is_exact=is_exact))
+            least = count - (len(parts) - number)
+            if least > 0:
+                rows = set(compress(rows, map(least.__le__, map(counts.__getitem__, rows))))
+            await self._work(len(rows))
+        return rows if parts or count <= 0 else set()
+
+    async def _keep_token(self, token: bytes, rows: set[bytes]) -> set[bytes]:
+        postings = self._postings_of(token)
+        assert postings is not None
+        pointers, left = postings.pointers, None
+        while not postings.is_done and len(pointers) < len(rows):
+            await self._work(await postings.read_some())
+        while not postings.is_done:
+            if left is None:
+                left = await self._in_order(rows)
+            before = len(left)
+            if pointers:
+                del left[: bisect_right(left, pointers[-1])]
+            passed, count = before - len(left), min(len(pointers), BATCH_ROWS)
+            if not left or (pointers and min(passed, len(left)) * _LOOKUP_COST < count):
+                found = _among(rows, pointers) | await self._look_up(token, left)
+                if len(left) >= FIRST_POINTERS:
+                    await self._read_ahead(postings, _LOOKUP_COST * len(left))
+                return found
+            await self._work(await postings.read_some())
+        if postings.members is None and not isinstance(postings, SharedPostings):
+            await self._work(len(pointers))
+            return _among(rows, pointers)
+        await self._work(min(len(rows), len(pointers)))
+        return rows & await self._members(postings)
+
+    async def _read_ahead(self, postings: Postings, spent: int) -> None:
+        """Read as much for later searches as this one has spent: at last they look nothing up."""
+        enough = postings.read_count + spent
+        while postings.is_kept and not postings.is_done and postings.read_count < enough:
+            await self._work(await postings.read_some())
+
+    async def _look_up(self, token: bytes, pointers: list[bytes]) -> set[bytes]:
+        head, found = token_range(self._storage, token)[0], set[bytes]()
+        for at in range(0, len(pointers), BATCH_ROWS):
+            part = pointers[at : at + BATCH_ROWS]
+            found.update(compress(part, (await self._read(head, part))[0]))
+            await self._work(_LOOKUP_COST * len(part))
+        return found
+
+    async def _read(self, head: bytes, pointers: list[bytes]) -> tuple[list[bytes | None], int]:
+        """Read the keys that rows have behind ``head``."""
+        vshards = None
+        if self._has_vshard:
+            vshards = [int.from_bytes(pointer[-2:]) for pointer in pointers]
+            pointers = [pointer[:-2] for pointer in pointers]
+        elif self._store.is_routed:
+            vshards = list(map(vshard_of, pointers))
+        return await self._store.read_at([head + pointer for pointer in pointers], vshards)
+
+    def _postings_of(self, query: TokenQuery) -> Postings | None:
+        """Return the postings that answer a query by themselves, if there are such."""
+        parts = query.parts if isinstance(query, AtLeast) and query.count == 1 else (query,)
+        if isinstance(query, AtLeast | Without) and not all(
+            isinstance(part, bytes | TokenRange) for part in parts
+        ):
+            return None
+        postings = self._postings.get(query)
+        if postings is not None:
+            return postings
+        if isinstance(query, bytes):
+            postings = token_postings(self._store, *token_range(self._storage, query))
+        elif isinstance(query, Sifted):
+            postings = SiftedPostings(self._store, self._storage, query)
+        else:
+            postings = Postings(self._store, list(map(self._range, parts)))
+        self._postings[query] = postings
+        return postings
+
+    def _range(self, query: TokenQuery) -> tuple[bytes, bytes]:
+        if isinstance(query, bytes):
+            return token_range(self._storage, query)
+        assert isinstance(query, TokenRange)
+        assert query.end is not None, "it is tagged"
+        return token_key(self._storage, query.start), token_key(self._storage, query.end)
+
+    async def _work(self, pointer_count: int) -> None:
+        self._unpaused += pointer_count + FIRST_POINTERS
+        if self._unpaused >= POINTERS_IN_TURN:
+            self._store.ensure_memory(self._unpaused * _POINTER_BYTES)
+            self._unpaused = 0
+            await self._store.let_others_run()
+
+    async def _members(self, postings: Postings) -> set[bytes]:
+        members = postings.members
+        if members is None:
+            members = await self._as_set(postings.pointers)
+            postings.take_members(members)
+        return members
+
+    async def _as_set(self, pointers: list[bytes]) -> set[bytes]:
+        found = set(pointers[:POINTERS_IN_TURN])
+        for at in range(POINTERS_IN_TURN, len(pointers), POINTERS_IN_TURN):
+            await self._work(POINTERS_IN_TURN)
+            found.update(pointers[at : at + POINTERS_IN_TURN])
+        return found
+
+    def _as_stored(self, pointers: set[bytes]) -> set[bytes] | list[bytes]:
+        """Return the list of all pointers of one token: it is in order, in memory too."""
+        for query, postings in self._postings.items() if len(pointers) > BATCH_ROWS else ():
+            if postings.members is pointers and isinstance(query, bytes):
+                return postings.pointers
+        return pointers
+
+    async def _in_order(self, pointers: set[bytes]) -> list[bytes]:
+        if isinstance(stored := self._as_stored(pointers), list):
+            return stored.copy()
+        if len(pointers) <= RUN_KEYS:
+            return sorted(pointers)
+        ordered: list[bytes] = []
+        for piece in in_sorted_pieces(pointers):
+            ordered += piece
+            await self._work(len(piece) or RUN_KEYS)
+        return ordered
+
+    async def rows(
+        self, pointers: set[bytes], columns: frozenset[int] | None
+    ) -> AsyncGenerator[list[Row], None]:
+        """Yield the rows of pointers in the order of their keys, ``columns`` as in a scan."""
+        source = iter(pointers if columns == frozenset() else await self._in_order(pointers))
+        reader = None if columns is None else pointer_reader(self._codec.table, columns)
+        while reader is not None and (part := list(islice(source, BATCH_ROWS))):
+            yield reader(part)
+        limit = FIRST_BATCH_ROWS
+        kept = self._kept_fetches(columns) if reader is None and len(pointers) > limit else None
+        while part := list(islice(source, limit)):
+            if kept is not None and all(rows := list(map(kept.by_pointer.get, part))):
+                known = cast("list[Row]", rows)
+                limit = max(1, min(limit * 4, BATCH_BYTES // row_bytes(known), BATCH_ROWS))
+                yield known
+                continue
+            found, skipped = await self._read(self._codec.rows.prefix, part)
+            payloads = list(filter(None, found))
+            assert len(payloads) == len(part), "an index entry without its row"
+            fitting = BATCH_BYTES * len(part) // sum(map(len, payloads))
+            limit = max(1, min(limit * 4, fitting, BATCH_ROWS))
+            async for batch in self._decoded(payloads, skipped, columns):
+                if kept is not None:
+                    kept.add_fetched(part, batch)
+                yield batch
+
+    def _kept_fetches(self, columns: frozenset[int] | None) -> KeptScan | None:
+        """Ask once: a search for the nearest rows fetches many times, and is one use."""
+        if columns not in self._fetches:
+            self._fetches[columns] = self._store.kept_fetches(self._codec, columns)
+        return self._fetches[columns]
+
+    async def other_rows(
+        self, pointers: set[bytes], columns: frozenset[int] | None
+    ) -> AsyncGenerator[list[Row], None]:
+        """Yield all rows of the table but those of some pointers, in the same way."""
+        known = {pointer[:-2] for pointer in pointers} if self._has_vshard else pointers
+        scan = self._store.scan_keys([self._codec.rows.whole()])
+        while items := await scan.next_batch():
+            payloads = [payload for key, payload in items if key[PREFIX.size :] not in known]
+            await self._work(len(items))
+            async for batch in self._decoded(payloads, 0, columns):
+                yield batch
+
+    async def _decoded(
+        self, payloads: list[bytes], skipped: int, columns: frozenset[int] | None
+    ) -> AsyncGenerator[list[Row], None]:
+        if not payloads:
+            return
+        try:
+            rows = self._codec.batch_decoder(columns)(payloads, skipped)
+        except HasLongValues as error:
+            long = self._store.fetching(self._codec.table, error.rows, columns)
+        else:
+            yield rows
+            return
+        while long:
+            yield await long.next_batch()

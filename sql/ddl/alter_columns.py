@@ -1,0 +1,321 @@
+"""ALTER TABLE's actions on columns, in the table that it names and in those below.
+
+Source: PostgreSQL docs, "ALTER TABLE".
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from sql.ast.query import NullLiteral
+from sql.catalog.descriptor import Sequence
+from sql.catalog.standard_domains import domain_of
+from sql.ddl.address import DroppedObject, ObjectAddress
+from sql.ddl.column_type import alter_type
+from sql.ddl.columns import (
+    add_column,
+    add_identity,
+    analyze_definition,
+    append_column,
+    bind_default,
+    check_identity_type,
+    set_generated,
+)
+from sql.ddl.constraints import primary_positions
+from sql.ddl.foreign_options import set_column_options
+from sql.ddl.inheritance import inherited_column, require_same_type, whole_row_error
+from sql.ddl.inheritance_tree import NOT_ONLY
+from sql.ddl.places import without_position
+from sql.ddl.rewrite import columns_in, has_whole_row
+from sql.ddl.sequence import change_sequence
+from sql.errors import (
+    DuplicateColumn,
+    FeatureNotSupported,
+    InvalidTableDefinition,
+    ObjectNotInPrerequisiteState,
+    SqlSyntaxError,
+    WrongObjectType,
+)
+
+if TYPE_CHECKING:
+    from sql.ast.ddl import (
+        AddColumn,
+        AlterColumnAddIdentity,
+        AlterColumnDefault,
+        AlterColumnDropExpression,
+        AlterColumnDropIdentity,
+        AlterColumnSetIdentity,
+        AlterColumnType,
+        TableConstraint,
+    )
+    from sql.ast.query import Expression
+    from sql.catalog.descriptor import Column, Table
+    from sql.catalog.user_types import Domain
+    from sql.ddl.editor import TableEditor
+    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.inheritance_tree import Family
+
+
+async def add(family: Family, action: AddColumn) -> list[TableConstraint]:
+    """ADD COLUMN; returns the constraints of its definition, which are still to be added."""
+    editor, name = family.root, action.definition.name
+    table = editor.table
+    if table.is_partition:
+        raise WrongObjectType("cannot add column to a partition")
+    if name in table.column_by_name:
+        what = f'column "{name}" of relation "{table.name}" already exists'
+        if not action.if_not_exists:
+            raise DuplicateColumn(what)
+        family.env.notice("NOTICE", "42701", f"{what}, skipping")
+        return []
+    definition = analyze_definition(family.env, action.definition, table.name)
+    family.require_whole("column must be added to child tables too")
+    if definition.identity is not None and table.child_ids:
+        raise InvalidTableDefinition(
+            "cannot recursively add identity column to table that has child tables"
+        )
+    with without_position():
+        column = await add_column(editor, definition)
+        await set_column_options(editor, column.name, definition.source.foreign_options)
+        if definition.generated is not None:
+            set_generated(editor, column.position, definition.generated)
+        column = editor.table.columns[column.position]
+        missing = await _missing_value(family.env, column)
+    _fill(editor, column, missing)
+    waiting = (await family.children(editor))[::-1]
+    while waiting:
+        child = waiting.pop()
+        if not _merge(child, column):
+            _fill(child, append_column(child, inherited_column(column, child.table)), missing)
+            waiting += reversed(await family.children(child))
+    return definition.table_constraints
+
+
+def _domains_of(env: DdlEnvironment, column: Column) -> list[Domain]:
+    """Return a column's domain, and those below it."""
+    domains = []
+    found = domain_of(env.overlay.snapshot, column.type_oid)
+    while found is not None:
+        domains.append(found)
+        found = domain_of(env.overlay.snapshot, found.base_oid)
+    return domains
+
+
+def _default_of(env: DdlEnvironment, column: Column) -> Expression | None:
+    domains = _domains_of(env, column)
+    return column.default or (domains[0].default if domains else None)
+
+
+async def _missing_value(env: DdlEnvironment, column: Column) -> bytes | None:
+    """Return a new column's value in the rows there are; None if each row must be written anew."""
+    if column.generated is not None or column.identity:
+        return None
+    if any(domain.checks or domain.not_null for domain in _domains_of(env, column)):
+        return None
+    default = _default_of(env, column)
+    return b"" if default is None else await env.missing_value(replace(column, default=default))
+
+
+def _fill(editor: TableEditor, column: Column, missing: bytes | None) -> None:
+    if missing is None:
+        editor.needs_rewrite = True
+    else:
+        editor.change_column(column.position, missing_value=missing)
+    if column.not_null and not missing:
+        editor.change_column(column.position, not_null=False)
+        editor.set_not_null(column.position)
+
+
+def _merge(child: TableEditor, column: Column) -> bool:
+    """Count a child's column of that name as inherited; False if it has none."""
+    own = child.table.column_by_name.get(column.name)
+    if own is None:
+        return False
+    require_same_type(child, own, column, is_new=True)
+    child.change_column(own.position, inherited=own.inherited + 1)
+    message = f'merging definition of column "{own.name}" for child "{child.table.name}"'
+    child.env.notice("NOTICE", "00000", message)
+    return True
+
+
+def require_outside_key(table: Table, column: Column, verb: str) -> None:
+    """Raise InvalidTableDefinition (42P16) for a column that a table is partitioned by."""
+    for key in () if table.partitioning is None else table.partitioning.keys:
+        if key.position == column.position or (
+            key.expression is not None
+            and (column.name in columns_in(key.expression) or has_whole_row(key.expression))
+        ):
+            raise InvalidTableDefinition(
+                f'cannot {verb} column "{column.name}" because it is part of the partition key of'
+                f' relation "{table.name}"'
+            )
+
+
+async def set_type(family: Family, action: AlterColumnType) -> None:
+    """ALTER COLUMN ... TYPE."""
+    root, name = family.root, action.name
+    column = root.column(name)
+    if column.inherited:
+        raise InvalidTableDefinition(f'cannot alter inherited column "{name}"')
+    old = (root.old or root.table).columns[column.position]
+    if (column.type_oid, column.typmod) != (old.type_oid, old.typmod):
+        raise FeatureNotSupported(f'cannot alter type of column "{name}" twice')
+    require_outside_key(root.table, column, "alter")
+    await alter_type(root, action)
+    family.require_whole(f'type of inherited column "{name}" must be changed in child tables too')
+    for child, parent_count in (await family.descendants()).items():
+        own = child.column(name)
+        if own.inherited > parent_count:
+            raise InvalidTableDefinition(
+                f'cannot alter inherited column "{name}" of relation "{child.table.name}"'
+            )
+        require_outside_key(child.table, own, "alter")
+        _refuse_whole_row(action.using, root.table)
+        await alter_type(child, action)
+
+
+def _refuse_whole_row(using: Expression | None, parent: Table) -> None:
+    names = set() if using is None else set(columns_in(using)) - parent.column_by_name.keys()
+    if using is not None and (has_whole_row(using) or parent.name in names):
+        raise whole_row_error("USING expression contains a whole-row table reference.")
+
+
+def set_default(editor: TableEditor, action: AlterColumnDefault) -> None:
+    """SET DEFAULT and DROP DEFAULT in one table."""
+    column, expression = editor.column(action.name), action.expression
+    if column.identity or column.generated is not None:
+        kind, word = (
+            ("an identity", "IDENTITY") if column.identity else ("a generated", "EXPRESSION")
+        )
+        hint = f"Use ALTER TABLE ... ALTER COLUMN ... DROP {word} instead."
+        raise SqlSyntaxError(
+            f"{_shown(editor, column)} is {kind} column", hint=hint if expression is None else ""
+        )
+    if editor.old is not None and column.position >= len(editor.old.columns):
+        # Should the statement rewrite the rows, they get the default that it was added with.
+        first = _default_of(editor.env, column) or NullLiteral()
+        editor.conversions.setdefault(column.position, first)
+    if expression is None:
+        address = ObjectAddress("default", editor.table.id, column.position)
+        editor.env.dropped.append(DroppedObject(address, is_original=True, is_cascaded=False))
+        editor.change_column(column.position, default=None)
+    else:
+        with without_position():
+            default = bind_default(editor, column, expression)
+        editor.change_column(column.position, default=default)
+
+
+def _shown(editor: TableEditor, column: Column) -> str:
+    return f'column "{column.name}" of relation "{editor.table.name}"'
+
+
+async def set_not_null(family: Family, name: str) -> None:
+    """SET NOT NULL."""
+    for editor in await family.reached():
+        editor.set_not_null(editor.column(name).position)
+    if family.only and family.root.table.partitioning is not None:
+        for child in await family.descendants():
+            if not child.column(name).not_null:
+                raise InvalidTableDefinition(
+                    "constraint must be added to child tables too",
+                    detail=f'Column "{name}" of relation "{child.table.name}" is not already'
+                    " NOT NULL.",
+                    hint=NOT_ONLY,
+                )
+
+
+async def drop_not_null(family: Family, name: str) -> None:
+    """DROP NOT NULL."""
+    family.require_all_partitions("remove constraint")
+    for editor in await family.reached():
+        table, column = editor.table, editor.column(name)
+        if column.identity:
+            raise SqlSyntaxError(f"{_shown(editor, column)} is an identity column")
+        primary = primary_positions(table)
+        if primary is not None and column.position in primary[1]:
+            raise InvalidTableDefinition(f'column "{name}" is in a primary key')
+        for index in table.indexes:
+            if index.id == table.replica_index and column.position in (
+                k.position for k in index.keys
+            ):
+                raise InvalidTableDefinition(
+                    f'column "{name}" is in index used as replica identity'
+                )
+        editor.change_column(column.position, not_null=False)
+    table = family.root.table
+    if table.is_partition:
+        await family.env.lock_table(table.parent_ids[0], "access share")
+        parent = family.env.overlay.snapshot.table(table.parent_ids[0])
+        above = None if parent is None else parent.column_by_name.get(name)
+        if above is not None and above.not_null:
+            raise InvalidTableDefinition(f'column "{name}" is marked NOT NULL in parent table')
+
+
+async def make_identity(editor: TableEditor, action: AlterColumnAddIdentity) -> None:
+    """ADD GENERATED ... AS IDENTITY, which children do not inherit."""
+    column = editor.column(action.name)
+    check_identity_type(column)
+    what = _shown(editor, column)
+    if not column.not_null:
+        raise ObjectNotInPrerequisiteState(
+            f"{what} must be declared NOT NULL before identity can be added"
+        )
+    if column.identity:
+        raise ObjectNotInPrerequisiteState(f"{what} is already an identity column")
+    if column.default is not None or column.generated is not None:
+        raise ObjectNotInPrerequisiteState(f"{what} already has a default value")
+    await add_identity(editor, column, always=action.always, options=action.options)
+
+
+async def set_identity(editor: TableEditor, action: AlterColumnSetIdentity) -> None:
+    """SET GENERATED, and the options of an identity column's sequence."""
+    column = editor.column(action.name)
+    if not column.identity:
+        raise ObjectNotInPrerequisiteState(f"{_shown(editor, column)} is not an identity column")
+    if action.always is not None:
+        editor.change_column(column.position, identity="always" if action.always else "by default")
+    await change_sequence(editor.env, _sequence_of(editor, column), action.options)
+
+
+def _sequence_of(editor: TableEditor, column: Column) -> Sequence:
+    sequence = editor.env.overlay.snapshot.get(column.sequence_id)
+    assert isinstance(sequence, Sequence), column
+    return sequence
+
+
+def _is_not(editor: TableEditor, column: Column, kind: str, *, if_exists: bool) -> None:
+    """Raise 55000 for a column that is not of a kind, or say that it is skipped."""
+    what = f"{_shown(editor, column)} is not {kind} column"
+    if not if_exists:
+        raise ObjectNotInPrerequisiteState(what)
+    editor.env.notice("NOTICE", "00000", f"{what}, skipping")
+
+
+async def drop_identity(editor: TableEditor, action: AlterColumnDropIdentity) -> None:
+    """DROP IDENTITY."""
+    env, column = editor.env, editor.column(action.name)
+    if not column.identity:
+        _is_not(editor, column, "an identity", if_exists=action.if_exists)
+        return
+    sequence = _sequence_of(editor, column)
+    await env.lock_table(sequence.id, "access exclusive")
+    env.overlay.delete(sequence.id)
+    await env.clear_sequence(sequence.storage_id)
+    editor.change_column(column.position, identity="", sequence_id=0)
+
+
+async def drop_expression(family: Family, action: AlterColumnDropExpression) -> None:
+    """DROP EXPRESSION."""
+    if family.only and family.root.table.child_ids:
+        raise FeatureNotSupported(
+            "ALTER TABLE / DROP EXPRESSION must be applied to child tables too"
+        )
+    if family.root.column(action.name).inherited:
+        raise InvalidTableDefinition("cannot drop generation expression from inherited column")
+    for editor in await family.reached():
+        column = editor.column(action.name)
+        if column.generated is None:
+            _is_not(editor, column, "a stored generated", if_exists=action.if_exists)
+        editor.change_column(column.position, generated=None)

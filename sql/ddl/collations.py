@@ -1,0 +1,174 @@
+"""CREATE COLLATION, and REFRESH of the version of a collation or a database.
+
+Source: PostgreSQL docs, "CREATE COLLATION", "ALTER COLLATION".
+
+Limits and differences: Collations
+
+* An ICU locale may have the options ``ks`` (strength), ``kn`` (numbers by value), ``kf`` (case
+  first), ``kc``, ``ka``, ``kv``, ``kb``, ``kk``, and ``de-u-co-phonebk``, also spelled
+  ``@colStrength=secondary``. Other values of ``co``, and ``kr``, ``vt`` and ``va``, are refused.
+* It is the default collation there, and shows in ``pg_database`` and ``SHOW lc_collate``. Without
+  one a database has its template's, at first ``C.UTF-8``; a template that holds objects allows no
+  other. The encoding is always UTF8.
+* Equality under a deterministic collation compares bytes, and costs nothing more. Whatever needs
+  the order makes a sort key of each value: some 20 µs for a name in Latin, Greek or Cyrillic
+  letters, and about 0.5 ms for one with ideographs or combining marks, or under ``kb``, ``kc`` and
+  ``fr-CA``. Sorts make their keys in batches, for a few µs each. Such steps are computed by rows on
+  the client's node, never on columns.
+* A btree index is in its collation's order, so writing and searching it makes such keys; one with
+  ``text_pattern_ops`` or ``COLLATE "C"`` does not. A primary key stores its rows by bytes: it
+  answers equality, while ranges and ORDER BY need an index beside it.
+* A table that is partitioned by range in such an order, or by a nondeterministic collation, is then
+  read without pruning and takes no rows: copy them into a new table.
+* ``ALTER COLLATION ... REFRESH VERSION`` and ``ALTER DATABASE ... REFRESH COLLATION VERSION`` only
+  change what the catalogs show.
+* A column or index key that was declared ``COLLATE "en_US"`` or ``"und-x-icu"`` in a store of
+  format 1 or 2 goes by code points, as its checks and indexes do. ``ALTER COLUMN ... TYPE text
+  COLLATE "en_US"`` gives it the language's order.
+* Refused: a nondeterministic collation in an exclusion constraint, or in a field of a composite
+  key.
+* Refused: a key of a range type whose bounds are in a locale's order.
+* Refused: another collation for a nondeterministic column while a foreign key refers to it.
+* Letters, cases and normal forms are those of Unicode 14, under every version of Python.
+* Under a collation of ICU, the words of regular expressions include numbers such as ``²``.
+* ``ON CONFLICT (x COLLATE c)`` takes each unique index on ``x`` whose collation holds the same
+  texts equal as ``c`` does.
+* Hash partitions divide a nondeterministic key otherwise than PostgreSQL does.
+* EXPLAIN does not show collations.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from msgspec.structs import replace
+
+from sql.ast.collations import CreateCollation, RefreshCollation
+from sql.catalog.collation_names import collation_in, collation_named
+from sql.catalog.collations import Collation
+from sql.catalog.text_search_names import name_parts
+from sql.ddl.definition_items import DefinitionItems
+from sql.ddl.objects import creation_schema, is_built_in, require_owner
+from sql.errors import (
+    DuplicateObject,
+    FeatureNotSupported,
+    InvalidCatalogName,
+    InvalidObjectDefinition,
+    InvalidParameterValue,
+    SqlSyntaxError,
+)
+from sql.types.icu import order_version
+from sql.types.locales import libc_locale
+
+if TYPE_CHECKING:
+    from sql.catalog.descriptor import Database
+    from sql.ddl.environment import DdlEnvironment, Handlers
+
+_ITEMS: Final = ("from", "locale", "lc_collate", "lc_ctype", "provider", "deterministic", "version")
+
+
+def _checked_items(env: DdlEnvironment, statement: CreateCollation) -> DefinitionItems:
+    seen = set()
+    for item, place in zip(statement.items, statement.places, strict=True):
+        if item.name not in _ITEMS:
+            raise SqlSyntaxError(f'collation attribute "{item.name}" not recognized', span=place)
+        if item.name in seen:
+            raise SqlSyntaxError("conflicting or redundant options", span=place)
+        seen.add(item.name)
+    detail = ""
+    if "locale" in seen and seen & {"lc_collate", "lc_ctype"}:
+        detail = "LOCALE cannot be specified together with LC_COLLATE or LC_CTYPE."
+    elif "from" in seen and len(seen) > 1:
+        detail = "FROM cannot be specified together with any other options."
+    if detail:
+        raise SqlSyntaxError("conflicting or redundant options", detail=detail)
+    return DefinitionItems(env, statement.items, {})
+
+
+def _defined(env: DdlEnvironment, items: DefinitionItems) -> Collation:
+    """Return the collation that items describe, without a place of its own."""
+    if "from" in items:
+        source = collation_named(env.catalog, name_parts(items.name("from")))
+        if source.provider == "d":
+            raise InvalidObjectDefinition('collation "default" cannot be copied')
+        return source
+    is_deterministic = "deterministic" not in items or items.flag("deterministic")
+    provider = items.text("provider", "libc")
+    made = Collation(id=0, name="", schema_id=0, provider="c", is_deterministic=is_deterministic)
+    if provider.lower() == "icu":
+        if "locale" not in items:
+            raise InvalidObjectDefinition('parameter "locale" must be specified')
+        return replace(made, provider="i", icu_name=items.text("locale"))
+    if provider.lower() != "libc":
+        raise InvalidObjectDefinition(f"unrecognized collation provider: {provider}")
+    for key in ("lc_collate", "lc_ctype"):
+        if key not in items and "locale" not in items:
+            raise InvalidObjectDefinition(f'parameter "{key}" must be specified')
+    if not is_deterministic:
+        raise FeatureNotSupported("nondeterministic collations not supported with this provider")
+    locale = items.text("locale")
+    collate, ctype = items.text("lc_collate", locale), items.text("lc_ctype", locale)
+    for name in (collate, ctype):
+        if libc_locale(name, name) is None:
+            raise InvalidParameterValue(
+                f'could not create locale "{name}": No such file or directory',
+                detail="The operating system could not find any locale data for the locale name"
+                f' "{name}".',
+            )
+    return replace(made, collate=collate, ctype=ctype)
+
+
+def actual_version(subject: Collation | Database) -> str:
+    """Return the version of its order; that of code points has none."""
+    return subject.locale.order and order_version(subject.locale.order)
+
+
+async def create_collation(env: DdlEnvironment, statement: CreateCollation) -> None:
+    """CREATE COLLATION."""
+    name, schema_id = statement.name.name, creation_schema(env, statement.name)
+    items = _checked_items(env, statement)
+    defined = _defined(env, items)
+    holder = collation_in(env.catalog, schema_id, name)
+    if holder is not None:
+        encoding = ' for encoding "UTF8"' * (holder.provider == defined.provider == "c")
+        taken = f'collation "{name}"{encoding} already exists'
+        if not statement.if_not_exists:
+            raise DuplicateObject(taken)
+        env.notice("NOTICE", "42710", f"{taken}, skipping")
+        return
+    env.overlay.put(
+        replace(
+            defined,
+            id=env.overlay.allocate_id(),
+            name=name,
+            schema_id=schema_id,
+            owner=env.catalog.user_id,
+            version=1,
+            comment="",
+            recorded_version=items.text("version", actual_version(defined)),
+        )
+    )
+
+
+async def refresh_version(env: DdlEnvironment, statement: RefreshCollation) -> None:
+    """Record the version that there is now; indexes have their own, which REINDEX renews."""
+    found: Collation | Database | None
+    if statement.is_database:
+        found = env.overlay.snapshot.database(statement.name.name)
+        if found is None:
+            raise InvalidCatalogName(f'database "{statement.name.name}" does not exist')
+    else:
+        found = collation_named(env.catalog, name_parts(statement.name))
+    require_owner(env, found)
+    old, new = found.recorded_version, actual_version(found)
+    if old == new or (isinstance(found, Collation) and is_built_in(env, found)):
+        env.notice("NOTICE", "00000", "version has not changed")
+        return
+    env.notice("NOTICE", "00000", f"changing version from {old} to {new}")
+    env.overlay.put(replace(found, recorded_version=new))
+
+
+HANDLERS: Final[Handlers] = {
+    CreateCollation: create_collation,
+    RefreshCollation: refresh_version,
+}

@@ -1,0 +1,161 @@
+"""Foreign keys repeated for the partitions at their two ends (ADR 0073).
+
+Source: PostgreSQL docs, "ALTER TABLE" (ATTACH PARTITION), "pg_constraint".
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from sql.catalog.derived_keys import all_derived, same_columns
+from sql.catalog.partitioned_indexes import all_indexes, attached_index, family_of
+from sql.catalog.snapshot import constraint_names
+from sql.ddl.editor import TableEditor
+from sql.ddl.names import choose_name, join_column_names
+from sql.ddl.partition_links import current
+from sql.errors import FeatureNotSupported, WrongObjectType
+from sql.functions.partition_bounds import bounds_of
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterable
+
+    from sql.catalog.descriptor import ForeignKey, Table
+    from sql.ddl.environment import DdlEnvironment
+
+
+async def lock_family(env: DdlEnvironment, table_id: int, mode: str) -> None:
+    """Lock a table and its partitions at any depth."""
+    for member in list(family_of(env.overlay.snapshot, current(env, table_id))):
+        await env.lock_table(member.id, mode)
+
+
+def ordered_partitions(env: DdlEnvironment, table: Table) -> list[Table]:
+    """Return a table's partitions in the order of their bounds, in which keys get their names."""
+    if table.partitioning is None:
+        return []
+    return [current(env, number) for number in bounds_of(env.catalog, table).ids]
+
+
+def derive_for_referenced(
+    editor: TableEditor,
+    key: ForeignKey,
+    referenced: Table,
+    partitions: Iterable[Table],
+    *,
+    leaving: int = 0,
+) -> None:
+    """Add the keys that stand for one at partitions of the table that it refers to.
+
+    ``leaving`` is a partition that is being detached.
+    """
+    env, table = editor.env, editor.table
+    snapshot = env.overlay.snapshot
+    taken = constraint_names(table)
+    columns = join_column_names(table.columns[position].name for position in key.columns)
+
+    def is_taken(name: str) -> bool:
+        return name in taken or snapshot.has_constraint(table.schema_id, name)
+
+    def derive(origin: ForeignKey, parent: Table, partition: Table) -> None:
+        if partition.id == leaving:
+            return
+        index = next(i for i in all_indexes(parent) if i.index_id == origin.referenced_index_id)
+        part = attached_index(partition, index.id)
+        assert part is not None, "a foreign key relies on a valid index"
+        derived = replace(
+            origin,
+            id=env.overlay.allocate_id(),
+            name=choose_name(table.name, columns, "fkey", is_taken),
+            referenced_table_id=partition.id,
+            referenced_columns=same_columns(parent, origin.referenced_columns, partition),
+            referenced_index_id=part.index_id,
+            comment="",
+            parent_key_id=origin.id,
+            only_acts=True,
+        )
+        taken.add(derived.name)
+        editor.add_foreign_key(derived)
+        for each in ordered_partitions(env, partition):
+            derive(derived, partition, each)
+
+    for partition in partitions:
+        derive(key, referenced, partition)
+
+
+async def derive_for_referencing(
+    env: DdlEnvironment, parent: Table, key: ForeignKey, partition_id: int, *, may_adopt: bool
+) -> None:
+    """Have a partition keep a key of its parent: by one that is alike, or by a new one."""
+    await env.lock_table(partition_id, "share row exclusive")
+    partition = current(env, partition_id)
+    if partition.foreign is not None:
+        raise WrongObjectType("foreign key constraints are not supported on foreign tables")
+    env.require_unused(partition, "ALTER TABLE")
+    wanted = replace(
+        key,
+        columns=same_columns(parent, key.columns, partition),
+        on_delete_columns=same_columns(parent, key.on_delete_columns, partition),
+        comment="",
+        parent_key_id=key.id,
+    )
+    for own in partition.foreign_keys if may_adopt else ():
+        if not own.parent_key_id and _is_alike(own, wanted):
+            await _adopt(env, partition, own, key)
+            return
+    editor = TableEditor(env, partition, partition)
+    if key.name in constraint_names(partition):
+        columns = join_column_names(partition.columns[at].name for at in wanted.columns)
+        wanted = replace(wanted, name=editor.choose_constraint_name(columns, "fkey"))
+    wanted = replace(wanted, id=env.overlay.allocate_id())
+    editor.add_foreign_key(wanted)
+    await editor.store()
+    for each in ordered_partitions(env, partition):
+        await derive_for_referencing(env, editor.table, wanted, each.id, may_adopt=True)
+
+
+def _is_alike(own: ForeignKey, wanted: ForeignKey) -> bool:
+    aside = {name: getattr(wanted, name) for name in ("id", "name", "comment", "parent_key_id")}
+    return replace(own, referenced_index_id=wanted.referenced_index_id, **aside) == wanted
+
+
+async def _adopt(env: DdlEnvironment, partition: Table, own: ForeignKey, key: ForeignKey) -> None:
+    """Put a partition's key under its parent's, which acts for it from now on."""
+    await lock_family(env, own.referenced_table_id, "share row exclusive")
+    for member in family_of(env.overlay.snapshot, current(env, own.referenced_table_id)):
+        env.require_unused(member, "ALTER TABLE")
+    derived = all_derived(env.overlay.snapshot, partition, own)
+    await remove_keys(env, partition.id, {each.id for _, each in derived if each.only_acts})
+    change_key(env, partition.id, own.id, parent_key_id=key.id)
+
+
+def refuse_referenced(env: DdlEnvironment, parent: Table, partition: Table) -> None:
+    """Refuse (0A000) to attach a table that a key of its parent refers to, or to a part of it."""
+    members = {each.id for each in family_of(env.overlay.snapshot, partition)}
+    for key in parent.foreign_keys:
+        if not key.only_acts and key.referenced_table_id in members:
+            raise FeatureNotSupported(
+                f'cannot attach table "{partition.name}" as a partition because it is referenced'
+                f' by foreign key "{key.name}"'
+            )
+
+
+def change_key(env: DdlEnvironment, table_id: int, key_id: int, **fields: object) -> None:
+    """Replace fields of a stored foreign key."""
+    table = current(env, table_id)
+    keys = tuple(replace(k, **fields) if k.id == key_id else k for k in table.foreign_keys)
+    env.overlay.put(replace(table, foreign_keys=keys))
+
+
+async def remove_keys(env: DdlEnvironment, table_id: int, ids: Collection[int]) -> None:
+    """Take foreign keys from a table, and tell the tables that it no longer refers to."""
+    table = current(env, table_id)
+    kept = tuple(key for key in table.foreign_keys if key.id not in ids)
+    env.overlay.put(replace(table, foreign_keys=kept))
+    left = {key.referenced_table_id for key in table.foreign_keys}
+    for target_id in sorted(left - {key.referenced_table_id for key in kept}):
+        await env.lock_object(target_id)
+        target = current(env, target_id)
+        others = tuple(each for each in target.referenced_by if each != table_id)
+        env.overlay.put(replace(target, referenced_by=others))

@@ -1,0 +1,269 @@
+"""What DDL needs of the session that runs it: its overlay, and services over rows.
+
+The session implements ``DdlEnvironment``. Everything that touches rows is awaited; ``catalog`` is a
+property over ``overlay.snapshot``, so that a statement sees what it has just put.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Mapping
+    from contextlib import AbstractContextManager
+
+    from sql.access.session_catalog import SessionCatalog
+    from sql.ast.ddl import Truncate
+    from sql.ast.foreign import ImportForeignSchema
+    from sql.ast.indexes import OptionValue
+    from sql.ast.node import ObjectDdl
+    from sql.ast.query import Expression, Query
+    from sql.binder.bound import BoundExpr, OutputColumn
+    from sql.catalog.changes import CatalogOverlay
+    from sql.catalog.descriptor import (
+        Check,
+        Column,
+        Database,
+        ForeignKey,
+        Index,
+        Sequence,
+        Table,
+    )
+    from sql.catalog.foreign import ForeignServer
+    from sql.ddl.address import DroppedObject
+    from sql.executor.large_objects import ObjectRows
+    from sql.functions.context import ExecutionContext
+    from sql.types.base import Datum, Row
+    from sql.types.io import FormatContext
+
+
+class PendingBuild(NamedTuple):
+    """An index that the statement has made ``delete_only``, to be built when that is committed.
+
+    ``keeps_invalid``: what cannot be finished stays, for the user to drop (CONCURRENTLY).
+    """
+
+    table_id: int
+    index_oid: int
+    command: str
+    keeps_invalid: bool
+
+
+class DdlEnvironment(Protocol):
+    """One session's services for one DDL statement."""
+
+    dropped: list[DroppedObject]
+    """What the statement has dropped so far, for event triggers."""
+    dropped_large_objects: list[int]
+    """The same of large objects, which have no descriptors."""
+
+    @property
+    def catalog(self) -> SessionCatalog:
+        """The session's view over the overlay's present snapshot."""
+
+    def search_first(self, schema: str) -> AbstractContextManager[None]:
+        """Look names up in a schema before the search path, while the context lasts."""
+
+    def has_version(self, version: int) -> bool:
+        """Tell whether all nodes can read what came with a cluster version."""
+
+    def running_script(self, role_id: int, path: tuple[str, ...]) -> AbstractContextManager[None]:
+        """Act as a role, with a search path, and check no routine's body meanwhile."""
+
+    @property
+    def overlay(self) -> CatalogOverlay:
+        """The transaction's catalog changes."""
+
+    @property
+    def in_transaction_block(self) -> bool:
+        """Tell whether BEGIN, or a simple query of several statements, surrounds the statement."""
+
+    @property
+    def may_commit(self) -> bool:
+        """Tell whether the statement is the only one of its transaction, and may commit it.
+
+        Stronger than not being in a block: in a pipeline others may follow up to the Sync.
+        """
+
+    @property
+    def default_table_method(self) -> str:
+        """The access method of a new table that names none."""
+
+    @property
+    def is_utc(self) -> bool:
+        """Tell whether the session's time zone is UTC."""
+
+    @property
+    def formats(self) -> FormatContext:
+        """What the session reads and writes values' texts by."""
+
+    def continue_with(self, statement: ObjectDdl) -> None:
+        """Have the statement's changes committed, and another one run in a new transaction."""
+
+    def build_later(self, pending: PendingBuild) -> None:
+        """Have an index built online once the statement's changes are committed."""
+
+    @property
+    def session_user_id(self) -> int:
+        """The role that logged in; ``catalog.user_id`` is the current one."""
+
+    @property
+    def session_id(self) -> int:
+        """The session's process id: owner of ``pg_temp_<session_id>``."""
+
+    def notice(
+        self, severity: str, sqlstate: str, message: str, detail: str = "", hint: str = ""
+    ) -> None:
+        """Queue a NoticeResponse; ``severity`` NOTICE, WARNING, INFO or DEBUG."""
+
+    def now(self) -> int:
+        """Return the wall clock as a SQL timestamp."""
+
+    def check_block(self, body: str) -> None:
+        """Check the syntax of a block of PL/pgSQL."""
+
+    def delete_run(self, schedule_id: int, run_id: int) -> None:
+        """Take a run out of a schedule's history when the transaction commits."""
+
+    def make_scram_secret(self, password: str) -> str:
+        """Return pg_authid.rolpassword text for a password in clear."""
+
+    def stored_setting(self, name: str, values: tuple[OptionValue, ...] | None) -> tuple[str, str]:
+        """Check ALTER ROLE or DATABASE ... SET; return the variable's proper name and its text.
+
+        None is FROM CURRENT. Raises 42704, 22023, 42501, 55P02.
+        """
+
+    def may_store_setting(self, name: str) -> bool:
+        """Tell whether the role may store a variable's value, and take a stored one away."""
+
+    def validate_routine(self, routine_id: int) -> None:
+        """Have its language check a routine that was just put."""
+
+    async def sessions_staying(self, database_id: int) -> int:
+        """Return the number of other sessions in a database, which get some time to leave."""
+
+    async def end_sessions(self, database_id: int) -> None:
+        """End the sessions in another database. Raises InsufficientPrivilege (42501)."""
+
+    async def copy_database(self, template: Database, made: Database) -> None:
+        """Put a new database with all that is in its template. Waits as ``lock_table``."""
+
+    async def lock_table(self, table_id: int, mode: str) -> None:
+        """Lock a relation until the transaction ends; ``mode`` as in LOCK TABLE, in lower case.
+
+        If that took waiting, the statement is not resumed: it is planned again from its start.
+        """
+
+    async def lock_object(self, descriptor_id: int, *, to_drop: bool = False) -> None:
+        """Lock a descriptor against others who would change it, or need it if it is ``to_drop``.
+
+        Waits as ``lock_table``.
+        """
+
+    async def keep_role(self, role_id: int) -> None:
+        """Keep a role that rows are going to name from being dropped meanwhile."""
+
+    async def large_objects(self, database_id: int) -> ObjectRows | None:
+        """Return a database's large objects as they are now; None if it never had any."""
+
+    def require_unused(self, table: Table, command: str) -> None:
+        """Refuse a command on a table while deferred checks of its rows wait.
+
+        Raises ObjectInUse (55006).
+        """
+
+    async def evaluate_bound(self, expression: BoundExpr, parent: Table) -> Datum:
+        """Compute a value of a partition's bound, which runs the checks of its key's domain."""
+
+    async def evaluate(self, expression: BoundExpr) -> Datum:
+        """Compute an expression without columns."""
+
+    async def missing_value(self, column: Column) -> bytes | None:
+        """Evaluate a new column's default once, as a one-column row.
+
+        None: volatile, the table must be rewritten.
+        """
+
+    async def rewrite_table(
+        self, old: Table, new: Table, conversions: Mapping[int, Expression]
+    ) -> None:
+        """Write all rows of ``old`` under ``new.storage_id``, with all index entries.
+
+        ``conversions`` maps row positions of ``new`` to expressions over the old row, coerced on
+        assignment; other positions are copied, those the old row lacks get the column's default,
+        generated columns are computed anew. Raises NotNullViolation (23502), CheckViolation
+        (23514), UniqueViolation (23505).
+        """
+
+    async def backfill_index(
+        self, table: Table, index: Index, command: str = "CREATE INDEX"
+    ) -> None:
+        """Make an index's entries; ``command`` is what the progress view shows.
+
+        UniqueViolation (23505) ``could not create unique index "i"``.
+        """
+
+    async def validate_check(self, table: Table, check: Check) -> None:
+        """Raise CheckViolation (23514): ``... of relation "t" is violated by some row``."""
+
+    async def any_row(self, table: Table, test: Callable[[Row, ExecutionContext], bool]) -> bool:
+        """Tell whether a test holds for some row of a table."""
+
+    async def validate_not_null(self, table: Table, column: Column) -> None:
+        """NotNullViolation (23502) ``column "a" of relation "t" contains null values``."""
+
+    async def validate_foreign_key(self, table: Table, foreign_key: ForeignKey) -> None:
+        """ForeignKeyViolation (23503) as INSERT would raise it."""
+
+    async def validate_unreferenced(self, table: Table, foreign_key: ForeignKey) -> None:
+        """ForeignKeyViolation (23503) if a row refers to the partition that a key is for."""
+
+    async def clear_storage(self, storage_id: int) -> None:
+        """Drop a storage's rows and index entries when the transaction commits."""
+
+    async def drop_index_entries(self, table: Table, index: Index) -> None:
+        """Drop an index's entries when the transaction commits."""
+
+    async def output_columns(self, query: Query) -> tuple[OutputColumn, ...]:
+        """Return the columns of the statement's query, which may use a program's variables."""
+
+    async def fire_truncate(self, tables: Collection[Table], timing: str) -> None:
+        """Fire the "BEFORE" or "AFTER" TRUNCATE triggers of tables."""
+
+    async def truncate_foreign(self, tables: Collection[Table], statement: Truncate) -> None:
+        """Have their wrappers empty foreign tables."""
+
+    async def foreign_schema(
+        self, server: ForeignServer, statement: ImportForeignSchema
+    ) -> list[str] | None:
+        """Return what a server's wrapper would create its tables by; None if it cannot tell."""
+
+    async def run_query_into(self, query: Query, table: Table) -> int:
+        """Insert a query's rows into a table just created; returns their number."""
+
+    async def fill_view(self, view: Table) -> int:
+        """Run a materialized view's query, as its owner, into its empty storage; returns the count.
+
+        UniqueViolation (23505) ``could not create unique index "i"``.
+        """
+
+    async def change_view(self, view: Table) -> None:
+        """Change those rows of a materialized view that its query no longer yields so.
+
+        UniqueViolation (23505), CardinalityViolation (21000).
+        """
+
+    async def begin_sequence(self, sequence: Sequence, value: int, *, is_called: bool) -> None:
+        """Give a sequence's new storage its running value, which commits with the transaction."""
+
+    async def clear_sequence(self, storage_id: int) -> None:
+        """Forget the running value in a sequence's storage when the transaction commits."""
+
+    async def sequence_state(self, sequence: Sequence) -> tuple[int, bool]:
+        """Return (last_value, is_called)."""
+
+
+Handlers = dict[type, Callable[[DdlEnvironment, Any], Awaitable[object]]]
+"""What plans a statement, by its class (``sql.ast.node.ObjectDdl``)."""

@@ -1,0 +1,198 @@
+"""CREATE and ALTER OPERATOR.
+
+Source: PostgreSQL docs, "CREATE OPERATOR", "Operator Optimization Information".
+
+Limits and differences: Operators, casts and aggregates
+
+* An operator serves no index, hash join or ``ORDER BY USING`` unless it is inlined to a built-in
+  comparison. It cannot return a set.
+* A definition made before cluster version 10 is not bound to a user's operator that its ``CASE``,
+  ``NULLIF``, ``IN``, ``USING`` or the like implies. A column default, domain check, trigger
+  condition, standard SQL body or materialized view chooses among the built-in operators and those
+  on the search path that are as old. Any other takes a built-in one that fits, else looks along the
+  search path. Make the definition again to bind it.
+* An aggregate with a state of type ``internal`` must be made of one built-in aggregate's functions.
+  Combine functions are not used, and aggregates share no states.
+* There are no user-defined window functions.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from msgspec.structs import replace
+
+from sql.ast.routines import AlterOperator, CreateOperator
+from sql.catalog.base import FIRST_USER_ID
+from sql.catalog.routines import UserOperator
+from sql.ddl.definition_items import DefinitionItems
+from sql.ddl.newer import PINS_VERSION
+from sql.ddl.objects import creation_schema, require_changeable, require_owner
+from sql.ddl.routine_names import (
+    find_function,
+    operand_oids,
+    operator_for,
+    require_execute,
+    require_type_usage,
+)
+from sql.errors import (
+    DuplicateFunction,
+    InvalidFunctionDefinition,
+    InvalidName,
+    InvalidObjectDefinition,
+    SqlSyntaxError,
+    UndefinedFunction,
+)
+from sql.types.catalog import BOOL, FLOAT8, INT2, INT4, INTERNAL, OID
+
+if TYPE_CHECKING:
+    from sql.ast.query import QualifiedName
+    from sql.ddl.environment import DdlEnvironment, Handlers
+
+_ALIASES: Final = {"procedure": "function"}
+_SORTING: Final = ("sort1", "sort2", "ltcmp", "gtcmp")
+"""Older ways to say MERGES."""
+_FIXED: Final = ("leftarg", "rightarg", "function", "commutator", "negator", "hashes", "merges")
+_ESTIMATORS: Final = {
+    "restrict": ("restriction", (INTERNAL.oid, OID.oid, INTERNAL.oid, INT4.oid)),
+    "join": ("join", (INTERNAL.oid, OID.oid, INTERNAL.oid, INT2.oid, INTERNAL.oid)),
+}
+_ABILITIES: Final = {
+    "commutator": "have commutators",
+    "negator": "have negators",
+    "restrict": "have restriction selectivity",
+    "join": "have join selectivity",
+    "merges": "merge join",
+    "hashes": "hash",
+}
+
+
+async def create_operator(env: DdlEnvironment, statement: CreateOperator) -> None:
+    """CREATE OPERATOR; it fills the shell of its name and types, if there is one."""
+    schema_id = creation_schema(env, statement.name)
+    if any(item.is_set for item in statement.items):
+        raise InvalidFunctionDefinition("SETOF type not allowed for operator argument")
+    items = DefinitionItems(env, statement.items, _ALIASES)
+    items.warn_of_others("operator", (*_FIXED, *_ESTIMATORS, *_SORTING))
+    if "function" not in items:
+        raise InvalidFunctionDefinition("operator function must be specified")
+    left, right = items.type_oid("leftarg"), items.type_oid("rightarg")
+    if not left and not right:
+        raise InvalidFunctionDefinition("operator argument types must be specified")
+    if not right:
+        raise InvalidFunctionDefinition(
+            "operator right argument type must be specified",
+            detail="Postfix operators are not supported.",
+        )
+    function = find_function(env, items.name("function"), filter(None, (left, right)))
+    if function.kind != "function":
+        raise InvalidFunctionDefinition("operator function must be a normal function")
+    require_execute(env, function)
+    require_type_usage(env, function.result_oid)
+    name = statement.name.name
+    old = env.overlay.snapshot.find(UserOperator, schema_id, name, (left, right))
+    made = replace(
+        old or _shell(env, schema_id, name, left, right),
+        result_oid=function.result_oid,
+        function_id=function.id,
+        commutator_id=0,
+        negator_id=0,
+        hashes=items.flag("hashes"),
+        merges=items.flag("merges") or any(key in items for key in _SORTING),
+        needs_pin=env.has_version(PINS_VERSION),
+        **_estimators(env, items),
+    )
+    _check_abilities(made, items)
+    if old is not None and old.function_id:
+        raise DuplicateFunction(f"operator {name} already exists")
+    require_owner(env, made)
+    env.overlay.put(made)
+    for key, operands in (("commutator", (right, left)), ("negator", (left, right))):
+        if key in items:
+            made = _linked(env, made, key, _partner(env, items.name(key), *operands))
+    env.overlay.put(made)
+
+
+def _shell(env: DdlEnvironment, schema_id: int, name: str, left: int, right: int) -> UserOperator:
+    return UserOperator(
+        id=env.overlay.allocate_id(),
+        name=name,
+        owner=env.catalog.user_id,
+        schema_id=schema_id,
+        left_oid=left,
+        right_oid=right,
+    )
+
+
+def _partner(env: DdlEnvironment, name: QualifiedName, left: int, right: int) -> UserOperator:
+    """Return a commutator or negator: a new shell if there is none yet."""
+    try:
+        return operator_for(env, name, (left, right))
+    except UndefinedFunction:
+        if not name.name or name.name.strip("~!@#^&|`?+-*/%<>="):
+            raise InvalidName(f'"{name.name}" is not a valid operator name') from None
+    schema_id = creation_schema(env, name)
+    hidden = env.overlay.snapshot.find(UserOperator, schema_id, name.name, (left, right))
+    return hidden or _shell(env, schema_id, name.name, left, right)
+
+
+def _linked(env: DdlEnvironment, made: UserOperator, key: str, other: UserOperator) -> UserOperator:
+    """Return an operator with its commutator or negator, which points back unless it has one."""
+    field = f"{key}_id"
+    if other.id == made.id and key == "negator":
+        raise InvalidFunctionDefinition("operator cannot be its own negator or sort operator")
+    require_owner(env, other)
+    if other.id >= FIRST_USER_ID and not getattr(other, field):
+        env.overlay.put(replace(other, **{field: made.id}))
+    return replace(made, **{field: other.id})
+
+
+def _estimators(env: DdlEnvironment, items: DefinitionItems) -> dict[str, int]:
+    """Return the fields that RESTRICT and JOIN set."""
+    fields = {}
+    for key, (noun, signature) in _ESTIMATORS.items():
+        if items.text(key) == "none":
+            fields[f"{key}_id"] = 0
+        elif key in items:
+            function = find_function(env, items.name(key), signature)
+            if function.result_oid != FLOAT8.oid:
+                raise InvalidObjectDefinition(
+                    f"{noun} estimator function {items.text(key)} must return type float8"
+                )
+            fields[f"{key}_id"] = function.id
+    return fields
+
+
+def _check_abilities(operator: UserOperator, items: DefinitionItems) -> None:
+    claimed = {
+        "commutator": "commutator" in items,
+        "negator": "negator" in items,
+        "restrict": operator.restrict_id,
+        "join": operator.join_id,
+        "merges": operator.merges,
+        "hashes": operator.hashes,
+    }
+    for kind, is_so, exempt in (
+        ("binary", operator.left_oid != 0, ("negator", "restrict")),
+        ("boolean", operator.result_oid == BOOL.oid, ("commutator",)),
+    ):
+        for key, ability in _ABILITIES.items():
+            if claimed[key] and not is_so and key not in exempt:
+                raise InvalidFunctionDefinition(f"only {kind} operators can {ability}")
+
+
+async def alter_operator(env: DdlEnvironment, statement: AlterOperator) -> None:
+    """ALTER OPERATOR ... SET: its estimators."""
+    operator = operator_for(env, statement.name, operand_oids(env, statement.detail))
+    for item in statement.items:
+        if item.name not in _ESTIMATORS:
+            why = "cannot be changed" if item.name in (*_FIXED, *_ALIASES) else "not recognized"
+            raise SqlSyntaxError(f'operator attribute "{item.name}" {why}')
+    require_changeable(env, operator)
+    items = DefinitionItems(env, statement.items, {})
+    operator = replace(operator, **_estimators(env, items))
+    _check_abilities(operator, items)
+    env.overlay.put(operator)
+
+
+HANDLERS: Final[Handlers] = {CreateOperator: create_operator, AlterOperator: alter_operator}

@@ -1,0 +1,70 @@
+r"""System tables and views computed from a catalog snapshot.
+
+Limits and differences: Programs in the catalogs
+
+* OIDs: A row type has the OID of its relation, its array type 2^30 more. Arrays of system tables'
+  rows are not in ``pg_type``. A query of ``pg_depend`` that does not test ``classid`` or
+  ``refclassid``, as in pgAdmin's lists of dependents, finds the rows of both relation and type.
+* Array types: The name is always ``_name``, also where another type has that name.
+* ``pg_node_tree`` columns: They hold SQL text with OIDs for names. Use ``pg_get_expr`` and the
+  ``pg_get_*def`` functions. The ``ev_action`` of a view has PostgreSQL's form, with the relations
+  that the view reads and the origins of its columns, but no expressions; that of a rule is empty.
+* Shown definitions: Implicit casts are not spelled out in grouped or DISTINCT queries, arguments of
+  aggregates, sort keys, and operations on constants. The meaning is the same.
+* ON CONFLICT in a rule or body: The operator class of a key is not kept.
+* ``pg_trigger``: The four internal triggers of a foreign key are listed, and show whether it is
+  disabled. Deferrable unique constraints have none.
+* ``pg_language``: ``plpython3u`` is there without its extension, and has no handler: ``\dL`` lists
+  it only by name or as ``\dLS``. Run ``CREATE EXTENSION plpython3u`` for a dump that PostgreSQL can
+  restore.
+* Multiranges: Their constructors are in the multirange's schema, not in the range's.
+* Built-in objects: Functions show no defaults; functions, operators and types have no comments;
+  system views have no definitions or rules.
+* ``pg_shdepend``: It has the rows of databases and of the session's database's objects, not those
+  of objects in other databases. The error of ``DROP ROLE`` names these databases.
+* ``pg_get_object_address``: It is missing; ``pg_describe_object``, ``pg_identify_object`` and
+  ``pg_identify_object_as_address`` are there.
+"""
+
+from __future__ import annotations
+
+from functools import cache
+
+from sql.access.session_catalog import VirtualTables
+
+
+@cache
+def virtual_tables() -> VirtualTables:
+    """Return all system tables: of pg_catalog, information_schema, nodedb_internal."""
+    from sql.system_catalogs import (  # noqa: PLC0415 - importing them registers their producers
+        cluster_views,
+        collations,
+        dependencies,
+        extensions,
+        foreign_data,
+        index_classes,
+        information_schema,
+        partitions,
+        policies,
+        privileges,
+        publications,
+        registry,
+        relations,
+        roles,
+        routines,
+        standard_routines,
+        standard_types,
+        static,
+        statistics,
+        text_search,
+        triggers,
+        types,
+        views,
+    )
+
+    assert all((dependencies, extensions, information_schema, privileges, relations, roles, static))
+    assert all((routines, standard_routines, standard_types, statistics, triggers, types, views))
+    assert all(
+        (collations, foreign_data, index_classes, partitions, policies, publications, text_search)
+    )
+    return VirtualTables((*registry.listed_tables(), *cluster_views.internal_views()))

@@ -1,0 +1,147 @@
+"""What the producers of system tables see of the catalog."""
+
+from __future__ import annotations
+
+from functools import cached_property
+from typing import TYPE_CHECKING
+
+from sql.access import acl
+from sql.access.session_catalog import SessionCatalog
+from sql.catalog.base import Descriptor, SchemaObject
+from sql.catalog.derived import derived
+from sql.catalog.descriptor import (
+    INFORMATION_SCHEMA_ID,
+    PG_CATALOG_ID,
+    SUPERUSER_ID,
+    AclItem,
+    Database,
+    Role,
+    Schema,
+    Sequence,
+    Table,
+    View,
+)
+from sql.catalog.large_objects import STORE_SCHEMA
+from sql.catalog.standard_domains import STANDARD_DOMAINS
+from sql.catalog.system_oids import catalog_of
+from sql.types.array import ArrayValue
+
+if TYPE_CHECKING:
+    from sql.catalog.snapshot import CatalogSnapshot, DescriptorT
+
+
+class CatalogView:
+    """One database of a snapshot, prepared for the producers."""
+
+    is_part = False
+    """Whether it shows one object alone, without what is built in."""
+
+    def __init__(self, snapshot: CatalogSnapshot, database_id: int) -> None:
+        self.snapshot = snapshot
+        self.database_id = database_id
+
+    def part(self, subject: Descriptor | None) -> CatalogView:
+        """Return the view of one object, or of what is in none."""
+        result = CatalogView(self.snapshot, self.database_id)
+        result.schemas, result.schema_names = self.schemas, self.schema_names
+        result.is_part = subject is not None
+        result.tables = [subject] if isinstance(subject, Table) else []
+        result.views = [subject] if isinstance(subject, View) else []
+        result.sequences = [subject] if isinstance(subject, Sequence) else []
+        result.definitions = (
+            [] if subject is None or isinstance(subject, Table | View | Sequence) else [subject]
+        )
+        return result
+
+    @cached_property
+    def roles(self) -> tuple[Role, ...]:
+        """All roles."""
+        return tuple(self.snapshot.all(Role))
+
+    @cached_property
+    def schemas(self) -> list[Schema]:
+        """The database's stored schemas, but for that of its large objects."""
+        schemas = self.snapshot.all(Schema)
+        return [s for s in schemas if s.database_id == self.database_id and s.name != STORE_SCHEMA]
+
+    @cached_property
+    def schema_names(self) -> dict[int, str]:
+        """Schema names by id, the built-in ones included."""
+        names = {schema.id: schema.name for schema in self.schemas}
+        return names | {PG_CATALOG_ID: "pg_catalog", INFORMATION_SCHEMA_ID: "information_schema"}
+
+    @cached_property
+    def tables(self) -> list[Table]:
+        """The database's tables, materialized views included."""
+        return [t for t in self.snapshot.all(Table) if t.schema_id in self.schema_names]
+
+    @cached_property
+    def plain_tables(self) -> list[Table]:
+        """The database's tables alone."""
+        return [t for t in self.tables if t.stored_query is None]
+
+    @cached_property
+    def views(self) -> list[View]:
+        """The database's views."""
+        return [v for v in self.snapshot.all(View) if v.schema_id in self.schema_names]
+
+    @cached_property
+    def sequences(self) -> list[Sequence]:
+        """The database's sequences."""
+        return [s for s in self.snapshot.all(Sequence) if s.schema_id in self.schema_names]
+
+    @cached_property
+    def definitions(self) -> list[Descriptor]:
+        """The database's objects that are no relations: types, routines, operators, casts..."""
+        found = self.snapshot.all(Descriptor)
+        return [each for each in found if each.NAMES != Table.NAMES and self.has(each)]
+
+    @property
+    def subjects(self) -> tuple[Descriptor, ...]:
+        """Relations and definitions: each row of a system table is about one, or about none."""
+        return *self.tables, *self.views, *self.sequences, *self.definitions
+
+    @property
+    def row_relations(self) -> tuple[Table | View, ...]:
+        """The relations that have a row type, and may have triggers and rules."""
+        return *self.tables, *self.views
+
+    def defined(self, kind: type[DescriptorT]) -> list[DescriptorT]:
+        """Return the definitions of a class, with the domains that are built in."""
+        found = self.definitions if self.is_part else (*STANDARD_DOMAINS, *self.definitions)
+        return [each for each in found if isinstance(each, kind)]
+
+    def has(self, descriptor: Descriptor) -> bool:
+        """Tell whether an object is among the subjects of the whole database."""
+        if isinstance(descriptor, Schema) or not catalog_of(descriptor):
+            return False
+        if isinstance(descriptor, SchemaObject):
+            return descriptor.schema_id in self.schema_names
+        return descriptor.parent_id == self.database_id
+
+    @cached_property
+    def with_default_path(self) -> SessionCatalog:
+        """The catalog to name objects by in texts that are the same for all sessions."""
+        return SessionCatalog(self.snapshot, database_id=self.database_id, user_id=SUPERUSER_ID)
+
+    @cached_property
+    def database(self) -> Database:
+        """The database."""
+        found = self.snapshot.get(self.database_id)
+        assert isinstance(found, Database), self.database_id
+        return found
+
+    def role_name(self, role_id: int) -> str:
+        """Return a role's name."""
+        return acl.role_name(self.snapshot, role_id)
+
+    def acl(self, items: tuple[AclItem, ...] | None) -> ArrayValue | None:
+        """Return an aclitem[] datum."""
+        if items is None:
+            return None
+        return ArrayValue(tuple(acl.acl_text(self.snapshot, item) for item in items))
+
+
+def catalog_view(snapshot: CatalogSnapshot, database_id: int) -> CatalogView:
+    """Return the prepared view of one database of a snapshot."""
+    return derived(snapshot, ("view", database_id), lambda snap: CatalogView(snap, database_id))

@@ -1,0 +1,300 @@
+"""How a system table gets its rows: producers registered by name.
+
+A producer returns dictionaries from column name to datum; columns it leaves out are NULL.
+``@system_table`` producers see only a snapshot and a database, ``@role_table`` producers a role and
+its search path too, so their rows are kept as long as the snapshot is in use. ``@live_table``
+producers get the execution context and run every time. A table without producer is empty, as those
+of features nodedb lacks.
+
+A producer may be asked about one relation alone (``CatalogView.part``), or about what is in none.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Sequence as SequenceOf
+from functools import cache, partial
+from typing import TYPE_CHECKING, Any, Final
+
+from sql.catalog.catalog import Catalog, VirtualTable
+from sql.catalog.derived import derived
+from sql.catalog.descriptor import (
+    INFORMATION_SCHEMA_ID,
+)
+from sql.functions.context import ExecutionContext
+from sql.system_catalogs.by_relation import (
+    KEPT,
+    LOCATED,
+    Rows,
+    RowsByRelation,
+    RowsByValue,
+    grouped,
+)
+from sql.system_catalogs.catalog_view import CatalogView, catalog_view
+from sql.system_catalogs.system_columns import system_tables
+from sql.types.base import NO_TYPMOD, Datum, Row
+from sql.types.catalog import NAME, OID
+
+if TYPE_CHECKING:
+    from sql.catalog.base import Descriptor
+    from sql.catalog.snapshot import CatalogSnapshot
+    from sql.types.base import SqlType
+
+Record = Mapping[str, Datum]
+Producer = Callable[[CatalogView], Iterable[Record]]
+RoleProducer = Callable[[CatalogView, Catalog], Iterable[Record]]
+LiveProducer = Callable[[ExecutionContext, CatalogView], Iterable[Record]]
+_PRODUCERS: Final[dict[str, Producer]] = {}
+_BY_ROLE: Final[dict[str, RoleProducer]] = {}
+_LIVE: Final[dict[str, LiveProducer]] = {}
+_BUILT_IN: Final[set[str]] = set()
+_SESSION_VIEWS: Final = frozenset(
+    (
+        "pg_settings",
+        "pg_prepared_statements",
+        "pg_cursors",
+        "pg_stat_statements",
+        "pg_stat_ssl",
+        "nodedb_ddl_audit",
+    )
+)
+_STATISTICS_VIEWS: Final = frozenset(
+    (
+        *(
+            f"pg_{kind}_{whose}_{what}"
+            for kind in ("stat", "statio")
+            for whose in ("all", "user")
+            for what in ("tables", "indexes")
+        ),
+        *(f"pg_stat_xact_{name}" for name in ("all_tables", "user_tables", "user_functions")),
+        *(f"pg_stat_progress_{name}" for name in ("analyze", "copy", "vacuum")),
+        *(f"pg_stat_{name}" for name in ("archiver", "bgwriter", "recovery_prefetch", "wal")),
+        *("pg_stat_database_conflicts", "pg_stat_user_functions"),
+        *("pg_statio_all_sequences", "pg_statio_user_sequences"),
+    )
+)
+_CLUSTER_VIEWS: Final = _STATISTICS_VIEWS | frozenset(
+    (
+        *("pg_locks", "pg_stat_activity", "pg_stat_database", "pg_stat_progress_create_index"),
+        *("pg_replication_slots", "pg_stat_replication", "pg_stat_replication_slots"),
+    )
+)
+"""All nodes add to their rows."""
+
+
+_COARSE: Final = (
+    "namespace",
+    "owner",
+    "schema",
+    "catalog",
+    "schemaname",
+    "collation",
+    "classid",
+    "classoid",
+)
+"""How the names of columns end in which many rows have the same value."""
+_ROWS_PER_RELATION: Final = {
+    "pg_attribute": 8.0,
+    "pg_depend": 8.0,
+    "pg_class": 2.0,
+    "pg_type": 2.0,
+    "information_schema.columns": 4.0,
+    "information_schema.column_privileges": 10.0,
+}
+
+
+def system_table(*names: str) -> Callable[[Producer], Producer]:
+    """Register the producer of a system table."""
+
+    def register(producer: Producer) -> Producer:
+        for name in names:
+            assert name not in _PRODUCERS, name
+            _PRODUCERS[name] = producer
+        return producer
+
+    return register
+
+
+def built_in_table(*names: str) -> Callable[[Callable[[], Iterable[Record]]], object]:
+    """Register the producer of a system table about what is built in: its rows never change."""
+
+    def register(producer: Callable[[], Iterable[Record]]) -> object:
+        _BUILT_IN.update(names)
+        return system_table(*names)(lambda _view: producer())
+
+    return register
+
+
+def role_table(name: str) -> Callable[[RoleProducer], RoleProducer]:
+    """Register the producer of a system view that shows each role something else."""
+
+    def register(producer: RoleProducer) -> RoleProducer:
+        assert name not in _BY_ROLE, name
+        _BY_ROLE[name] = producer
+        return producer
+
+    return register
+
+
+def live_table(name: str) -> Callable[[LiveProducer], LiveProducer]:
+    """Register the producer of a system view whose rows change without the catalog."""
+
+    def register(producer: LiveProducer) -> LiveProducer:
+        assert name not in _LIVE, name
+        _LIVE[name] = producer
+        return producer
+
+    return register
+
+
+def _arrange(records: Iterable[Record], names: tuple[str, ...]) -> list[Row]:
+    return [tuple([record.get(name) for name in names]) for record in records]
+
+
+class _Source:
+    """How a table's rows are made, and for how long they hold."""
+
+    def __init__(self, name: str, columns: tuple[tuple[str, SqlType], ...]) -> None:
+        self._name = name
+        self._columns = tuple(column for column, _ in columns)
+        self._located = {
+            position: LOCATED[name][column]
+            for position, (column, _) in enumerate(columns)
+            if column in LOCATED.get(name, {})
+        }
+        self.keys = frozenset(self._located) | {
+            position
+            for position, (column, sql_type) in enumerate(columns)
+            if name in _PRODUCERS and sql_type in (OID, NAME) and not column.endswith(_COARSE)
+        }
+        """The columns to find rows by: those that hold OIDs and names."""
+        producer = _PRODUCERS.get(name)
+        self._kept = None
+        if producer is not None and name in KEPT:
+            self._kept = RowsByRelation(name, lambda view: _arrange(producer(view), self._columns))
+        self._built_in: list[Row] | None = None
+        self._built_in_by: dict[int, RowsByValue] = {}
+        self._others: tuple[tuple[object, ...], list[Row]] = (), []
+        self._others_by: dict[int, tuple[list[Row], dict[Datum, list[Row]]]] = {}
+
+    def rows(self, context: ExecutionContext) -> SequenceOf[Row]:
+        """Return all rows."""
+        view = self._view(context)
+        if self._name in _LIVE:
+            return self._make(context, view)
+        if self._name in _BUILT_IN:
+            if self._built_in is None:
+                self._built_in = self._make(context, view)
+            return self._built_in
+        make = self._kept.all if self._kept is not None else partial(self._make, context)
+        return derived(view.snapshot, ("rows", *self._whose(context)), lambda _: make(view))
+
+    def find(self, context: ExecutionContext, position: int) -> Callable[[Datum], SequenceOf[Row]]:
+        """Return what gives the rows with a value in a column."""
+        view = self._view(context)
+        key = ("by", position, *self._whose(context))
+        locate = self._located.get(position)
+        if self._name in _LIVE:
+            by_value = context.cache.setdefault(key, RowsByValue(position, locate))
+        elif self._name in _BUILT_IN:
+            by_value = self._built_in_by.setdefault(position, RowsByValue(position, locate))
+        else:
+            by_value = derived(view.snapshot, key, lambda _: RowsByValue(position, locate))
+        rows = Rows(
+            view,
+            partial(self.rows, context),
+            partial(self._about, context, view),
+            partial(self._without_relation, context, view),
+        )
+        return lambda value: by_value.find(value, rows)
+
+    def _about(
+        self, context: ExecutionContext, view: CatalogView, subject: Descriptor
+    ) -> SequenceOf[Row]:
+        if self._kept is not None:
+            return self._kept.about(view, subject)
+        return self._make(context, view.part(subject))
+
+    def _without_relation(
+        self, context: ExecutionContext, view: CatalogView, position: int
+    ) -> dict[Datum, list[Row]]:
+        """Return the rows about no relation by a column's values: few changes concern them."""
+        if self._kept is not None:
+            rows = self._kept.about(view, None)
+        else:
+            basis = (*self._whose(context), view.database, *view.roles, *view.schemas)
+            if self._name in _LIVE or self._others[0] != basis:
+                self._others = basis, self._make(context, view.part(None))
+            rows = self._others[1]
+        known = self._others_by.get(position)
+        if known is None or known[0] is not rows:
+            known = self._others_by[position] = rows, grouped(rows, position)
+        return known[1]
+
+    def _whose(self, context: ExecutionContext) -> tuple[object, ...]:
+        catalog = context.catalog
+        role = (catalog.user_id, catalog.search_path_ids()) if self._name in _BY_ROLE else ()
+        return self._name, catalog.database_id, *role
+
+    def _make(self, context: ExecutionContext, view: CatalogView) -> list[Row]:
+        records: Iterable[Record]
+        if self._name in _LIVE:
+            records = _LIVE[self._name](context, view)
+        elif self._name in _BY_ROLE:
+            records = _BY_ROLE[self._name](view, context.catalog)
+        else:
+            records = _PRODUCERS[self._name](view)
+        return _arrange(records, self._columns)
+
+    def _view(self, context: ExecutionContext) -> CatalogView:
+        """Return the catalog to list: what asks the session beside it needs the newest."""
+        older = context.session.listed_catalog() if self._name in _PRODUCERS else None
+        return catalog_view(older or context.catalog.all_databases, context.catalog.database_id)
+
+
+def _rows_of(
+    name: str, source: _Source
+) -> Callable[[Any], SequenceOf[Row] | Awaitable[SequenceOf[Row]]]:
+    if name in _CLUSTER_VIEWS:
+        return lambda context: context.cluster_rows(name)
+    if name in _SESSION_VIEWS:
+        return lambda context: context.session.system_rows(name)
+    if name in _LIVE or name in _BY_ROLE or name in _PRODUCERS:
+        return source.rows
+    return lambda _context: ()
+
+
+def _row_count(name: str) -> Callable[[CatalogSnapshot], float]:
+    factor = _ROWS_PER_RELATION.get(name, 1.0)
+    return lambda snapshot: 100.0 + factor * snapshot.relation_count
+
+
+@cache
+def listed_tables() -> tuple[VirtualTable, ...]:
+    """Return those of pg_catalog and information_schema, once all producers are imported."""
+    result: list[VirtualTable] = []
+    known: set[str] = set()
+    for table in system_tables():
+        in_information_schema = table.schema_id == INFORMATION_SCHEMA_ID
+        key = f"information_schema.{table.name}" if in_information_schema else table.name
+        known.add(key)
+        typmods = tuple(column.typmod for column in table.columns)
+        columns = tuple((column.name, column.type) for column in table.columns)
+        source = _Source(key, columns)
+        result.append(
+            VirtualTable(
+                oid=table.oid,
+                schema_id=table.schema_id,
+                name=table.name,
+                columns=columns,
+                rows=_rows_of(key, source),
+                is_view=table.is_view,
+                typmods=typmods if any(typmod != NO_TYPMOD for typmod in typmods) else (),
+                keys=source.keys,
+                find=source.find,
+                row_count=_row_count(key),
+            )
+        )
+    unknown = {*LOCATED, *_PRODUCERS, *_BY_ROLE, *_LIVE} - known
+    assert not unknown, unknown
+    return tuple(result)

@@ -1,0 +1,104 @@
+"""The leader of a data group that has no other replica, and whoever asks it."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from cluster.ids import FIRST_DATA_GROUP
+from cluster.raft.message import VoteResponse
+from nodedb.kv import request as r
+from nodedb.kv.keys import index_prefix, vshard_of
+from nodedb.kv.leader.coordinated_group import CoordinatedGroup
+from nodedb.kv.leader.served_group import LeaderHost, NewestTimestamp
+from nodedb.kv.locks.table import ROW_UPDATE
+from nodedb.runtime.waiter import Runner, Waiter
+from tests.unit.nodedb.txn.simulation import SimulatedNode
+
+KEY, OTHER = index_prefix(100, 1) + b"k", index_prefix(100, 1) + b"o"
+ELSEWHERE = 2
+"""The group that has the decisions."""
+
+
+class Leader:
+    """The only replica of a group, and whoever asks it."""
+
+    def __init__(self) -> None:
+        self.node = SimulatedNode()
+        self.node.replicator.now = self.node.schedule.monotonic
+        self.node.replicator.tick()
+        self.node.schedule.run()
+        self.newest = NewestTimestamp()
+        self.held_back: Waiter[None] | None = None
+        """While it is there, no timestamp arrives."""
+        node = self.node
+        host = LeaderHost(node.replicator, node.schedule, self.newest, self._allocate, self._ask)
+        self.leaseholder = CoordinatedGroup(node.group, host)
+
+    async def _allocate(self) -> int:
+        if self.held_back is not None:
+            await self.held_back
+        return self.node.transactions.allocate_timestamp()
+
+    async def _ask(self, group_id: int, request: r.Request) -> r.Answer:
+        raise r.Unanswered(f"nobody answers {request} for group {group_id}")
+
+    def send(self, request: r.Request, coordinator: int | None = None) -> list[Any]:
+        """Ask, maybe as the coordinator of a term; the list has the answer once it is there."""
+        answers = self.begin_to_ask(request, coordinator)
+        self.node.schedule.run()
+        return answers
+
+    def begin_to_ask(self, request: r.Request, coordinator: int | None = None) -> list[Any]:
+        """Ask, but do not let the log's turn come yet."""
+        answers: list[Any] = []
+        leaseholder = self.leaseholder
+
+        async def ask() -> None:
+            if coordinator is None:
+                answers.append(await leaseholder.answer(request))
+            else:
+                answers.append(await leaseholder.answer_coordinator(request, coordinator))
+
+        def ended(error: BaseException | None) -> None:
+            if error is not None:
+                raise error
+
+        Runner(ask(), ended).step()
+        return answers
+
+    def ask(self, request: r.Request, coordinator: int | None = None) -> Any:
+        (answer,) = self.send(request, coordinator)
+        return answer
+
+    def begin(self) -> int:
+        name = self.node.transactions.allocate_timestamp()
+        self.newest.observe(name)
+        return name
+
+    def lock(self, name: int, key: bytes = KEY, mode: int = ROW_UPDATE, lock_lease: int = 0) -> Any:
+        return self.ask(r.Lock(name, lock_lease, ((key, mode),), 0))
+
+    def commit(self, name: int, lock_lease: int, payload: bytes = b"new") -> r.Commit:
+        writes = [(vshard_of(KEY[6:]), KEY, payload)]
+        return r.Commit(name, lock_lease, self.newest.value, name, writes)
+
+    def change_term(self) -> None:
+        """Depose the leader by word of a newer term, and have it elected again."""
+        replicator = self.node.replicator
+        term = replicator.term(FIRST_DATA_GROUP)
+        replicator.receive([VoteResponse(FIRST_DATA_GROUP, 9, 1, term + 1, is_granted=False)])
+        self.node.schedule.run()
+        while not replicator.replicas[FIRST_DATA_GROUP].core.is_leader:
+            self.node.schedule.advance(0.1)
+            replicator.tick()
+            self.node.schedule.run()
+        assert replicator.term(FIRST_DATA_GROUP) > term
+
+    def fall_asleep(self) -> None:
+        """Do what a group with peers does after a while without requests."""
+        self.node.replicator.replicas[FIRST_DATA_GROUP].core.is_quiescent = True
+
+
+def reason(answer: Any) -> str:
+    assert isinstance(answer, r.Refused), answer
+    return answer.reason

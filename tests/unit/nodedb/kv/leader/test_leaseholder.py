@@ -1,0 +1,188 @@
+"""A data group's leader between two requests: what late ones, silence and a new term change."""
+
+from __future__ import annotations
+
+from cluster.ids import FIRST_DATA_GROUP
+from nodedb.kv import request as r
+from nodedb.kv.keys import vshard_of
+from nodedb.kv.leader.holders import SILENCE_SECONDS
+from nodedb.kv.locks.table import ROW_SHARE_LOCK, ROW_UPDATE
+from nodedb.runtime.waiter import Waiter
+from tests.unit.nodedb.kv.leader.leader import ELSEWHERE, KEY, OTHER, Leader, reason
+
+
+def test_a_repeated_commit_is_answered_from_its_record() -> None:
+    leader = Leader()
+    name = leader.begin()
+    request = leader.commit(name, leader.lock(name).lock_lease)
+    first = leader.ask(request)
+    assert first.outcome > name
+    assert leader.ask(request) == first
+    leader.change_term()
+    assert leader.ask(request) == first
+
+
+def test_locks_that_a_late_request_took_again_are_not_those_that_were_lost() -> None:
+    leader = Leader()
+    name, other = leader.begin(), leader.begin()
+    lock_lease = leader.lock(name).lock_lease
+    leader.node.schedule.advance(SILENCE_SECONDS + 1)
+    leader.leaseholder.tick()
+    assert leader.ask(leader.commit(other, leader.lock(other).lock_lease)).outcome
+
+    assert leader.lock(name).lock_lease != lock_lease  # The first request, once more.
+    assert reason(leader.ask(leader.commit(name, lock_lease, b"lost update"))) == r.LOCK_LEASE_OVER
+
+
+def test_what_was_validated_in_one_term_is_not_proposed_in_another() -> None:
+    leader = Leader()
+    name = leader.begin()
+    request = leader.commit(name, leader.lock(name).lock_lease)
+    leader.held_back = held_back = Waiter()
+    answers = leader.send(request)
+    assert not answers
+    leader.change_term()
+    leader.held_back = None
+    held_back.set_result(None)
+    leader.node.schedule.run()
+    assert reason(answers[0]) == r.LOCK_LEASE_OVER
+    assert leader.node.group.newest(KEY) is None
+
+
+def test_a_prepared_transaction_keeps_its_locks_under_the_next_leader() -> None:
+    leader = Leader()
+    name, other = leader.begin(), leader.begin()
+    lock_lease = leader.lock(name, OTHER, ROW_SHARE_LOCK).lock_lease
+    leader.lock(name, KEY, lock_lease=lock_lease)
+    commit = leader.commit(name, lock_lease)
+    prepare = r.Prepare(name, lock_lease, commit.issued, name, ELSEWHERE, commit.writes)
+    assert isinstance(leader.ask(prepare), r.Prepared)
+    leader.change_term()
+    assert isinstance(leader.ask(prepare), r.Prepared)
+    for key in (KEY, OTHER):
+        answers = leader.send(r.Lock(other, 0, ((key, ROW_UPDATE),), 0))
+        leader.node.schedule.advance(0.1)
+        assert reason(answers[0]) == r.LOCK_TIMEOUT
+        assert answers[0].blockers == (name,)
+    leader.ask(r.Finish(name, leader.begin()))
+    assert leader.node.group.newest(KEY) == b"new"
+    assert isinstance(leader.lock(other, OTHER), r.Locked)
+
+
+def test_a_decision_that_its_leader_could_not_write_down_is_asked_for_again() -> None:
+    leader = Leader()
+    name = leader.begin()
+    commit = leader.commit(name, leader.lock(name).lock_lease)
+    leader.ask(
+        r.Prepare(name, commit.lock_lease, commit.issued, name, FIRST_DATA_GROUP, commit.writes)
+    )
+    decide = r.Decide(name, leader.begin(), (FIRST_DATA_GROUP,))
+    answers = leader.begin_to_ask(decide)
+    leader.change_term()
+    assert reason(answers[0]) == r.NOT_SERVED
+    assert leader.ask(decide) == r.Ended(decide.commit_timestamp)
+    assert leader.node.group.newest(KEY) == b"new"
+
+
+def test_an_outcome_that_its_leader_could_not_write_down_is_told_again() -> None:
+    """Taken for known, it would be forgotten where it was decided."""
+    leader = Leader()
+    name = leader.begin()
+    commit = leader.commit(name, leader.lock(name).lock_lease)
+    leader.ask(r.Prepare(name, commit.lock_lease, commit.issued, name, ELSEWHERE, commit.writes))
+    finish = r.Finish(name, leader.begin())
+    answers = leader.begin_to_ask(finish)
+    leader.change_term()
+    assert reason(answers[0]) == r.NOT_SERVED
+    assert leader.ask(finish) == r.Ended(finish.commit_timestamp)
+    assert leader.node.group.newest(KEY) == b"new"
+
+
+def test_only_a_group_with_nothing_left_to_do_is_at_rest() -> None:
+    leader = Leader()
+    leader.leaseholder.tick()
+    leader.fall_asleep()
+    assert leader.leaseholder.is_at_rest
+    name = leader.begin()
+    commit = leader.commit(name, leader.lock(name).lock_lease)
+    leader.fall_asleep()
+    assert not leader.leaseholder.is_at_rest, "the locks may have to be freed"
+    leader.ask(r.Prepare(name, commit.lock_lease, commit.issued, name, ELSEWHERE, commit.writes))
+    leader.change_term()
+    leader.fall_asleep()
+    assert not leader.leaseholder.is_at_rest, "the outcome may have to be found out"
+    leader.ask(r.Finish(name, leader.begin()))
+    leader.fall_asleep()
+    assert leader.leaseholder.is_at_rest
+    leader.change_term()
+    leader.fall_asleep()
+    assert not leader.leaseholder.is_at_rest, "the term has not begun"
+
+
+def test_a_commit_without_locks_must_have_begun_under_this_leader() -> None:
+    leader = Leader()
+    late = leader.commit(leader.begin(), 0)
+    leader.leaseholder.tick()
+    assert reason(leader.ask(late)) == r.LOCK_LEASE_OVER
+    name = leader.begin()
+    assert leader.ask(leader.commit(name, 0)).outcome > name
+
+
+def test_nothing_comes_of_a_transaction_once_somebody_was_told_so() -> None:
+    leader = Leader()
+    name = leader.begin()
+    request = leader.commit(name, leader.lock(name).lock_lease)
+    assert leader.ask(r.Status(name)) == r.Ended(0)
+    assert leader.ask(request) == r.Ended(0)
+    assert leader.node.group.newest(KEY) is None
+
+
+DEPOSED, PRESENT = 4, 5
+"""Terms of coordinators."""
+
+
+def test_a_deposed_coordinator_learns_what_its_unanswered_commit_has_done() -> None:
+    leader = Leader()
+    name = leader.begin()
+    request = leader.commit(name, leader.lock(name).lock_lease)
+    outcome = leader.ask(request, DEPOSED)
+    leader.ask(r.Fence(PRESENT))
+    assert leader.ask(request, DEPOSED) == outcome
+    leader.change_term()
+    assert leader.ask(request, DEPOSED) == outcome
+    assert reason(leader.ask(r.Lock(name, 0, ((KEY, ROW_UPDATE),), 0), DEPOSED)) == r.FENCED
+
+
+def test_nothing_comes_of_a_commit_once_its_deposed_coordinator_was_told_so() -> None:
+    leader = Leader()
+    name = leader.begin()
+    request = leader.commit(name, leader.lock(name).lock_lease)
+    leader.ask(r.Fence(PRESENT))
+    assert leader.ask(request, DEPOSED) == r.Ended(0)
+    # As if it had been on its way since before the fence.
+    assert leader.ask(request) == r.Ended(0)
+    assert leader.node.group.newest(KEY) is None
+
+
+def test_a_deposed_coordinator_learns_what_was_decided_and_decides_no_more() -> None:
+    leader = Leader()
+    names = leader.begin(), leader.begin()
+    for name, key in zip(names, (KEY, OTHER), strict=True):
+        lock_lease = leader.lock(name, key).lock_lease
+        writes = [(vshard_of(key[6:]), key, b"new")]
+        prepare = r.Prepare(name, lock_lease, leader.newest.value, name, FIRST_DATA_GROUP, writes)
+        assert isinstance(leader.ask(prepare, DEPOSED), r.Prepared)
+    decided, undecided = (r.Decide(name, leader.begin(), (FIRST_DATA_GROUP,)) for name in names)
+    assert leader.ask(decided, DEPOSED) == r.Ended(decided.commit_timestamp)
+
+    answers = leader.send(r.Fence(PRESENT))
+    assert answers or reason(leader.ask(undecided, DEPOSED)) == r.NOT_SERVED
+    leader.node.schedule.advance(1)
+    assert answers == [r.Done()]
+    assert leader.ask(undecided, DEPOSED) == r.Ended(0)
+    assert leader.node.group.newest(OTHER) is None
+    assert leader.ask(decided, DEPOSED) == r.Ended(decided.commit_timestamp)
+    leader.ask(r.Forget((decided.transaction_id,)))
+    assert leader.ask(decided, DEPOSED) == r.Ended(decided.commit_timestamp)
+    unknown = r.Decide(leader.begin(), leader.begin(), (FIRST_DATA_GROUP,))
+    assert leader.ask(unknown, DEPOSED) == r.Ended(r.FORGOTTEN)

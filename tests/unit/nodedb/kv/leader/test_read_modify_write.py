@@ -1,0 +1,78 @@
+"""A leader makes the row of an edit from the one that is there, once; or it refuses."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import pytest
+from msgspec.msgpack import Ext
+from msgspec.structs import replace
+
+from nodedb.kv import request as r
+from nodedb.kv.leader.read_modify_write import EDITED_BYTES_MAX, NEVER_HELD
+from nodedb.storage.long_values import MARK
+from nodedb.storage.row_codec import encode_stored
+from nodedb.storage.stamps import stamped
+from tests.unit.nodedb.kv.leader.leader import KEY, Leader, reason
+
+if TYPE_CHECKING:
+    from sql.types.base import Row
+
+SET_AND_ADD = (1, 0), (2, 16)
+
+
+def holding(payload: bytes) -> Leader:
+    leader = Leader()
+    name = leader.begin()
+    leader.ask(leader.commit(name, leader.lock(name).lock_lease, payload))
+    return leader
+
+
+def edit(leader: Leader, operands: Row) -> r.Commit:
+    commit = leader.commit(leader.begin(), 0, encode_stored(operands))
+    return replace(commit, presumed=[(KEY, NEVER_HELD)], edits=SET_AND_ADD)
+
+
+@pytest.mark.parametrize(
+    ("before", "amount", "after"),
+    [(5, 2, 7), (None, 2, None), (32766, 1, 32767), (-32767, -1, -32768)],
+)
+def test_a_request_that_comes_again_edits_once(before: int, amount: int, after: int) -> None:
+    leader = holding(stamped(encode_stored((1, "old", before, [1.5, "x"])), 77))
+    request = edit(leader, (None, "new", amount, None))
+    ended = leader.ask(request)
+    assert ended.outcome > 0
+    assert leader.ask(request) == ended
+    leader.change_term()
+    assert leader.ask(request) == ended
+    assert leader.node.group.newest(KEY) == encode_stored((1, "new", after, [1.5, "x"]))
+
+
+@pytest.mark.parametrize(
+    ("row", "amount"),
+    [
+        (None, 1),
+        ((1, "old", 32767), 1),
+        ((1, "old", -32768), -1),
+        ((1, "old"), 1),
+        ((1, Ext(1, MARK), 0), 1),
+        ((1, "x" * EDITED_BYTES_MAX, 0), 1),
+    ],
+    ids=["absent", "above", "below", "older than its column", "reference", "long"],
+)
+def test_what_is_out_of_the_ordinary_is_refused(row: Row | None, amount: int) -> None:
+    payload = None if row is None else encode_stored(row)
+    leader = holding(payload or b"")
+    assert reason(leader.ask(edit(leader, (None, "new", amount)))) == r.CONFLICT
+    assert leader.node.group.newest(KEY) == payload
+
+
+def test_a_locked_row_is_not_edited() -> None:
+    leader = holding(encode_stored((1, "old", 0)))
+    leader.lock(leader.begin())
+    assert reason(leader.ask(edit(leader, (None, "new", 1)))) == r.LOCK_LEASE_OVER
+
+
+def test_a_leader_that_does_not_know_of_edits_refuses() -> None:
+    leader = holding(encode_stored((1, "old", 0)))
+    assert reason(leader.ask(replace(edit(leader, (None, "new", 1)), edits=()))) == r.CONFLICT

@@ -1,0 +1,39 @@
+"""Shared work waits for a few turns, unless they are long."""
+
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from nodedb.kv.replication.batching import GATHER_SECONDS, Gathering
+from nodedb.session.context.time_slice import SLICE_SECONDS
+
+
+@pytest.mark.parametrize(
+    ("turn_seconds", "expected"), [(0.0, [4, 8]), (SLICE_SECONDS, [*range(1, 9)])]
+)
+def test_in_which_turns_it_is_done(turn_seconds: float, expected: list[int]) -> None:
+    due: list[Any] = []
+    done: list[int] = []
+    turn = 0
+    schedule: Any = SimpleNamespace(soon=due.append)
+    gathering = Gathering(schedule, lambda: turn * turn_seconds, lambda: done.append(turn), 3)
+    while turn < 8:
+        gathering.begin()
+        turn += 1
+        due.pop()()
+    assert (done, due) == (expected, [])
+
+
+def test_those_who_keep_joining_hold_it_up_for_a_bounded_time() -> None:
+    due: list[Any] = []
+    done: list[int] = []
+    turn = 0
+    schedule: Any = SimpleNamespace(soon=due.append)
+    turn_seconds = GATHER_SECONDS / 16
+    gathering = Gathering(schedule, lambda: turn * turn_seconds, lambda: done.append(turn), 3)
+    while not done and turn < 100:
+        gathering.join()
+        turn += 1
+        due.pop()()
+    assert (done, due) == ([16], [])

@@ -1,0 +1,133 @@
+"""Amid large work the loop does not wait for the disk, and nothing takes effect before its time."""
+
+import errno
+
+import pytest
+
+from cluster.ids import FIRST_DATA_GROUP
+from nodedb.kv.keys import index_prefix
+from nodedb.kv.log_commands import RowWrites, encode_effects
+from nodedb.kv.replication.applier import COMMIT_INTERVAL_SECONDS, HELD_SECONDS_MAX, WRITEBACK_BYTES
+from nodedb.kv.replication.replicator import JOB_BYTES
+from sql.errors import StatementCompletionUnknown
+from tests.lib.errands import HeldErrands
+from tests.unit.nodedb.kv.replication import test_replicated as replicated
+from tests.unit.nodedb.kv.replication.test_replicator import KEY, propose
+from tests.unit.nodedb.txn.simulation import SimulatedNode
+
+LONG = b"l" * JOB_BYTES
+
+
+@pytest.fixture
+def node():
+    node = SimulatedNode(segment_bytes=1 << 22)
+    propose(node, b"old")
+    node.schedule.run()
+    node.errands = node.wal.jobs.errands = node.engine.jobs.errands = HeldErrands()
+    return node
+
+
+def answer_all(node):
+    node.schedule.run()
+    while node.errands.held:
+        node.errands.answer()
+        node.schedule.run()
+
+
+def test_a_short_flush_is_no_job(node):
+    waiter = propose(node, b"short")
+    node.schedule.run()
+    assert waiter.done
+    assert not node.errands.held
+
+
+def test_a_long_flush_takes_effect_when_the_disk_answers_and_others_stand_behind(node):
+    long = propose(node, LONG)
+    node.schedule.run()
+    short = propose(node, b"short")
+    node.schedule.run()
+    assert (long.done, short.done, node.group.newest(KEY)) == (False, False, b"old")
+    node.errands.answer()
+    assert (long.done, short.done, node.group.newest(KEY)) == (True, False, LONG)
+    answer_all(node)
+    assert (short.done, node.group.newest(KEY), node.errands.wait_count) == (True, b"short", 0)
+    assert node.restarted().group.newest(KEY) == b"short"
+
+
+def test_a_flush_that_fails_in_its_job_stops_the_node(node):
+    waiter = propose(node, LONG)
+    node.schedule.run()
+    node.disk.fail_next["fdatasync"] = errno.EIO
+    answer_all(node)
+    assert isinstance(waiter.error, StatementCompletionUnknown)
+    assert node.fatal is not None
+    assert node.group.newest(KEY) == b"old"
+
+
+@pytest.mark.parametrize("end", ["commit", "close"])
+def test_a_checkpoint_and_a_stop_wait_for_the_job(node, end):
+    waiters = [propose(node, LONG)]
+    node.schedule.run()
+    waiters.append(propose(node, b"short"))
+    getattr(node.replicator, end)()
+    answer_all(node)
+    assert [(waiter.done, waiter.error) for waiter in waiters] == [(True, None)] * 2
+    assert node.restarted().group.newest(KEY) == b"short"
+
+
+def test_a_member_stands_still_for_a_disk_that_hangs(node):
+    node.replicator.now = node.schedule.monotonic
+    propose(node, LONG)
+    for seconds, wait_count in ((5, 0), (HELD_SECONDS_MAX / 2, 0), (HELD_SECONDS_MAX, 1)):
+        node.schedule.run()
+        node.schedule.seconds += seconds
+        node.replicator.tick()
+        assert node.errands.wait_count == wait_count
+
+
+def test_slices_wait_for_an_engine_that_is_behind(node):
+    node.wal.jobs.errands, node.replicator.log_room.commit_bytes = None, 1 << 19
+    keys = [index_prefix(101, 1) + b"%06d" % number for number in range(20_000)]
+    effects = RowWrites(
+        node.transactions.allocate_timestamp(), 1, [(0, k, b"v" * 20) for k in keys]
+    )
+    before = node.replicator.commit_count
+    waiter = node.replicator.propose(FIRST_DATA_GROUP, encode_effects(effects), effects)
+    node.schedule.run()
+    assert (waiter.done, node.replicator.commit_count - before) == (False, 1)
+    assert 0 < node.group.rows.count() < len(keys) // 2
+    answer_all(node)
+    assert (waiter.done, node.group.newest(keys[-1]), node.errands.wait_count) == (
+        True,
+        b"v" * 20,
+        0,
+    )
+    assert node.replicator.commit_count - before > 2
+
+
+def member_amid_a_commit(row_bytes):
+    cluster = replicated.SmallCluster()
+    leader = cluster.elect(1)
+    cluster.pass_time(3)
+    leader.engine.jobs.errands = HeldErrands()
+    replicated.propose(leader, 1, bytes(row_bytes))
+    cluster.pass_time(COMMIT_INTERVAL_SECONDS + 0.2)
+    assert leader.engine.jobs.is_waiting
+    return leader
+
+
+@pytest.mark.parametrize(("row_bytes", "is_job"), [(10, True), (WRITEBACK_BYTES, False)])
+def test_a_flush_is_a_job_amid_a_sync_but_not_amid_a_writeback(row_bytes, is_job):
+    leader = member_amid_a_commit(row_bytes)
+    leader.wal.jobs.errands = HeldErrands()
+    replicated.propose(leader, 2, b"short")
+    leader.replicator.flush()
+    assert leader.wal.jobs.is_waiting == is_job
+
+
+def test_a_writeback_is_hurried_when_the_next_commit_is_due():
+    leader = member_amid_a_commit(WRITEBACK_BYTES)
+    assert not leader.engine.jobs.is_pressing
+    leader.replicator.note_local_change(leader.replicator.log_room.commit_bytes // 2)
+    assert leader.replicator.applier.is_behind
+    assert leader.engine.jobs.is_pressing

@@ -1,0 +1,75 @@
+"""The alerts of the cluster's own backups, with a made-up worker and a clock that is moved."""
+
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from nodedb.backup.scheduled.message import WorkerAnswer
+from nodedb.backup.status import BackupJob, BackupsReport
+from nodedb.runtime.config.node_config import NodeConfig
+from nodedb.server.cron import backups
+from nodedb.server.cron.backups import BEHIND_SECONDS, BackupKeeper
+from tests.unit.nodedb.session.session_world import Sessions
+
+
+class Scene:
+    """A node that leads and archives every 10 s; the scene is also its worker."""
+
+    def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        self.sessions = Sessions()
+        self.user = self.sessions.user()
+        self.is_alive, self.is_leading, self.is_overdue = True, True, False
+        self.archive = BackupJob(kind="archive", started_us=self.sessions.manager.clock.wall_us())
+        monkeypatch.setattr(backups, "ChildProcess", lambda *_: self)
+        self.sessions.manager.config = NodeConfig(store=Path("store"))
+        self.user.run("ALTER CLUSTER SET backup_location = '/backups'")
+        self.user.run("ALTER CLUSTER SET backup_archive_interval = '10s'")
+        BackupKeeper(self.sessions.manager, lambda: self.is_leading).run()
+
+    def send(self, _orders: bytes) -> None:
+        pass
+
+    def kill(self) -> None:
+        pass
+
+    async def receive(self, _interrupts: object) -> bytes:
+        answer = WorkerAnswer(
+            report=BackupsReport(jobs=[self.archive]),
+            events=[],
+            wanted_slot="",
+            dropped_slot="",
+            is_overdue=self.is_overdue,
+        )
+        return msgspec.msgpack.encode(answer)
+
+    def alerts_after(self, seconds: float) -> list[str]:
+        for _ in range(int(seconds * 2)):
+            self.user.pass_time(0.5)
+        return sorted(name for name, _ in self.sessions.manager.alerts.held)
+
+
+@pytest.fixture
+def scene(monkeypatch: pytest.MonkeyPatch) -> Scene:
+    return Scene(monkeypatch)
+
+
+def test_an_archive_is_behind_until_it_gets_on(scene: Scene) -> None:
+    assert scene.alerts_after(BEHIND_SECONDS + 18) == []
+    assert scene.alerts_after(4) == ["NodedbArchiveBehind"]
+    scene.archive.seen_us = scene.sessions.manager.clock.wall_us()
+    assert scene.alerts_after(1) == []
+
+
+def test_a_backup_is_overdue_while_its_worker_says_so(scene: Scene) -> None:
+    scene.is_overdue = True
+    assert scene.alerts_after(1) == ["NodedbBackupOverdue"]
+    scene.is_overdue = False
+    assert scene.alerts_after(1) == []
+
+
+def test_the_alerts_end_with_the_lead(scene: Scene) -> None:
+    scene.is_overdue = True
+    assert scene.alerts_after(2 * BEHIND_SECONDS) == ["NodedbArchiveBehind", "NodedbBackupOverdue"]
+    scene.is_leading = False
+    assert scene.alerts_after(1) == []

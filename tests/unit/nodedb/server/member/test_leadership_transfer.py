@@ -1,0 +1,99 @@
+"""A node that would rather not lead hands over what others can lead, and keeps the rest."""
+
+from __future__ import annotations
+
+import pytest
+
+from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
+from cluster.metadata.command import Setting
+from cluster.raft.message import Configuration
+from nodedb.runtime.waiter import Interrupts
+from nodedb.server.member.leadership_transfer import (
+    STEP_SECONDS,
+    TRANSACTIONS_SECONDS_MAX,
+    Yielding,
+    yields,
+)
+from tests.unit.nodedb.server.member.test_placing import ALL, Placed
+
+
+class Yielders(Placed):
+    """Nodes that also look whether others should lead."""
+
+    def __init__(self) -> None:
+        super().__init__(founding=Configuration((1,), ()))
+        self.yieldings = {
+            node.node_id: Yielding(
+                node.replicator,
+                node.metadata,
+                node.manager,
+                self._is_live,
+                self.placings[node.node_id].transfer,
+            )
+            for node in self.nodes.values()
+        }
+        for node_id in self.nodes:
+            self._look(node_id)
+
+    def _look(self, node_id: int) -> None:
+        told = self.yieldings[node_id].step()
+        if told is not None:
+            self.order(told)
+        self.time.later(STEP_SECONDS, lambda: self._look(node_id))
+
+    def leads(self, node_id: int) -> tuple[bool, bool]:
+        node = self.node(node_id)
+        return node.core(METADATA_GROUP).is_leader, node.core(FIRST_DATA_GROUP).is_leader
+
+
+@pytest.fixture
+def cluster() -> Yielders:
+    made = Yielders()
+    made.wait_for(lambda: made.node(1).leadership.may_serve)
+    made.join(1)
+    return made
+
+
+def grow(cluster: Yielders) -> None:
+    cluster.join(2, 3)
+    cluster.wait_for(lambda: cluster.configurations() == {ALL}, 60)
+    cluster.pass_time(2)
+
+
+def test_a_reason_moves_both_leads_and_keeps_them_away(cluster: Yielders) -> None:
+    grow(cluster)
+    cluster.yieldings[1].say("its disk is nearly full")
+    cluster.wait_for(lambda: any(cluster.node(n).leadership.may_serve for n in (2, 3)))
+    cluster.pass_time(5)
+    assert cluster.leads(1) == (False, False)
+    assert all(yields(node.metadata.cluster, 1) for node in cluster.nodes.values())
+    cluster.yieldings[1].say("")
+    cluster.wait_for(lambda: not any(yields(n.metadata.cluster, 1) for n in cluster.nodes.values()))
+
+
+def test_who_is_alone_goes_on(cluster: Yielders) -> None:
+    cluster.yieldings[1].say("its disk is nearly full")
+    cluster.pass_time(5)
+    assert cluster.leads(1) == (True, True)
+    assert cluster.node(1).leadership.may_serve
+
+
+def test_the_last_that_does_not_yield_leads(cluster: Yielders) -> None:
+    grow(cluster)
+    for node_id in (1, 2):
+        cluster.order(Setting(node_id, "may_lead", "off"))
+    cluster.wait_for(lambda: cluster.leads(3) == (True, True))
+    cluster.order(Setting(3, "may_lead", "off"))
+    cluster.pass_time(5)
+    assert cluster.leads(3) == (True, True)
+
+
+def test_transactions_are_waited_for_and_not_for_ever(cluster: Yielders) -> None:
+    grow(cluster)
+    manager = cluster.node(1).manager
+    transaction = manager.begin(1, Interrupts())
+    assert manager.locks.try_acquire(transaction, b"row", 1)
+    cluster.yieldings[1].say("its disk is nearly full")
+    cluster.pass_time(TRANSACTIONS_SECONDS_MAX - 1)
+    assert cluster.leads(1) == (True, True)
+    cluster.wait_for(lambda: cluster.leads(1) == (False, False), 5)

@@ -1,0 +1,18 @@
+"""Whose temporary schemas the leader may drop."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from nodedb.server.member.temporary_schemas import TemporarySchemas
+from nodedb.session.plans.process_ids import ProcessIds
+
+
+@pytest.mark.parametrize(("lives", "barred"), [({}, {20_000}), ({2: object()}, set())])
+def test_who_hears_late_of_an_end_spares_those_of_the_next_life(lives: dict, barred: set) -> None:
+    schema = SimpleNamespace(id=20_000, name=f"pg_temp_{ProcessIds(2).take(())}")
+    catalog = SimpleNamespace(schema_version=1, all=lambda _: [schema])
+    metadata = SimpleNamespace(catalog=catalog, cluster=SimpleNamespace(lives=lives))
+    schemas = TemporarySchemas(SimpleNamespace(metadata=metadata))
+    schemas.on_barred(2)
+    assert schemas._barred == barred

@@ -1,0 +1,35 @@
+"""Which words of a statement are constants to pg_stat_statements."""
+
+import pytest
+
+from nodedb.session.context.statement_shapes import shape_of
+
+
+@pytest.mark.parametrize(
+    ("text", "shown"),
+    [
+        ("SELECT -1, a - 2, 'x', $2, B'1', 1.5;", "SELECT $3, a - $4, $5, $2, $6, $7"),
+        ("SELECT true, NULL, a IS NULL, a IS NOT true", "SELECT $1, $2, a IS NULL, a IS NOT true"),
+        ("SELECT 1::numeric(5, 2), f(5), date '1'", "SELECT $1::numeric(5, 2), f($2), date $3"),
+        (
+            "TABLE t ORDER BY 1, 2 + a, 3 DESC LIMIT 4",
+            "TABLE t ORDER BY 1, $1 + a, 3 DESC LIMIT $2",
+        ),
+        ("/* from here */ (VALUES ($$a$$)) -- end", "/* from here */ (VALUES ($1))"),
+        ("CREATE TABLE t (a int DEFAULT 1)", "CREATE TABLE t (a int DEFAULT 1)"),
+        ("SELECT 1 INTO t", "SELECT 1 INTO t"),
+        ("ALTER ROLE r PASSWORD 'secret'", "ALTER ROLE r PASSWORD '<redacted>'"),
+        (" ; ", ""),
+    ],
+)
+def test_what_is_shown(text: str, shown: str) -> None:
+    assert shape_of(text).text == shown
+
+
+def test_what_is_one_statement() -> None:
+    def ids(*texts: str) -> set[int]:
+        return {shape_of(text).query_id for text in texts}
+
+    assert len(ids("SELECT a, 1", "select A,-2 -- two", "SELECT a, $1;", "SELECT a, NULL")) == 1
+    assert len(ids("SELECT a", 'SELECT "A"', "SELECT a, 1", "SET a = 'x'", "SET a = 'X'")) == 5
+    assert len(ids("CREATE ROLE r PASSWORD 'a'", "CREATE ROLE r PASSWORD 'b'")) == 1

@@ -1,0 +1,81 @@
+"""A session's timers and time slices, on a clock that a test moves."""
+
+from __future__ import annotations
+
+import pytest
+
+from nodedb.runtime.waiter import Interrupts
+from nodedb.session.context.time_slice import SLICE_SECONDS, TimeSlice
+from nodedb.session.context.timeouts import Timeouts
+from sql.errors import QueryCanceled, SqlError
+from tests.unit.nodedb.txn.simulation import SimulatedSchedule, Task
+
+
+class Limits:
+    def __init__(self) -> None:
+        self.schedule = SimulatedSchedule()
+        self.interrupts = Interrupts()
+        self.ended: list[SqlError] = []
+        self.timeouts = Timeouts(self.schedule, self.interrupts, self.ended.append)
+        self.slice = TimeSlice(self.schedule, self.schedule, self.interrupts)
+
+
+def test_a_statement_has_less_time_for_what_it_has_waited_elsewhere() -> None:
+    limits = Limits()
+    limits.timeouts.waited_ms = 400
+    limits.timeouts.start_statement(1000)
+    limits.schedule.advance(0.5)
+    assert limits.interrupts.pending is None
+    limits.schedule.advance(0.2)
+    assert isinstance(limits.interrupts.pending, QueryCanceled)
+    assert limits.timeouts.waited_ms == 0, "the next one has waited for itself"
+
+
+def test_who_has_waited_for_longer_is_cancelled_at_once() -> None:
+    limits = Limits()
+    limits.timeouts.waited_ms = 4000
+    limits.timeouts.start_statement(1000)
+    limits.schedule.advance(0.002)
+    assert isinstance(limits.interrupts.pending, QueryCanceled)
+
+
+@pytest.mark.parametrize(("in_transaction", "sqlstate"), [(True, "25P03"), (False, "57P05")])
+def test_silence_ends_a_session(in_transaction: bool, sqlstate: str) -> None:
+    limits = Limits()
+    limits.timeouts.start_idle(1000, in_transaction=in_transaction)
+    limits.schedule.advance(1.1)
+    assert [error.sqlstate for error in limits.ended] == [sqlstate]
+
+
+def test_a_stopped_timer_does_nothing() -> None:
+    limits = Limits()
+    limits.timeouts.start_statement(1000)
+    limits.timeouts.start_idle(1000, in_transaction=False)
+    limits.timeouts.stop()
+    limits.schedule.advance(5)
+    assert limits.interrupts.pending is None
+    assert not limits.ended
+
+
+def test_others_run_after_each_slice() -> None:
+    limits = Limits()
+    assert Task(limits.slice.checkpoint()).done, "the slice has just begun"
+    limits.schedule.seconds += 2 * SLICE_SECONDS
+    order: list[str] = []
+    limits.schedule.soon(lambda: order.append("other"))
+    task = Task(limits.slice.checkpoint())
+    assert not task.done
+    limits.schedule.run()
+    assert task.done
+    assert order == ["other"]
+    assert Task(limits.slice.checkpoint()).done, "another slice has begun"
+
+
+def test_a_cancellation_is_raised_at_every_checkpoint_until_the_statement_ends() -> None:
+    limits = Limits()
+    limits.interrupts.interrupt(QueryCanceled("enough"))
+    with pytest.raises(QueryCanceled):
+        Task(limits.slice.pause()).result()
+    # Whoever asked amid an expression may have taken the error for the expression's.
+    with pytest.raises(QueryCanceled):
+        Task(limits.slice.checkpoint()).result()

@@ -1,0 +1,35 @@
+"""What nodes of other releases are told of a session's variables."""
+
+from types import SimpleNamespace
+from typing import Any, cast
+
+import pytest
+
+from nodedb.runtime.config.node_facts import NODE_FACTS
+from nodedb.session.variables.newer_variables import VARIABLES_VERSION, known_everywhere, known_here
+
+FACTS = dict.fromkeys(NODE_FACTS, "x")
+CERTIFICATES = {"ssl_cert_file", "ssl_key_file", "ssl_ca_file"}
+
+
+def cluster(version: int, cluster_id: int = 1) -> Any:
+    return cast("Any", SimpleNamespace(cluster_id=cluster_id, cluster_version=version))
+
+
+@pytest.mark.parametrize("version", range(1, VARIABLES_VERSION))
+def test_an_older_release_is_not_told_of_what_it_does_not_know(version: int) -> None:
+    told = known_everywhere({**FACTS, "auto_explain.log_format": "xml"}, cluster(version))
+    assert FACTS.keys() - told.keys() == CERTIFICATES
+    assert "auto_explain.log_format" in told
+
+
+@pytest.mark.parametrize("where", [cluster(VARIABLES_VERSION), cluster(0, cluster_id=0)])
+def test_others_are_told_of_all(where: Any) -> None:
+    assert known_everywhere(FACTS, where) == FACTS
+
+
+def test_what_a_newer_release_tells_of_is_left_out() -> None:
+    assert known_here({"work_mem": "8MB", "invented_later": "1", "my.own": "2"}) == {
+        "work_mem": "8MB",
+        "my.own": "2",
+    }

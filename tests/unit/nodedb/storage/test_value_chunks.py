@@ -1,0 +1,146 @@
+"""Long values of the LMDB engine: in pieces that take any free page, beside those of old stores."""
+
+import lmdb
+import pytest
+
+from nodedb.storage.lmdb_databases import PIECES
+from nodedb.storage.lmdb_engine import LmdbEngine
+from nodedb.storage.value_chunks import Pieces
+
+LONG = bytes(range(256)) * 80
+KEY = b"k" * 600
+
+
+@pytest.fixture
+def path(tmp_path):
+    return str(tmp_path / "data")
+
+
+def open_engine(path, **options):
+    return LmdbEngine(path, **{"map_bytes": 1 << 26, "disk_reserve_bytes": 0} | options)
+
+
+def piece_count(engine, name="rows"):
+    with engine._txn.cursor(engine._databases.open(PIECES + name)) as cursor:
+        return len(list(cursor.iternext()))
+
+
+def test_every_way_to_read_and_write(path):
+    engine = open_engine(path)
+    rows = engine.space("rows")
+    expected = {b"%03d" % n: LONG[: 300 * n] for n in range(60)}
+    rows.put_many(expected.items())
+    rows.put(KEY, LONG)
+    expected[KEY] = LONG
+    pairs = sorted(expected.items())
+    for _ in range(2):
+        assert all(rows.get(key) == value for key, value in pairs)
+        assert rows.scan(b"", None, 100) == pairs
+        assert rows.scan(b"", None, 100, True) == pairs[::-1]
+        assert rows.seek_first(b"059", None) == pairs[59]
+        found, following = rows.scan_values(b"", b"050", 100, 1 << 30)
+        assert (found, following) == ([value for _, value in pairs[:50]], None)
+        found, following = rows.scan_values(b"040", None, 100, 20_000)
+        assert found == [value for _, value in pairs[40 : 40 + len(found)]]
+        assert len(found) < 10
+        assert following == pairs[40 + len(found) - 1][0] + b"\0"
+        snapshot = engine.read_snapshot()
+        assert snapshot.scan("rows", b"", None, 100) == pairs
+        assert snapshot.take("rows", b"030", 2, 1) == pairs[30:31]
+        snapshot.close()
+        engine.close()
+        engine = open_engine(path)
+        rows = engine.space("rows")
+    engine.close()
+
+
+def test_no_piece_is_left_behind(path):
+    engine = open_engine(path)
+    rows = engine.space("rows")
+    rows.put(b"a", LONG)
+    each = piece_count(engine)
+    assert each == 6
+    rows.put(b"a", LONG + b"x")
+    rows.put_many([(b"a", LONG), (b"b", LONG), (b"b", LONG), (b"c", b"short")])
+    assert piece_count(engine) == 2 * each
+    rows.put(b"a", b"short")
+    assert piece_count(engine) == each
+    assert rows.delete(b"b")
+    assert piece_count(engine) == 0
+    rows.put_many([(b"%d" % number, LONG) for number in range(5)])
+    assert rows.delete_range(b"1", b"3", 9) == 2
+    assert piece_count(engine) == 3 * each
+    rows.clear()
+    assert piece_count(engine) == 0
+    rows.put(b"a", LONG)
+    engine.drop_space("rows")
+    engine.commit()
+    with engine._txn.cursor() as cursor:
+        assert [key for key, _ in cursor.iternext()] == [b"nodedb.meta"]
+    engine.close()
+
+
+def test_a_value_that_looks_like_a_stub(path):
+    engine = open_engine(path)
+    rows = engine.space("rows")
+    rows.put(b"a", LONG)
+    stub = engine._txn.get(b"a", db=engine._databases.open("rows"))
+    assert len(stub) < 100
+    rows.put(b"b", stub)
+    rows.put_many([(b"c", stub)])
+    assert rows.get(b"b") == rows.get(b"c") == stub
+    rows.delete(b"b")
+    assert rows.get(b"a") == LONG
+    engine.close()
+
+
+def test_long_values_of_a_store_without_pieces(path, monkeypatch):
+    """They were stored in one, and stay so until they are replaced."""
+    with monkeypatch.context() as before:
+        before.setattr("nodedb.storage.lmdb_engine.piece_bytes_max", lambda _: 1 << 30)
+        engine = open_engine(path)
+        engine.space("rows").put_many([(b"%d" % number, LONG) for number in range(4)])
+        engine.close()
+    engine = open_engine(path)
+    rows = engine.space("rows")
+    assert rows.pieces is None
+    rows.put(b"1", LONG[::-1])
+    assert rows.delete(b"2")
+    assert rows.scan(b"", None, 9) == [(b"0", LONG), (b"1", LONG[::-1]), (b"3", LONG)]
+    assert piece_count(engine) == 6
+    engine.close()
+
+
+def test_scattered_free_pages_are_room_for_long_values(path):
+    """Each second of many short rows goes: no run of free pages is left, and the file stays."""
+    engine = open_engine(path)
+    rows = engine.space("rows")
+    row = b"x" * 3000
+    rows.put_many([(b"%08d" % number, row) for number in range(4000)])
+    engine.commit()
+    for start in range(0, 4000, 100):
+        for number in range(start, start + 100, 2):
+            rows.delete(b"%08d" % number)
+        engine.commit()
+    engine.commit()
+    size = engine.room().file_bytes
+    for number in range(250):
+        rows.put(b"long%08d" % number, LONG)
+        if number % 25 == 0:
+            engine.commit()
+    engine.commit()
+    assert engine.room().file_bytes - size < 1 << 20
+    engine.close()
+
+
+def test_a_lost_piece_is_corruption(tmp_path):
+    env = lmdb.open(str(tmp_path), max_dbs=1)
+    db = env.open_db(b"pieces")
+    with env.begin(write=True) as txn:
+        pieces = Pieces(txn, db, 4080)
+        stub = pieces.store(LONG)
+        assert pieces.whole(stub) == LONG
+        txn.delete(next(iter(txn.cursor(db)))[0], db=db)
+        with pytest.raises(lmdb.CorruptedError):
+            pieces.whole(stub)
+    env.close()

@@ -1,0 +1,29 @@
+"""What a cluster must not define while nodes of an earlier release may run."""
+
+import pytest
+
+from sql.catalog.descriptor import Column, Enum, Table
+from sql.ddl.newer import newer_feature
+from sql.types.catalog import INET, INT4, INT4RANGE, TEXT
+
+
+def table(type_oid: int) -> Table:
+    column = Column(name="a", type_oid=type_oid, position=0, number=1)
+    return Table(
+        id=20000, name="t", schema_id=2200, storage_id=20000, columns=(column,), clustering_key=(0,)
+    )
+
+
+@pytest.mark.parametrize("sql_type", [INT4, TEXT, TEXT.array])
+def test_old_types_need_nothing(sql_type) -> None:
+    assert newer_feature(table(sql_type.oid)) == ""
+
+
+@pytest.mark.parametrize("sql_type", [INET, INET.array, INT4RANGE])
+def test_new_types_are_named(sql_type) -> None:
+    assert newer_feature(table(sql_type.oid)) == f"type {sql_type.display_name}"
+
+
+def test_enums_and_dropped_objects() -> None:
+    assert newer_feature(Enum(id=20000, name="e", schema_id=2200, array_id=20001)) == "an enum type"
+    assert newer_feature(None) == ""
