@@ -112,7 +112,7 @@ def main() -> None:
         with ClusterAsOf(Repository.open(str(location), None), "latest") as moment:
             source = moment.read()
             for table in source.manifest.tables:
-                assert sum(map(len, source.pieces(table.id))) == table.bytes
+                assert sum(map(len, source.chunks(table.id))) == table.bytes
         seconds, changes = time.process_time() - began, 4 * count + options.rows
         print(
             f"read back    {source.manifest.row_count:,} rows, {changes:,} changes: {seconds:.1f} s"

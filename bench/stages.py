@@ -29,7 +29,7 @@ import uvloop
 from bench.servers import find_program
 from nodedb.runtime.config import NodeConfig
 from nodedb.runtime.config.node_config import Address
-from nodedb.runtime.tasks import LoopSchedule
+from nodedb.runtime.tasks import LoopTimers
 from nodedb.server.node.node import NodeServer
 
 SAMPLE_SECONDS: Final = 0.001
@@ -142,7 +142,7 @@ async def measure(folder: Path, options: argparse.Namespace) -> None:
         store=folder / "store", sql_addr=free, http_addr=free, rpc_addr=free, insecure=True
     )
     node = NodeServer(config)
-    await node._start(LoopSchedule(asyncio.get_running_loop()))
+    await node._start(LoopTimers(asyncio.get_running_loop()))
     found = _PORT.search(node._ready_line())
     assert found is not None
     port = int(found[1])

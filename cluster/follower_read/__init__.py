@@ -24,7 +24,6 @@ Limits and differences: Stale reads and AS OF SYSTEM TIME
   creates and fills a table may show it empty.
 """
 
-from cluster.follower_read.closing import GroupCloser
 from cluster.follower_read.gate import Choice, ReadRefusal, choose, choose_at
 from cluster.follower_read.level import (
     BoundedStaleness,
@@ -36,6 +35,7 @@ from cluster.follower_read.level import (
 )
 from cluster.follower_read.message import Ask, BadFollowerReadMessage, Closed, Pair
 from cluster.follower_read.replica import ClosedTimestamps, OracleSamples
+from cluster.follower_read.tracker import ClosedTimestampTracker
 
 __all__ = [
     "Ask",
@@ -43,9 +43,9 @@ __all__ = [
     "BoundedStaleness",
     "Choice",
     "Closed",
+    "ClosedTimestampTracker",
     "ClosedTimestamps",
     "Eventual",
-    "GroupCloser",
     "InvalidLevel",
     "OracleSamples",
     "Pair",

@@ -24,7 +24,12 @@ from cluster.membership.message import (
 )
 from cluster.membership.tokens import TokenFault, beginning, check_use, consumption, read_token
 from cluster.metadata.command import Batch, NodeJoin, Setting
-from cluster.metadata.machines import MACHINE, MACHINES_VERSION, next_further_id, next_machine_id
+from cluster.metadata.machines import (
+    MACHINE,
+    MULTIPROCESS_VERSION,
+    next_further_id,
+    next_machine_id,
+)
 from cluster.transport.config import WIRE_VERSION, WIRE_VERSION_MIN
 
 if TYPE_CHECKING:
@@ -146,7 +151,7 @@ def _registered(request: JoinRequest, data: ClusterData) -> Known | Refuse | Non
     if known is None:
         known = _member_with(request, data)
     if known is None:
-        return _barred(request, data)
+        return _refusal_of_node(request, data)
     same_address = _same_address(known.rpc_address, request.address)
     if request.node_id in (0, known.node_id):
         # A further process may have been given another free port since it first asked.
@@ -194,8 +199,8 @@ def _lacks_machine(request: JoinRequest, data: ClusterData) -> Refuse | None:
     """Refuse a further process that placement would not count to its machine."""
     if not request.machine_id:
         return None
-    if data.cluster_version < MACHINES_VERSION:
-        return Refuse(f"several processes on a machine need cluster version {MACHINES_VERSION}")
+    if data.cluster_version < MULTIPROCESS_VERSION:
+        return Refuse(f"several processes on a machine need cluster version {MULTIPROCESS_VERSION}")
     first = data.nodes.get(request.machine_id)
     if first is None or first.state not in ("learner", "active"):
         return Refuse(f"node {request.machine_id} has left, or is leaving", is_final=False)
@@ -214,7 +219,7 @@ def _member_with(request: JoinRequest, data: ClusterData) -> NodeRecord | None:
     return None
 
 
-def _barred(request: JoinRequest, data: ClusterData) -> Refuse | None:
+def _refusal_of_node(request: JoinRequest, data: ClusterData) -> Refuse | None:
     """Refuse ids and stores of nodes that are gone: they may have voted, and have forgotten it."""
     if request.node_id in data.removed:
         return Refuse(

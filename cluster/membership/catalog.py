@@ -21,11 +21,11 @@ from cluster.membership.message import JoinResponse, MemberGroup, MemberNode
 
 
 class Identity(msgspec.Struct, frozen=True, gc=False):
-    """Which node of which cluster a store belongs to. ``is_founder``: it made that cluster."""
+    """Which node of which cluster a store belongs to, and whether it created that cluster."""
 
     cluster_id: str
     node_id: int
-    is_founder: bool
+    is_bootstrap_node: bool = msgspec.field(name="is_founder")
 
 
 class Topology(msgspec.Struct, frozen=True, gc=False):
@@ -92,7 +92,7 @@ def membership_of_response(response: JoinResponse) -> tuple[Identity, Topology, 
     """Return what a successful answer makes of the node that asked."""
     assert response.success, response.error
     return (
-        Identity(response.cluster_id, response.node_id, is_founder=False),
+        Identity(response.cluster_id, response.node_id, is_bootstrap_node=False),
         Topology(response.topology_version, response.nodes),
         RoutingSnapshot(response.routing_version, response.vshard_to_group, response.groups),
     )
@@ -112,7 +112,7 @@ def fault_of_response(response: JoinResponse) -> str:
     return ""
 
 
-def founding_records(
+def bootstrap_records(
     identity: Identity, self_node: MemberNode, group_ids: tuple[int, ...]
 ) -> tuple[Topology, RoutingSnapshot]:
     """Return topology and routing of a cluster of one: this node votes alone in every group.

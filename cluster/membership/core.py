@@ -63,7 +63,7 @@ if TYPE_CHECKING:
     from cluster.membership.greeting import Greeter, LocalNode
     from cluster.membership.message import Greet, Greeting, JoinRequest, JoinResponse
 
-FOUNDER_NODE_ID: Final = 1
+BOOTSTRAP_NODE_ID: Final = 1
 ALONE_ATTEMPTS: Final = 3
 """So often a store with rows asks seeds that do not answer, before it does without them."""
 
@@ -94,7 +94,7 @@ class Restart(NamedTuple):
     routing: RoutingSnapshot
 
 
-class Found(NamedTuple):
+class Bootstrap(NamedTuple):
     """Found a cluster of this node alone, or finish founding it."""
 
     identity: Identity
@@ -112,7 +112,7 @@ class GiveUp(NamedTuple):
     sentences: tuple[str, ...]
 
 
-Decision = Restart | Found | Join | GiveUp
+Decision = Restart | Bootstrap | Join | GiveUp
 
 
 class Started(NamedTuple):
@@ -165,7 +165,7 @@ class StartCore:
         self._new_cluster_id = new_cluster_id
         self._ends_at = now + settings.budget_seconds
         self._seeds: tuple[str, ...] = ()
-        self._seeds_may_found = False
+        self._seeds_may_bootstrap = False
         self._seeds_are_static = True
         self._lookup_errors: dict[str, str] = {}
         self._errors: dict[str, str] = {}
@@ -198,10 +198,10 @@ class StartCore:
             self.due_at = now
         elif identity is not None and topology is not None and routing is not None:
             self.decision = Restart(identity, topology, routing)
-        elif identity is not None and identity.is_founder:
-            self.decision = Found(identity)
+        elif identity is not None and identity.is_bootstrap_node:
+            self.decision = Bootstrap(identity)
         elif not is_clustered and identity is None:
-            self.decision = Found(self._founding_identity())
+            self.decision = Bootstrap(self._bootstrap_identity())
         elif not is_clustered:
             assert identity is not None
             self.decision = GiveUp(
@@ -210,9 +210,9 @@ class StartCore:
         else:
             self.due_at = now
 
-    def _founding_identity(self) -> Identity:
-        node_id = self._local.node_id or FOUNDER_NODE_ID
-        return Identity(self._new_cluster_id, node_id, is_founder=True)
+    def _bootstrap_identity(self) -> Identity:
+        node_id = self._local.node_id or BOOTSTRAP_NODE_ID
+        return Identity(self._new_cluster_id, node_id, is_bootstrap_node=True)
 
     def effects(self) -> list[Effect]:
         """Drain what is to be sent."""
@@ -226,7 +226,7 @@ class StartCore:
         seeds: Sequence[str],
         lookup_errors: Mapping[str, str],
         *,
-        may_found: bool,
+        may_bootstrap: bool,
         is_static: bool = True,
     ) -> None:
         """Take the seed list, sorted ascending; a change counts from the next attempt on.
@@ -235,9 +235,9 @@ class StartCore:
         """
         self._seeds = tuple(seeds)
         self._seeds_are_static = is_static
-        self._seeds_may_found = may_found
+        self._seeds_may_bootstrap = may_bootstrap
         self._lookup_errors = dict(lookup_errors)
-        self._greeter.on_seeds(seeds, may_found=may_found)
+        self._greeter.on_seeds(seeds, may_bootstrap=may_bootstrap)
 
     def on_timer(self, now: float) -> None:
         """Begin the attempt that is due."""
@@ -360,9 +360,9 @@ class StartCore:
             self._ask_next(now)
         elif self._outstanding:
             return
-        elif self._may_found():
+        elif self._may_bootstrap():
             self._greeter.bind_vote()
-            self.decision = Found(self._founding_identity())
+            self.decision = Bootstrap(self._bootstrap_identity())
         else:
             self._attempt_failed(now)
 
@@ -376,7 +376,7 @@ class StartCore:
         is_listed = not self._greeter.own_names.isdisjoint(self._seeds)
         is_answered = not self._errors or self.attempt + 1 >= ALONE_ATTEMPTS
         if is_listed and is_answered:
-            self.decision = Found(alone)
+            self.decision = Bootstrap(alone)
         elif is_answered and self._seeds_are_static:
             self.decision = GiveUp((self._own_rows_sentence(alone),))
         else:
@@ -412,11 +412,11 @@ class StartCore:
         others = sum(seed not in self._greeter.own_names for seed in self._seeds)
         return (others + 1) // 2 + 1
 
-    def _may_found(self) -> bool:
+    def _may_bootstrap(self) -> bool:
         return (
             self._local.role == "voter"
             and self._saved.identity is None
-            and self._seeds_may_found
+            and self._seeds_may_bootstrap
             and self._greeter.is_own_vote
             and not self._clusters_named
             and self._votes() >= self._votes_needed()

@@ -20,13 +20,13 @@ from cluster.membership.catalog import (
     RoutingSnapshot,
     SavedMembership,
     Topology,
-    founding_records,
+    bootstrap_records,
     membership_of_response,
     record_membership,
 )
 from cluster.membership.config import HealthSettings, StartSettings
 from cluster.membership.core import (
-    Found,
+    Bootstrap,
     GiveUp,
     Join,
     Restart,
@@ -216,7 +216,7 @@ class MembershipDriver:
         self._core.on_seeds(
             seeds.addresses,
             seeds.errors,
-            may_found=seeds.may_found,
+            may_bootstrap=seeds.may_bootstrap,
             is_static=not seeds.srv_names,
         )
 
@@ -225,9 +225,9 @@ class MembershipDriver:
             case Restart(identity, topology, routing):
                 self._on_phase("restarting", f"node {identity.node_id}")
                 return Started("restart", identity, topology, routing)
-            case Found(identity):
+            case Bootstrap(identity):
                 self._on_phase("bootstrapping", f"cluster {identity.cluster_id}")
-                topology, routing = founding_records(identity, self._self_node(), self._group_ids)
+                topology, routing = bootstrap_records(identity, self._self_node(), self._group_ids)
                 return self._record("found", identity, topology, routing)
             case Join(response):
                 started = self._record("join", *membership_of_response(response))

@@ -30,19 +30,19 @@ class PlacementPlan(msgspec.Struct, frozen=True, array_like=True):
 
     term: int = 0
     targets: dict[int, TargetPlacement] = {}
-    heirs: dict[int, tuple[int, int]] = {}
+    successors: dict[int, tuple[int, int]] = {}
     """By group: (term, node) to which the leader of that term should hand it."""
     focus: int = 0
 
 
-class Bulletin(msgspec.Struct, frozen=True, array_like=True):
+class GossipedStatus(msgspec.Struct, frozen=True, array_like=True):
     """All that a process has to say."""
 
     incarnation: int
     number: int = 0
     led: tuple[LedGroup, ...] = ()
     plan: PlacementPlan | None = None
-    lack_of_room: str = ""
+    space_shortage: str = ""
     """Why its store takes no more rows, "" if it does."""
     statement_rate: int = 0
     """Of its clients, a second; kept up to date at the metadata leader only."""
@@ -50,15 +50,15 @@ class Bulletin(msgspec.Struct, frozen=True, array_like=True):
     """Of its store's capacity; likewise."""
 
 
-encode_bulletin: Final = msgspec.msgpack.Encoder().encode
-decode_bulletin: Final = msgspec.msgpack.Decoder(Bulletin).decode
+encode_status: Final = msgspec.msgpack.Encoder().encode
+decode_status: Final = msgspec.msgpack.Decoder(GossipedStatus).decode
 
 
-class BulletinBoard:
+class StatusBoard:
     """The newest that one process has heard, from itself too."""
 
     def __init__(self) -> None:
-        self.bulletins: dict[int, Bulletin] = {}
+        self.statuses: dict[int, GossipedStatus] = {}
         self.leaders: dict[int, tuple[int, int]] = {}
         """By group: (term, node); node 0 once that one has ceased to lead."""
         self.members: dict[int, LedGroup] = {}
@@ -69,26 +69,26 @@ class BulletinBoard:
         self.version = 0
         """Rises with news of groups or of the plan."""
 
-    def take(self, sender: int, bulletin: Bulletin) -> None:
+    def take(self, sender: int, status: GossipedStatus) -> None:
         """Note a bulletin, unless a later one of its sender is known."""
-        known = self.bulletins.get(sender)
+        known = self.statuses.get(sender)
         if known is not None:
-            if (bulletin.incarnation, bulletin.number) <= (known.incarnation, known.number):
+            if (status.incarnation, status.number) <= (known.incarnation, known.number):
                 return
             for led in known.led:
                 if self.leaders[led.group_id] == (led.term, sender):
                     self.leaders[led.group_id] = led.term, 0
-        self.bulletins[sender] = bulletin
-        if known is None or (known.led, known.plan) != (bulletin.led, bulletin.plan):
+        self.statuses[sender] = status
+        if known is None or (known.led, known.plan) != (status.led, status.plan):
             self.version += 1
         self.full.pop(sender, None)
-        if bulletin.lack_of_room:
-            self.full[sender] = bulletin.lack_of_room
-        for led in bulletin.led:
+        if status.space_shortage:
+            self.full[sender] = status.space_shortage
+        for led in status.led:
             group_id = led.group_id
             if led.term >= self.leaders.get(group_id, (0, 0))[0]:
                 self.leaders[group_id] = led.term, sender
             if led.as_of >= self.members.get(group_id, led).as_of:
                 self.members[group_id] = led
-        if bulletin.plan is not None and bulletin.plan.term >= self.plan.term:
-            self.plan = bulletin.plan
+        if status.plan is not None and status.plan.term >= self.plan.term:
+            self.plan = status.plan

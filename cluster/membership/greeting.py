@@ -53,9 +53,9 @@ class Greeter:
         self.refusals: deque[tuple[str, str]] = deque(maxlen=REFUSALS_MAX)
         """(address, sentence) of nodes that were turned away, newest last, each once in a row."""
 
-    def on_seeds(self, seeds: Sequence[str], *, may_found: bool) -> None:
-        """Take the seed list, sorted; without ``may_found`` there is nobody to vote for yet."""
-        self._smallest_seed = seeds[0] if seeds and may_found else ""
+    def on_seeds(self, seeds: Sequence[str], *, may_bootstrap: bool) -> None:
+        """Take the seed list, sorted; without ``may_bootstrap`` there is nobody to vote for yet."""
+        self._smallest_seed = seeds[0] if seeds and may_bootstrap else ""
 
     def become_member(self, identity: Identity) -> None:
         """Present this node as a member from now on."""

@@ -64,9 +64,9 @@ class PlacementNode(NamedTuple):
     """It has replicas of data groups still; matters only while it leaves."""
     is_metadata_voter: bool = False
     machine_id: int = 0
-    yields: bool = False
+    avoids_leading: bool = False
     """It would rather have others lead."""
-    lacks_room: bool = False
+    lacks_space: bool = False
 
     @property
     def machine(self) -> int:
@@ -281,8 +281,14 @@ def _reduce_voters(
     if is_silent and not _is_bearable(view, live):
         return None
     if voter == view.leader_id:
-        heirs = [heir for heir in voters if heir in live and heir in target.voters]
-        return TransferLeadership(max(heirs, key=lambda heir: _rank(view, heir))) if heirs else None
+        successors = [
+            successor for successor in voters if successor in live and successor in target.voters
+        ]
+        return (
+            TransferLeadership(max(successors, key=lambda successor: _rank(view, successor)))
+            if successors
+            else None
+        )
     change = ConfChange("demote" if voter in target.learners else "remove", voter)
     return change if _keeps_quorum(view, live, change) else None
 

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 SRV_PREFIX: Final = "srv:"
 SEEDS_MAX: Final = 100
-SRV_FOUNDERS_MIN: Final = 2
+SRV_BOOTSTRAP_NODES_MIN: Final = 2
 """A list that DNS gave must have grown to this before anybody founds a cluster by it."""
 
 
@@ -87,14 +87,14 @@ class SeedList:
         return dict(self._errors)
 
     @property
-    def may_found(self) -> bool:
+    def may_bootstrap(self) -> bool:
         """Tell whether the list is one to found a cluster by.
 
         DNS may know only the first few nodes yet. A node that finds itself alone there would found
         a cluster of one, and so would the next; who wants that lists the address itself.
         """
         is_static = not self._settings.srv_names
-        return is_static or len(self.addresses) >= SRV_FOUNDERS_MIN
+        return is_static or len(self.addresses) >= SRV_BOOTSTRAP_NODES_MIN
 
     def on_answer(self, name: str, records: Sequence[SrvRecord]) -> None:
         """Take the answer for a name. No usable record is an error, and the old answer stays."""

@@ -85,7 +85,7 @@ def groups_with_rows(cluster: ClusterState) -> set[int]:
     return {cluster.wanted.get(*placed) for placed in enumerate(cluster.vshard_groups())}
 
 
-def founders_for(cluster: ClusterState, absent: Collection[int] = ()) -> tuple[int, ...]:
+def initial_voters_for(cluster: ClusterState, absent: Collection[int] = ()) -> tuple[int, ...]:
     """Return who should vote in a new group; those ``absent`` only for want of others."""
     nodes = [node._replace(is_live=node.node_id not in absent) for node in _active(cluster)]
     with_rows = groups_with_rows(cluster)
@@ -197,7 +197,7 @@ class _Shares:
         def reluctance(node: PlacementNode) -> tuple[int, ...]:
             is_new = node.node_id not in group.replicas
             crowd = self._crowd(node, (*chosen, *others))
-            return not node.is_live, node.lacks_room, crowd, is_new, *self._rank(node)
+            return not node.is_live, node.lacks_space, crowd, is_new, *self._rank(node)
 
         while len(chosen) + len(others) < count:
             free = [node for node in self._nodes.values() if self._fits(node, (*chosen, *others))]
@@ -223,7 +223,7 @@ class _Shares:
             (giver, taker)
             for giver in reversed(live)
             for taker in live
-            if self.counts[giver.node_id] - self.counts[taker.node_id] > 1 and not taker.lacks_room
+            if self.counts[giver.node_id] - self.counts[taker.node_id] > 1 and not taker.lacks_space
         )
         for giver, taker in pairs:
             held = [group for group in movable if giver.node_id in chosen[group.group_id]]
@@ -270,7 +270,7 @@ def spread_leaders(
     ``focus`` is the machine that has nearly all clients, 0 for none. But for that the first data
     group stays: the metadata group follows it, and everybody waits for both elections.
     """
-    willing = {n.node_id: n for n in nodes if n.is_live and may_hold(n) and not n.yields}
+    willing = {n.node_id: n for n in nodes if n.is_live and may_hold(n) and not n.avoids_leading}
     counts = dict.fromkeys(willing, 0.0)
     leaders: dict[int, int] = {}
     options: dict[int, list[int]] = {}
@@ -308,15 +308,15 @@ def _relieve(
     reached = [giver]
     for node_id in reached:
         for group_id in [g for g in reversed(leaders) if leaders[g] == node_id]:
-            for heir in sorted(options[group_id], key=counts.__getitem__):
-                if heir in chains:
+            for successor in sorted(options[group_id], key=counts.__getitem__):
+                if successor in chains:
                     continue
-                chains[heir] = {**chains[node_id], group_id: heir}
-                reached.append(heir)
-                if counts[giver] - counts[heir] > 1:
-                    leaders.update(chains[heir])
+                chains[successor] = {**chains[node_id], group_id: successor}
+                reached.append(successor)
+                if counts[giver] - counts[successor] > 1:
+                    leaders.update(chains[successor])
                     counts[giver] -= 1
-                    counts[heir] += 1
+                    counts[successor] += 1
                     return True
     return False
 

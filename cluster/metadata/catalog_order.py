@@ -12,7 +12,7 @@ import msgspec
 
 from cluster.metadata.outcome import CommandRefused
 
-ABORT_MARKS_MAX: Final = 256
+ABORT_RECORDS_MAX: Final = 256
 
 
 class CatalogOrder(msgspec.Struct, frozen=True, gc=False, array_like=True):
@@ -21,7 +21,7 @@ class CatalogOrder(msgspec.Struct, frozen=True, gc=False, array_like=True):
     index: int = 0
     by_node: tuple[tuple[int, int], ...] = ()
     """(node, index of its last change): who has got no answer looks here."""
-    abort_marks: tuple[tuple[int, int], ...] = ()
+    abort_records: tuple[tuple[int, int], ...] = ()
     """(transaction, index) of the newest that a group was told have not committed."""
     forgotten_index: int = 0
     """Abort marks up to this entry are forgotten."""
@@ -40,7 +40,7 @@ class CatalogOrder(msgspec.Struct, frozen=True, gc=False, array_like=True):
                 "conflict",
             )
         if transaction_id and (
-            prepared_index < self.forgotten_index or transaction_id in dict(self.abort_marks)
+            prepared_index < self.forgotten_index or transaction_id in dict(self.abort_records)
         ):
             return CommandRefused(f"transaction {transaction_id} was given up", "fenced")
         return None
@@ -50,9 +50,9 @@ class CatalogOrder(msgspec.Struct, frozen=True, gc=False, array_like=True):
         by_node = dict(self.by_node) | {node_id: index}
         return msgspec.structs.replace(self, index=index, by_node=tuple(sorted(by_node.items())))
 
-    def with_abort_mark(self, *, transaction_id: int, index: int) -> CatalogOrder:
+    def with_abort_record(self, *, transaction_id: int, index: int) -> CatalogOrder:
         """Return the order in which a transaction can no longer commit."""
-        marks, forgotten = (*self.abort_marks, (transaction_id, index)), self.forgotten_index
-        if len(marks) > ABORT_MARKS_MAX:
+        marks, forgotten = (*self.abort_records, (transaction_id, index)), self.forgotten_index
+        if len(marks) > ABORT_RECORDS_MAX:
             marks, forgotten = marks[1:], marks[0][1]
-        return msgspec.structs.replace(self, abort_marks=marks, forgotten_index=forgotten)
+        return msgspec.structs.replace(self, abort_records=marks, forgotten_index=forgotten)

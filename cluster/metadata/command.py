@@ -184,7 +184,7 @@ class SetGroups(_Strict, frozen=True, tag=11):
     groups: tuple[GroupReplicas, ...]
 
 
-class FoundGroup(_Strict, frozen=True, tag=29):
+class BootstrapGroup(_Strict, frozen=True, tag=29):
     """A new data group without vshards, in which these nodes vote from its beginning."""
 
     group_id: int
@@ -250,7 +250,7 @@ class Setting(_Strict, frozen=True, tag=16):
     value: str | None
 
 
-class FoundCluster(_Strict, frozen=True, tag=17):
+class BootstrapCluster(_Strict, frozen=True, tag=17):
     """Give the cluster its id, once."""
 
     cluster_id: str
@@ -342,17 +342,17 @@ class ForgetDecisions(_Strict, frozen=True, tag=25):
 # Lives
 
 
-class BeginLife(_Strict, frozen=True, tag=30):
+class BeginEpoch(_Strict, frozen=True, tag=30):
     """A process coordinates from now on. That ends the life of an earlier run of its store."""
 
     node_id: int
     incarnation: int
 
 
-class EndLife(_Strict, frozen=True, tag=31):
+class EndEpoch(_Strict, frozen=True, tag=31):
     """A life is over, and so is its lease: nothing of it commits at a later timestamp."""
 
-    life: int
+    epoch: int
 
 
 # Replication slots
@@ -400,7 +400,7 @@ Command = Union[
     Recommission,
     NodeLeave,
     SetGroups,
-    FoundGroup,
+    BootstrapGroup,
     ReassignVshards,
     WantVshards,
     MoveVshards,
@@ -408,7 +408,7 @@ Command = Union[
     LeadershipTransfer,
     ClusterVersionBump,
     Setting,
-    FoundCluster,
+    BootstrapCluster,
     DescriptorLeaseGrant,
     DescriptorLeaseRelease,
     DescriptorDrainStart,
@@ -417,8 +417,8 @@ Command = Union[
     JoinTokenTransition,
     CatalogFence,
     ForgetDecisions,
-    BeginLife,
-    EndLife,
+    BeginEpoch,
+    EndEpoch,
     ChangeSlot,
 ]
 _decoder: Final[msgspec.msgpack.Decoder[Command]] = msgspec.msgpack.Decoder(Command)

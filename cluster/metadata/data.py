@@ -28,8 +28,8 @@ if TYPE_CHECKING:
 
 DATA_FORMAT: Final = 1
 FIRST_CLUSTER_VERSION: Final = 1
-LIVES_VERSION: Final = 9
-FIRST_LIFE: Final = 1 << 32
+DISTRIBUTED_VERSION: Final = 9
+FIRST_EPOCH: Final = 1 << 32
 """A life is this plus the index of the entry that began it: above every leader's term."""
 _GROUPS_WITHOUT_CHOICE: Final = 2
 """That of the metadata, and one with all rows."""
@@ -61,15 +61,15 @@ class NodeRecord(msgspec.Struct, frozen=True, gc=False, array_like=True):
 class GroupRecord(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """A group's replicas by node id, sorted, and who should lead it (0: anybody).
 
-    ``founders`` voted when it was made while the cluster ran: they begin it alike, with empty logs.
-    The groups that the cluster began with have none, its founder was their only voter.
+    ``initial_voters`` voted when it was made while the cluster ran: they begin it alike, with empty
+    logs. The groups that the cluster began with have none, its founder was their only voter.
     """
 
     group_id: int
     voters: tuple[int, ...]
     learners: tuple[int, ...]
     preferred_leader: int = 0
-    founders: tuple[int, ...] = ()
+    initial_voters: tuple[int, ...] = ()
 
     @property
     def replicas(self) -> tuple[int, ...]:
@@ -115,10 +115,10 @@ class TokenRecord(msgspec.Struct, frozen=True, gc=False, array_like=True):
     changed_at: int
 
 
-class LifeRecord(msgspec.Struct, frozen=True, gc=False, array_like=True):
+class EpochRecord(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """The epoch in which one run of a process coordinates transactions."""
 
-    life: int
+    epoch: int
     node_id: int
     incarnation: int
 
@@ -146,8 +146,8 @@ class _Saved(msgspec.Struct, frozen=True, array_like=True):
     decisions: tuple[tuple[int, int], ...]
     wanted: tuple[tuple[int, int], ...] = ()
     moved: tuple[MovedVshard, ...] = ()
-    lives: tuple[LifeRecord, ...] = ()
-    lives_version: int = 0
+    epochs: tuple[EpochRecord, ...] = ()
+    epochs_version: int = 0
     catalog_order: CatalogOrder = CatalogOrder()
     slots: tuple[ReplicationSlot, ...] = ()
     slots_version: int = 0
@@ -168,7 +168,7 @@ _MARKED: Final = (
     "fence",
     "vshards",
     "moved",
-    "lives_version",
+    "epochs_version",
     "catalog_order",
     "slots_version",
 )
@@ -183,8 +183,8 @@ _MARKED_TABLES: Final = (
     "tokens",
     "decisions",
     "wanted",
-    "lives",
-    "living",
+    "epochs",
+    "live_epochs",
     "slots",
 )
 
@@ -228,11 +228,11 @@ class ClusterData:
         """Vshards that are to move, and to which group."""
         self.moved: tuple[MovedVshard, ...] = ()
         """Where vshards were before, in the order in which they left."""
-        self.lives: dict[int, LifeRecord] = {}
+        self.epochs: dict[int, EpochRecord] = {}
         """By node."""
-        self.living: dict[int, LifeRecord] = {}
+        self.live_epochs: dict[int, EpochRecord] = {}
         """The same, by life."""
-        self.lives_version = 0
+        self.epochs_version = 0
         self.catalog_order = CatalogOrder()
         self.slots: dict[str, ReplicationSlot] = {}
         self.slots_version = 0
@@ -277,8 +277,8 @@ class ClusterData:
             decisions=tuple(sorted(self.decisions.items())),
             wanted=tuple(sorted(self.wanted.items())),
             moved=self.moved,
-            lives=_by_key(self.lives),
-            lives_version=self.lives_version,
+            epochs=_by_key(self.epochs),
+            epochs_version=self.epochs_version,
             catalog_order=self.catalog_order,
             slots=_by_key(self.slots),
             slots_version=self.slots_version,
@@ -308,8 +308,8 @@ class ClusterData:
         self.tokens = {token.token_hash: token for token in saved.tokens}
         self.decisions = dict(saved.decisions)
         self.wanted = dict(saved.wanted)
-        self.lives = {record.node_id: record for record in saved.lives}
-        self.living = {record.life: record for record in saved.lives}
+        self.epochs = {record.node_id: record for record in saved.epochs}
+        self.live_epochs = {record.epoch: record for record in saved.epochs}
         self.slots = {slot.name: slot for slot in saved.slots}
 
     def digest(self) -> str:
@@ -322,17 +322,22 @@ class ClusterData:
         return len(self.groups) > _GROUPS_WITHOUT_CHOICE
 
     @property
-    def has_lives(self) -> bool:
+    def is_distributed(self) -> bool:
         """Tell whether every process coordinates its own clients' transactions; for good."""
-        return self.cluster_version >= LIVES_VERSION and len(self.groups) > _GROUPS_WITHOUT_CHOICE
+        return (
+            self.cluster_version >= DISTRIBUTED_VERSION
+            and len(self.groups) > _GROUPS_WITHOUT_CHOICE
+        )
 
-    def has_ended(self, life: int) -> bool:
+    def has_ended(self, epoch: int) -> bool:
         """Tell whether a life is over; not so one that this replica has yet to hear of.
 
         Where there are lives, the terms of the one coordinator that there was have all ended.
         """
         return (
-            life not in self.living and life <= FIRST_LIFE + self.applied_index and self.has_lives
+            epoch not in self.live_epochs
+            and epoch <= FIRST_EPOCH + self.applied_index
+            and self.is_distributed
         )
 
     def group_of_vshard(self, vshard: int) -> int:
@@ -401,5 +406,5 @@ def as_record(replicas: GroupReplicas, known: GroupRecord | None = None) -> Grou
         tuple(sorted(set(replicas.voters))),
         tuple(sorted(set(replicas.learners))),
         preferred_leader if preferred_leader in replicas.voters else 0,
-        () if known is None else known.founders,
+        () if known is None else known.initial_voters,
     )

@@ -13,7 +13,7 @@ from cluster.metadata.outcome import APPLIED, CommandRefused
 
 if TYPE_CHECKING:
     from cluster.metadata.command import (
-        FoundGroup,
+        BootstrapGroup,
         LeadershipTransfer,
         MoveVshards,
         ReassignVshards,
@@ -56,7 +56,7 @@ def set_groups(data: ClusterData, command: SetGroups, index: int) -> Outcome:
     return APPLIED
 
 
-def found_group(data: ClusterData, command: FoundGroup, index: int) -> Outcome:
+def bootstrap_group(data: ClusterData, command: BootstrapGroup, index: int) -> Outcome:
     """Add a data group; its voters are active."""
     group_id, voters = command.group_id, tuple(sorted(set(command.voters)))
     if group_id in data.groups:
@@ -69,7 +69,7 @@ def found_group(data: ClusterData, command: FoundGroup, index: int) -> Outcome:
         node = data.nodes.get(node_id)
         if node is None or node.state != "active":
             return CommandRefused(f"node {node_id} is not active: it cannot found a group", "state")
-    data.groups[group_id] = GroupRecord(group_id, voters, (), founders=voters)
+    data.groups[group_id] = GroupRecord(group_id, voters, (), initial_voters=voters)
     data.routing_version = index
     return APPLIED
 

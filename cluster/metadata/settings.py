@@ -33,7 +33,7 @@ _WORDS: Final = {
     "no": "off",
     "0": "off",
 }
-YIELDS_BECAUSE: Final = "yields_because"
+AVOIDS_LEADING_BECAUSE: Final = "yields_because"
 """Why a node would rather have others lead (``nodedb.server.member.leadership_transfer``)."""
 TIMESTAMPS_AHEAD: Final = "timestamps_ahead"
 """How timestamps went on after a clock was ahead (``cluster.metadata.time_line``)."""
@@ -51,7 +51,7 @@ as the voters say, not as all are supposed to have it."""
 BACKUP_SLOT: Final = "backup_slot"
 """The replication slot of the cluster's own archiver (``nodedb.server.cron.backups``)."""
 WRITTEN_BY_NODES: Final = (
-    YIELDS_BECAUSE,
+    AVOIDS_LEADING_BECAUSE,
     TIMESTAMPS_AHEAD,
     ORACLE_STARTS,
     TIMESTAMP_GAPS,

@@ -20,11 +20,13 @@ from __future__ import annotations
 
 from typing import Final, assert_never
 
-from cluster.metadata import grants, lives, routing, slots, topology, trust
+from cluster.metadata import epochs, grants, routing, slots, topology, trust
 from cluster.metadata.command import (
     AbortChange,
     Batch,
-    BeginLife,
+    BeginEpoch,
+    BootstrapCluster,
+    BootstrapGroup,
     CatalogChangeAt,
     CatalogChangeWithRows,
     CatalogCommand,
@@ -37,11 +39,9 @@ from cluster.metadata.command import (
     DescriptorDrainStart,
     DescriptorLeaseGrant,
     DescriptorLeaseRelease,
-    EndLife,
+    EndEpoch,
     FinishDecommission,
     ForgetDecisions,
-    FoundCluster,
-    FoundGroup,
     JoinTokenTransition,
     LeadershipTransfer,
     MoveVshards,
@@ -59,7 +59,7 @@ from cluster.metadata.command import (
     WantVshards,
     flatten,
 )
-from cluster.metadata.data import FIRST_LIFE, ClusterData
+from cluster.metadata.data import FIRST_EPOCH, ClusterData
 from cluster.metadata.outcome import APPLIED, Applied, CommandRefused, Outcome
 
 SETTING_BYTES_MAX: Final = 1024
@@ -75,8 +75,8 @@ class ClusterState(ClusterData):
             return APPLIED
         outcome = self._apply_together(command, index)
         self.applied_index = index
-        if not self.lives_version and self.has_lives:
-            self.lives_version = index
+        if not self.epochs_version and self.is_distributed:
+            self.epochs_version = index
         return outcome
 
     def _apply_together(self, command: Command, index: int) -> Outcome:
@@ -117,8 +117,8 @@ class ClusterState(ClusterData):
                 return topology.leave(self, command, index)
             case SetGroups():
                 return routing.set_groups(self, command, index)
-            case FoundGroup():
-                return routing.found_group(self, command, index)
+            case BootstrapGroup():
+                return routing.bootstrap_group(self, command, index)
             case ReassignVshards():
                 return routing.reassign_vshards(self, command, index)
             case WantVshards():
@@ -133,8 +133,8 @@ class ClusterState(ClusterData):
                 return _bump_version(self, command)
             case Setting():
                 return _set(self, command, index)
-            case FoundCluster():
-                return _found(self, command)
+            case BootstrapCluster():
+                return _bootstrap(self, command)
             case DescriptorLeaseGrant():
                 return grants.grant(self, command)
             case DescriptorLeaseRelease():
@@ -151,10 +151,10 @@ class ClusterState(ClusterData):
                 return _fence(self, command)
             case ForgetDecisions():
                 return _forget_decisions(self, command)
-            case BeginLife():
-                return lives.begin(self, command, index)
-            case EndLife():
-                return lives.end(self, command, index)
+            case BeginEpoch():
+                return epochs.begin(self, command, index)
+            case EndEpoch():
+                return epochs.end(self, command, index)
             case ChangeSlot():
                 return slots.change(self, command, index)
             case Batch():
@@ -199,7 +199,7 @@ def _change_catalog(data: ClusterData, command: CatalogCommand, index: int) -> O
 
 
 def _abort_change(data: ClusterData, command: AbortChange, index: int) -> Outcome:
-    data.catalog_order = data.catalog_order.with_abort_mark(
+    data.catalog_order = data.catalog_order.with_abort_record(
         transaction_id=command.transaction_id, index=index
     )
     return APPLIED
@@ -207,7 +207,7 @@ def _abort_change(data: ClusterData, command: AbortChange, index: int) -> Outcom
 
 def _behind_fence(data: ClusterData, fence: int) -> CommandRefused | None:
     """Refuse what an ended life or an earlier leader has decided, however late it comes."""
-    if fence >= FIRST_LIFE and fence not in data.living:
+    if fence >= FIRST_EPOCH and fence not in data.live_epochs:
         return CommandRefused("the change was made in a life that has ended", "fenced")
     newest, _ = data.fence
     if not fence or fence >= newest:
@@ -250,7 +250,7 @@ def _forget_decisions(data: ClusterData, command: ForgetDecisions) -> Outcome:
     return APPLIED
 
 
-def _found(data: ClusterData, command: FoundCluster) -> Outcome:
+def _bootstrap(data: ClusterData, command: BootstrapCluster) -> Outcome:
     if data.cluster_id and data.cluster_id != command.cluster_id:
         return CommandRefused(
             f"this is cluster {data.cluster_id}, not {command.cluster_id}", "conflict"

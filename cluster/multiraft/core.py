@@ -20,8 +20,8 @@ from collections.abc import Iterable
 from typing import Final
 
 from cluster.errors import NotLeader
+from cluster.multiraft.cycle_output import CycleOutput
 from cluster.multiraft.message import Beat, digest_of
-from cluster.multiraft.turn import Turn
 from cluster.raft.config import RaftConfig
 from cluster.raft.core import RaftCore
 from cluster.raft.message import NOBODY, EntryId, Message
@@ -145,9 +145,9 @@ class MultiRaft:
 
     # Output
 
-    def after_flush(self, now: float) -> Turn:
+    def after_flush(self, now: float) -> CycleOutput:
         """Gather what follows from the turn, now that all that was appended is durable."""
-        turn = Turn({}, [], [], [])
+        turn = CycleOutput({}, [], [], [])
         dirty, self._dirty = self._dirty, {}
         for group_id, core in dirty.items():
             # A group that is neither awake nor asleep is this node's alone.

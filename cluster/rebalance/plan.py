@@ -96,11 +96,11 @@ def plan(
     limits: Limits = DEFAULT_LIMITS,
     *,
     stores: Stores = UNKNOWN_STORES,
-    is_for_room: bool = False,
+    is_for_space: bool = False,
 ) -> Plan:
     """Plan a round. ``leaders`` by data group, 0 for none; ``cpu`` share by node.
 
-    One that ``is_for_room`` leaves load and sizes to the next.
+    One that ``is_for_space`` leaves load and sizes to the next.
     """
     if gate := _gate(leaders, moving_count):
         return Plan((), (gate,))
@@ -110,7 +110,7 @@ def plan(
     fullness = Fullness({group_id: _bytes(held) for group_id, held in groups.items()}, stores)
     if relieving := _relieved(groups, fullness, limits):
         return Plan((relieving,), ())
-    if is_for_room:
+    if is_for_space:
         return Plan((), ())
     for node_id, share in sorted(cpu.items()):
         if share > limits.cpu_max:

@@ -314,7 +314,7 @@ class SwimCore:
         member = self.table.members[target]
         probe = OwnProbe(
             target,
-            target_life=(member.boot, member.incarnation),
+            target_incarnation=(member.boot, member.incarnation),
             deadline=now + self._probe_timeout,
             expires_at=now + 4 * self._probe_timeout,
         )
@@ -351,7 +351,7 @@ class SwimCore:
                 self._ask_helpers(probe, helpers, now)
                 return
         member = self.table.members[probe.target]
-        if (member.boot, member.incarnation) > probe.target_life:
+        if (member.boot, member.incarnation) > probe.target_incarnation:
             # It has refuted since the probe began: whatever became of our Ping, it is alive.
             self._end_probe(now)
             return

@@ -13,11 +13,11 @@ IN_FLIGHT_MAX: Final = 4096
 class OwnProbe:
     """Our probe of a member; first direct, then through helpers. ``nacks`` holds who sent one.
 
-    ``target_life``: the target's boot and incarnation when the probe began.
+    ``target_incarnation``: the target's boot and incarnation when the probe began.
     """
 
     target: NodeId
-    target_life: tuple[int, int]
+    target_incarnation: tuple[int, int]
     deadline: float
     expires_at: float
     probe_id: int = 0

@@ -6,7 +6,7 @@ from typing import Final
 RAFT: Final = 1
 NODE_BEAT: Final = 2
 CLOSED_TIMESTAMPS: Final = 3
-BOOK: Final = 4
+GLOBAL_LOCKS: Final = 4
 
 # Calls.
 GREET: Final = 1
@@ -20,8 +20,8 @@ TIMESTAMPS: Final = 8
 DATA_GROUP: Final = 9
 READ_POINT: Final = 10
 STATEMENT_ENTRY: Final = 11
-LIFE: Final = 12
-UPKEEP: Final = 13
+LIVENESS: Final = 12
+MAINTENANCE: Final = 13
 CATALOG: Final = 14
 WAITS: Final = 15
 SEQUENCE: Final = 16
@@ -52,10 +52,10 @@ METHOD_NAMES: Final = {
     DATA_GROUP: "data group",
     READ_POINT: "read point",
     STATEMENT_ENTRY: "statement entry",
-    LIFE: "life",
+    LIVENESS: "liveness",
     SCHEDULER_REST: "scheduler rest",
     WRITTEN_ROWS: "written rows",
-    UPKEEP: "upkeep",
+    MAINTENANCE: "maintenance",
     CATALOG: "catalog",
     WAITS: "waits",
     SEQUENCE: "sequence",

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 import msgspec
 
-from nodedb.backup.chunks import PIECES, StoredPiece, read_piece
+from nodedb.backup.chunks import CHUNKS, StoredChunk, read_chunk
 from nodedb.backup.errors import BackupFailed, ObjectDamaged, ObjectMissing
 from nodedb.backup.manifest import BackupManifest, TableEntry, moment_of
 from nodedb.backup.parallel import map_ahead
@@ -57,12 +57,12 @@ class RepositoryManifest(msgspec.Struct, frozen=True):
     """All of a backup: it refers to no other. Tables without rows have no entry in ``tables``."""
 
     contents: BackupManifest
-    catalog: StoredPiece
-    tables: dict[int, list[StoredPiece]]
+    catalog: StoredChunk
+    tables: dict[int, list[StoredChunk]]
     settings: tuple[str, ...] = ()
     """What ALTER CLUSTER and ALTER SYSTEM had set, for people: no restore sets it."""
 
-    def all_pieces(self, table_ids: Iterable[int] | None = None) -> Iterator[StoredPiece]:
+    def all_chunks(self, table_ids: Iterable[int] | None = None) -> Iterator[StoredChunk]:
         """Yield the catalog's piece and those of the tables, or of all tables."""
         yield self.catalog
         for table_id in self.tables if table_ids is None else table_ids:
@@ -70,8 +70,8 @@ class RepositoryManifest(msgspec.Struct, frozen=True):
 
     def objects(self, table_ids: Iterable[int] | None = None) -> dict[str, int]:
         """Return the names and sizes of the objects that those pieces are read from."""
-        pieces = self.all_pieces(table_ids)
-        return {each.name: each.stored_bytes for piece in pieces for each in piece.objects}
+        chunks = self.all_chunks(table_ids)
+        return {each.name: each.stored_bytes for chunk in chunks for each in chunk.objects}
 
 
 class BackupListing(NamedTuple):
@@ -148,11 +148,11 @@ class StoredBackup:
 
     def faults(self, table_ids: Iterable[int] | None = None) -> list[str]:
         """Tell of objects that are missing or cut, by a listing. The rest is proven when read."""
-        listed = self.repository.list(f"{PIECES}{self.summary.series}/")
+        listed = self.repository.list(f"{CHUNKS}{self.summary.series}/")
         sizes = {each.name: each.size for each in listed}
         faults = {}
-        for part, pieces in self.parts(table_ids):
-            for each in (each for piece in pieces for each in piece.objects):
+        for part, chunks in self.parts(table_ids):
+            for each in (each for chunk in chunks for each in chunk.objects):
                 size = sizes.get(each.name)
                 if size is None:
                     faults[each.name] = f"{each.name} is missing ({part})"
@@ -164,7 +164,7 @@ class StoredBackup:
 
     def parts(
         self, table_ids: Iterable[int] | None = None
-    ) -> Iterator[tuple[str, list[StoredPiece]]]:
+    ) -> Iterator[tuple[str, list[StoredChunk]]]:
         """Yield the catalog and the tables, or all tables: what messages call each, its pieces."""
         wanted = None if table_ids is None else set(table_ids)
         yield "the catalog", [self.stored.catalog]
@@ -174,9 +174,9 @@ class StoredBackup:
 
     def catalog(self) -> bytes:
         """Return the catalog."""
-        return read_piece(self.repository, self.stored.catalog)
+        return read_chunk(self.repository, self.stored.catalog)
 
-    def pieces(self, table_id: int) -> Iterator[bytes]:
+    def chunks(self, table_id: int) -> Iterator[bytes]:
         """Yield a table's rows; the next pieces are fetched meanwhile."""
-        pieces = self.stored.tables.get(table_id, ())
-        return map_ahead(partial(read_piece, self.repository), pieces)
+        chunks = self.stored.tables.get(table_id, ())
+        return map_ahead(partial(read_chunk, self.repository), chunks)

@@ -21,16 +21,16 @@ if TYPE_CHECKING:
 
     from nodedb.backup.repository import Repository
 
-PIECES: Final = "pieces/"
-PIECE_BYTES_MIN: Final = 256 << 10
-PIECE_BYTES_MEAN: Final = 1 << 20
-PIECE_BYTES_MAX: Final = 4 << 20
+CHUNKS: Final = "pieces/"
+CHUNK_BYTES_MIN: Final = 256 << 10
+CHUNK_BYTES_MEAN: Final = 1 << 20
+CHUNK_BYTES_MAX: Final = 4 << 20
 """A piece ends with the row that reaches this."""
 HASH_BYTES: Final = 20
 _MASK: Final = (1 << 64) - 1
 
 
-class StoredPiece(msgspec.Struct, frozen=True, omit_defaults=True):
+class StoredChunk(msgspec.Struct, frozen=True, omit_defaults=True):
     """Some rows, or a catalog. ``digest`` is the keyed hash of those ``size`` bytes.
 
     ``marks`` are the CRCs of a few rows of a whole piece, by which it is found as a base.
@@ -41,22 +41,22 @@ class StoredPiece(msgspec.Struct, frozen=True, omit_defaults=True):
     size: int
     stored_bytes: int
     marks: tuple[int, ...] = ()
-    bases: tuple[StoredPiece, ...] = ()
+    bases: tuple[StoredChunk, ...] = ()
 
     @property
-    def objects(self) -> tuple[StoredPiece, ...]:
+    def objects(self) -> tuple[StoredChunk, ...]:
         """All that has to be fetched for it."""
         return (*self.bases, self)
 
 
-class CutRows(NamedTuple):
+class ChunkedRows(NamedTuple):
     """The bytes of a piece, and the CRC of each of its rows."""
 
     data: bytes
     checksums: list[int]
 
 
-class RowCutter:
+class RowChunker:
     """Cuts the rows of one table after the other."""
 
     def __init__(self, repository: Repository) -> None:
@@ -66,19 +66,19 @@ class RowCutter:
         self._checksums: list[int] = []
         self._size = 0
 
-    def add(self, rows: bytes) -> Iterator[CutRows]:
+    def add(self, rows: bytes) -> Iterator[ChunkedRows]:
         """Take whole rows; yields the pieces that end among them."""
         factor, size, checksums = self._factor, self._size, self._checksums
         # A row's chance to end a piece is by its length: pieces of any rows are equally large.
-        chance = _MASK // (PIECE_BYTES_MEAN - PIECE_BYTES_MIN)
+        chance = _MASK // (CHUNK_BYTES_MEAN - CHUNK_BYTES_MIN)
         first = start = 0
         for end in row_ends(rows):
             checksum = zlib.crc32(rows[start:end])
             checksums.append(checksum)
             length, start = end - start, end
             size += length
-            if size >= PIECE_BYTES_MIN and (
-                (checksum * factor) & _MASK < length * chance or size >= PIECE_BYTES_MAX
+            if size >= CHUNK_BYTES_MIN and (
+                (checksum * factor) & _MASK < length * chance or size >= CHUNK_BYTES_MAX
             ):
                 self._parts.append(rows[first:end])
                 yield from self.flush()
@@ -87,9 +87,9 @@ class RowCutter:
             self._parts.append(rows[first:])
         self._size = size
 
-    def flush(self) -> Iterator[CutRows]:
+    def flush(self) -> Iterator[ChunkedRows]:
         """Yield what is left of a table, if anything is."""
-        cut = CutRows(b"".join(self._parts), self._checksums)
+        cut = ChunkedRows(b"".join(self._parts), self._checksums)
         self._parts, self._checksums, self._size = [], [], 0
         if cut.data:
             yield cut
@@ -100,10 +100,10 @@ def digest_of(repository: Repository, data: bytes) -> bytes:
     return repository.keyed_hash(data)[:HASH_BYTES]
 
 
-def read_piece(repository: Repository, piece: StoredPiece) -> bytes:
+def read_chunk(repository: Repository, chunk: StoredChunk) -> bytes:
     """Return a piece's bytes, proven. Raises ObjectMissing, ObjectDamaged, StoreFailed."""
-    base = b"".join(read_piece(repository, each) for each in piece.bases)
-    data = repository.get(piece.name, base)
-    if digest_of(repository, data) != piece.digest:
-        raise ObjectDamaged(f"{repository.location}/{piece.name} is damaged: it has other rows")
+    base = b"".join(read_chunk(repository, each) for each in chunk.bases)
+    data = repository.get(chunk.name, base)
+    if digest_of(repository, data) != chunk.digest:
+        raise ObjectDamaged(f"{repository.location}/{chunk.name} is damaged: it has other rows")
     return data

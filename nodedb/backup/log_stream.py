@@ -2,8 +2,8 @@
 
 The options ``line``, ``start`` and ``until`` name the newest segment that the archive has made
 durable; the slot is moved to its end, or made. The answer is the next segment, one value in each
-CopyData message: a ``LogBegin``; ``LogRows`` and ``LongPiece`` in commit order; ``LoggedChange``s;
-a ``LogEnd``. A segment keeps them as they come, so they are a format on disk.
+CopyData message: a ``LogBegin``; ``LogRows`` and ``LongValuePart`` in commit order;
+``LoggedChange``s; a ``LogEnd``. A segment keeps them as they come, so they are a format on disk.
 """
 
 from typing import Final
@@ -38,7 +38,7 @@ class LogRows(_LogMessage, frozen=True, tag=2):
     rows: list[tuple[bytes, bytes]]
 
 
-class LongPiece(_LogMessage, frozen=True, tag=3):
+class LongValuePart(_LogMessage, frozen=True, tag=3):
     """A long value of the next row, from the chunk of a ``number`` on; it has one storage."""
 
     storage_ids: list[int]
@@ -90,7 +90,7 @@ class LogEnd(_LogMessage, frozen=True, tag=5):
     oracle_starts: str = ""
 
 
-LogMessage = LogBegin | LogRows | LongPiece | LoggedChange | LogEnd
+LogMessage = LogBegin | LogRows | LongValuePart | LoggedChange | LogEnd
 encode_log: Final = msgspec.msgpack.Encoder().encode
 _decoder: Final[msgspec.msgpack.Decoder[LogMessage]] = msgspec.msgpack.Decoder(LogMessage)
 
@@ -104,7 +104,7 @@ _decode_beginning: Final = msgspec.msgpack.Decoder(_Beginning).decode
 
 
 def storages_in(data: bytes) -> list[int]:
-    """Return the storages of ``LogRows`` or a ``LongPiece`` without decoding it; else none."""
+    """Return the storages of ``LogRows`` or a ``LongValuePart`` without decoding it; else none."""
     first = _decode_beginning(data).first
     return first if isinstance(first, list) else []
 

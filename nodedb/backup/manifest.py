@@ -80,7 +80,7 @@ class BackupSource(Protocol):
     def catalog(self) -> bytes:
         """Return the catalog (``nodedb.backup.catalog.saved``)."""
 
-    def pieces(self, table_id: int) -> Iterator[bytes]:
+    def chunks(self, table_id: int) -> Iterator[bytes]:
         """Yield the rows of a table that has some, in order, a few megabytes at a time."""
 
 

@@ -22,7 +22,7 @@ from nodedb.backup.backups import (
     id_start,
     list_backups,
 )
-from nodedb.backup.chunks import PIECES
+from nodedb.backup.chunks import CHUNKS
 from nodedb.backup.errors import BackupFailed, ObjectDamaged, ObjectMissing
 from nodedb.backup.lease import EXPIRY_SECONDS, PRUNE, TRIAL, RepositoryLease, RepositoryUse
 from nodedb.backup.log.maintenance import needless_log, needs_earlier
@@ -110,9 +110,9 @@ class _Pruning:
         listing = list_backups(repository)
         self._summaries = {each.id: each for each in listing.backups}
         self._ids = sorted([*self._summaries, *listing.damaged])
-        self._pieces = {each.name: each for each in repository.list(PIECES)}
+        self._chunks = {each.name: each for each in repository.list(CHUNKS)}
         self._needed: set[str] = set()
-        self._spared_folders = {f"{PIECES}{each.series}/" for each in self._others if each.series}
+        self._spared_folders = {f"{CHUNKS}{each.series}/" for each in self._others if each.series}
         self._is_whole: dict[str, bool] = {}
 
     def _prune(self, retention: Retention) -> Pruned:
@@ -138,7 +138,7 @@ class _Pruning:
         spared = tuple(self._spared_folders)
         self._remove(
             each
-            for name, each in self._pieces.items()
+            for name, each in self._chunks.items()
             if name not in self._needed and not name.startswith(spared)
         )
         # The time of a backup that runs is not known yet, and may be before all that stay.
@@ -184,13 +184,13 @@ class _Pruning:
             manifest = self._repository.get_record(MANIFESTS + backup_id, RepositoryManifest)
         except (ObjectMissing, ObjectDamaged) as error:
             # Somebody may have a copy of the manifest; nobody can bring back the pieces.
-            self._spared_folders.add(PIECES if summary is None else f"{PIECES}{summary.series}/")
+            self._spared_folders.add(CHUNKS if summary is None else f"{CHUNKS}{summary.series}/")
             self._progress.note(f"{error}: all pieces stay that backup {backup_id} may need")
             return False
         objects = manifest.objects()
         self._needed.update(objects)
         is_whole = summary is not None and all(
-            name in self._pieces and self._pieces[name].size == size
+            name in self._chunks and self._chunks[name].size == size
             for name, size in objects.items()
         )
         if not is_whole:

@@ -35,7 +35,7 @@ _PAUSE_SECONDS_FIRST: Final = 0.5
 _PAUSE_SECONDS_MAX: Final = 15.0
 _TRANSIENT_STATUS: Final = (408, 409, 429, 500, 502, 503, 504)
 _TRANSIENT_CODES: Final = ("RequestTimeout", "SlowDown", "BadDigest", "IncompleteBody")
-_NO_ROOM: Final = re.compile(
+_NO_SPACE: Final = re.compile(
     r"quota|storage ?(full|cap|limit)|insufficient ?(storage|capacity)", re.I
 )
 """S3 itself is never full, so each other store has a status, a code and words of its own."""
@@ -163,7 +163,7 @@ class S3Store:
                 if code == "NoSuchKey" or (verb == "remove" and code in ("404", "NotFound")):
                     raise ObjectMissing(f"{self.location}/{name} is missing") from None
                 if status not in _TRANSIENT_STATUS and code not in _TRANSIENT_CODES:
-                    if verb == "write" and (status == 507 or _NO_ROOM.search(reason)):
+                    if verb == "write" and (status == 507 or _NO_SPACE.search(reason)):
                         raise StoreFull(f"{what}: {reason}") from None
                     kind = StoreRefused if status in {401, 403} else StoreFailed
                     raise kind(f"{what}: {reason}") from None

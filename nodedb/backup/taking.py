@@ -45,7 +45,7 @@ from nodedb.backup.lease import RepositoryLease, RepositoryUse
 from nodedb.backup.progress import SILENT, BackupProgress
 from nodedb.backup.receiving import BACKUP_STATEMENT, BackupReceiver
 from nodedb.backup.stream import decode_backup
-from nodedb.backup.uploading import PieceUploader
+from nodedb.backup.uploading import ChunkUploader
 from nodedb.runtime.clock import boot_seconds
 
 if TYPE_CHECKING:
@@ -87,7 +87,7 @@ def take_backup(
     previous = None if is_full else _newest(repository, progress)
     series = secrets.token_hex(8) if previous is None else previous.summary.series
     with RepositoryLease(repository, RepositoryUse("backup", series), progress) as lease:
-        uploader = PieceUploader(
+        uploader = ChunkUploader(
             repository, series, previous.stored if previous else None, progress
         )
         receiver = BackupReceiver(uploader, progress)

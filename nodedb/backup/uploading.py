@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.backup.backups import RepositoryManifest
 from nodedb.backup.chunks import (
-    PIECE_BYTES_MAX,
-    PIECES,
-    CutRows,
-    RowCutter,
-    StoredPiece,
+    CHUNK_BYTES_MAX,
+    CHUNKS,
+    ChunkedRows,
+    RowChunker,
+    StoredChunk,
     digest_of,
-    read_piece,
+    read_chunk,
 )
 from nodedb.backup.errors import ObjectDamaged, ObjectMissing
 from nodedb.backup.parallel import TRANSFERS_MAX, in_background
@@ -37,12 +37,12 @@ BASES_MAX: Final = 2
 PATCH_SHARE_MAX: Final = 1 / 3
 """Patches grow as their bases age. Beyond this share of the whole piece, that is stored."""
 _MARK_COUNT: Final = 8
-_PENDING_BYTES_MAX: Final = TRANSFERS_MAX * PIECE_BYTES_MAX
+_PENDING_BYTES_MAX: Final = TRANSFERS_MAX * CHUNK_BYTES_MAX
 _CATALOG: Final = -1
 """In place of a table's id."""
 
 
-class PieceUploader:
+class ChunkUploader:
     """A ``BackupSink``. Its owner holds a lease on the series."""
 
     def __init__(
@@ -53,21 +53,21 @@ class PieceUploader:
         progress: BackupProgress,
     ) -> None:
         self._repository = repository
-        self._folder = f"{PIECES}{series}/"
+        self._folder = f"{CHUNKS}{series}/"
         self._previous = previous
         self._progress = progress
         self._sizes = {each.name: each.size for each in repository.list(self._folder)}
         self._known = {
             each.digest: each
-            for piece in (previous.all_pieces() if previous else ())
-            for each in piece.objects
+            for chunk in (previous.all_chunks() if previous else ())
+            for each in chunk.objects
             if self._is_there(each)
         }
-        self._cutter = RowCutter(repository)
+        self._cutter = RowChunker(repository)
         self._table_id = _CATALOG
-        self._marked: dict[int, StoredPiece] = {}
+        self._marked: dict[int, StoredChunk] = {}
         self._digests: dict[int, list[bytes]] = {}
-        self._pending: deque[tuple[int, Future[StoredPiece]]] = deque()
+        self._pending: deque[tuple[int, Future[StoredChunk]]] = deque()
         self._begun: set[bytes] = set()
         self._damaged: dict[str, str] = {}
         self.uploaded_bytes = 0
@@ -76,14 +76,14 @@ class PieceUploader:
         """Store the catalog: one sequence that has moved changes it, so mostly as a patch."""
         before = self._previous and self._previous.catalog
         bases = (before.bases or (before,)) if before else ()
-        self._store(CutRows(catalog, []), tuple(filter(self._is_there, bases)))
+        self._store(ChunkedRows(catalog, []), tuple(filter(self._is_there, bases)))
 
     def write_rows(self, table_id: int, rows: bytes) -> None:
         """Store the pieces that these rows complete."""
         if table_id != self._table_id:
             self._table_id = table_id
             before = self._previous.tables.get(table_id, ()) if self._previous else ()
-            wholes = (each for piece in before for each in piece.objects if self._is_there(each))
+            wholes = (each for chunk in before for each in chunk.objects if self._is_there(each))
             self._marked = {mark: each for each in wholes for mark in each.marks}
         self._store_rows(self._cutter.add(rows))
 
@@ -106,15 +106,15 @@ class PieceUploader:
             raise ObjectDamaged(f"{self._damaged[min(needed)]}: take a backup with --full")
         return manifest
 
-    def _is_there(self, piece: StoredPiece) -> bool:
-        return all(self._sizes.get(each.name) == each.stored_bytes for each in piece.objects)
+    def _is_there(self, chunk: StoredChunk) -> bool:
+        return all(self._sizes.get(each.name) == each.stored_bytes for each in chunk.objects)
 
-    def _store_rows(self, cuts: Iterable[CutRows]) -> None:
+    def _store_rows(self, cuts: Iterable[ChunkedRows]) -> None:
         for cut in cuts:
             votes = Counter(self._marked[m] for m in sorted(self._marked.keys() & cut.checksums))
             self._store(cut, tuple(base for base, _ in votes.most_common(BASES_MAX)))
 
-    def _store(self, cut: CutRows, bases: tuple[StoredPiece, ...]) -> None:
+    def _store(self, cut: ChunkedRows, bases: tuple[StoredChunk, ...]) -> None:
         digest = digest_of(self._repository, cut.data)
         self._digests.setdefault(self._table_id, []).append(digest)
         if digest in self._known or digest in self._begun:
@@ -129,11 +129,13 @@ class PieceUploader:
         self._pending.append((len(cut.data), upload))
 
     def _settle(self) -> None:
-        piece = self._pending.popleft()[1].result()
-        self._known[piece.digest] = piece
-        self.uploaded_bytes += piece.stored_bytes
+        chunk = self._pending.popleft()[1].result()
+        self._known[chunk.digest] = chunk
+        self.uploaded_bytes += chunk.stored_bytes
 
-    def _upload(self, cut: CutRows, digest: bytes, bases: tuple[StoredPiece, ...]) -> StoredPiece:
+    def _upload(
+        self, cut: ChunkedRows, digest: bytes, bases: tuple[StoredChunk, ...]
+    ) -> StoredChunk:
         """Store a piece, whole or as a patch. Runs in a thread of its own."""
         frame = compress(cut.data)
         base = self._read(bases)
@@ -148,14 +150,14 @@ class PieceUploader:
         origin = digest + "".join([self._folder, *(each.name for each in bases)]).encode()
         name = self._folder + digest_of(self._repository, origin + b"%d" % len(frame)).hex()
         stored_bytes = self._repository.put_frame(name, frame)
-        return StoredPiece(name, digest, len(cut.data), stored_bytes, tuple(marks), bases)
+        return StoredChunk(name, digest, len(cut.data), stored_bytes, tuple(marks), bases)
 
-    def _read(self, bases: tuple[StoredPiece, ...]) -> bytes:
+    def _read(self, bases: tuple[StoredChunk, ...]) -> bytes:
         """Return the bases' bytes; none if one of them is damaged."""
         parts = []
         for base in bases:
             try:
-                parts.append(read_piece(self._repository, base))
+                parts.append(read_chunk(self._repository, base))
             except (ObjectMissing, ObjectDamaged) as error:
                 self._damaged[base.name] = str(error)
                 return b""

@@ -11,7 +11,7 @@ import hashlib
 from typing import TYPE_CHECKING, NamedTuple
 
 from nodedb.backup.backups import BACKUPS, BackupSummary, StoredBackup, table_in_words
-from nodedb.backup.chunks import StoredPiece, read_piece
+from nodedb.backup.chunks import StoredChunk, read_chunk
 from nodedb.backup.errors import ObjectDamaged, ObjectMissing
 from nodedb.backup.parallel import map_ahead
 from nodedb.backup.stream import row_ends
@@ -61,10 +61,10 @@ class _BackupVerifier:
 
     def faults(self, backup: StoredBackup, *, is_put_together: bool) -> list[str]:
         stored = backup.stored
-        pieces = [each for each in stored.all_pieces() if each.name not in self._read]
-        self._progress.begin(f"verify {backup.summary.id}", sum(each.size for each in pieces))
+        chunks = [each for each in stored.all_chunks() if each.name not in self._read]
+        self._progress.begin(f"verify {backup.summary.id}", sum(each.size for each in chunks))
         # One stream for all tables, so that small ones are fetched side by side too.
-        datas = map_ahead(self._fetch, pieces)
+        datas = map_ahead(self._fetch, chunks)
         faults = []
         if is_put_together:
             catalog = self._next(datas)
@@ -74,7 +74,7 @@ class _BackupVerifier:
             for table in backup.manifest.tables:
                 faults += self._compare(table, len(stored.tables.get(table.id, ())), datas)
         else:
-            for _ in pieces:
+            for _ in chunks:
                 self._next(datas)
         for part, own in backup.parts():
             faults += (f"{fault} ({part})" for each in own if (fault := self._read[each.name]))
@@ -98,11 +98,11 @@ class _BackupVerifier:
         self._progress.advance(len(data or b""))
         return data
 
-    def _fetch(self, piece: StoredPiece) -> bytes | None:
+    def _fetch(self, chunk: StoredChunk) -> bytes | None:
         try:
-            data = read_piece(self._repository, piece)
+            data = read_chunk(self._repository, chunk)
         except (ObjectMissing, ObjectDamaged) as error:
-            self._read[piece.name] = str(error)
+            self._read[chunk.name] = str(error)
             return None
-        self._read.setdefault(piece.name, "")
+        self._read.setdefault(chunk.name, "")
         return data

@@ -30,9 +30,19 @@ _READ_BYTES: Final = 16 * 1024 * 1024
 _WHAT_CHARACTERS_MAX: Final = 200
 _TEXT_CHARACTERS_MAX: Final = 60
 _PRINTED_AS: Final = {
+    "BeginEpoch": "BeginLife",
+    "BootstrapCluster": "FoundCluster",
+    "BootstrapGroup": "FoundGroup",
     "CatalogCommand": "CatalogChange",
     "CatalogFence": "Fence",
+    "CutoverFence": "CutFence",
+    "EndEpoch": "EndLife",
+    "RowsChunk": "RowsPiece",
+    "aborted_at": "marked",
+    "epoch": "life",
+    "initial_voters": "founders",
     "leader_term": "tenure",
+    "wrapped": "effects",
 }
 """Names in the source that reports spell otherwise: they read the same in every release."""
 _DEPTH_MAX: Final = 3
@@ -160,7 +170,7 @@ def _group_log(wal: Wal, group_id: int, arguments: argparse.Namespace) -> Report
 def describe_entry(group_id: int, payload: bytes) -> tuple[str, str]:
     """Return an entry's kind, and in short what it says; for a human, never for a program."""
     from cluster.metadata.command import UnknownCommand  # noqa: PLC0415
-    from nodedb.kv.log_commands import UnknownEffects  # noqa: PLC0415
+    from nodedb.kv.log_commands import UnknownLogCommand  # noqa: PLC0415
 
     if not payload:
         return "empty", ""
@@ -169,10 +179,10 @@ def describe_entry(group_id: int, payload: bytes) -> tuple[str, str]:
             return "conf change", _conf_change(payload)
         if group_id == _METADATA_GROUP:
             return "command", _command(payload)
-        return "effects", _effects(payload)
+        return "effects", _data_command(payload)
     except (
         UnknownCommand,
-        UnknownEffects,
+        UnknownLogCommand,
         AssertionError,
         msgspec.MsgspecError,
         ValueError,
@@ -217,18 +227,18 @@ def _command(payload: bytes) -> str:
     return _cut(f"Batch of {len(members)}: {text}" if isinstance(command, Batch) else text)
 
 
-def _effects(payload: bytes) -> str:
-    from nodedb.kv.log_commands import RowWrites, decode_effects  # noqa: PLC0415
+def _data_command(payload: bytes) -> str:
+    from nodedb.kv.log_commands import RowWrites, decode_log_command  # noqa: PLC0415
 
-    effects = decode_effects(payload)
-    if isinstance(effects, RowWrites):
-        deleted = sum(not written for _, _, written in effects.writes)
+    command = decode_log_command(payload)
+    if isinstance(command, RowWrites):
+        deleted = sum(not written for _, _, written in command.writes)
         return (
-            f"RowWrites(commit_timestamp={effects.commit_timestamp}, "
-            f"transaction_id={effects.transaction_id}, {len(effects.writes) - deleted} rows set, "
+            f"RowWrites(commit_timestamp={command.commit_timestamp}, "
+            f"transaction_id={command.transaction_id}, {len(command.writes) - deleted} rows set, "
             f"{deleted} deleted)"
         )
-    return _cut(summary(effects))
+    return _cut(summary(command))
 
 
 def summary(value: Any, depth: int = 0) -> str:
@@ -344,7 +354,7 @@ def _counts(values: Iterable[str]) -> dict[str, int]:
 
 def _plain(value: msgspec.Struct) -> Report:
     """Return a record's fields; bytes in hex."""
-    fields = {name: getattr(value, name) for name in value.__struct_fields__}
+    fields = {_PRINTED_AS.get(name, name): getattr(value, name) for name in value.__struct_fields__}
     return {
         name: field.hex() if isinstance(field, bytes) else field for name, field in fields.items()
     }

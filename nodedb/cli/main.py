@@ -31,7 +31,7 @@ from nodedb.runtime.memory import process_limits
 from nodedb.runtime.version import describe_build, release_number
 from nodedb.server.member.processor import usable_cores
 from nodedb.server.multiprocess import layout
-from nodedb.server.multiprocess.process_slot import Seat, take_seat
+from nodedb.server.multiprocess.process_slot import ProcessSlot, take_slot
 from nodedb.server.node.service_manager import ServiceManager
 
 _MODULES: Final = {
@@ -101,13 +101,13 @@ def start_without_http(flags: Sequence[str]) -> int:
 
 
 def _start(arguments: argparse.Namespace, given: Sequence[str], *, has_http: bool = True) -> int:
-    seat = take_seat()
+    slot = take_slot()
     flags = start_flags_of(arguments)
 
     def read_config() -> NodeConfig:
         config = replace(load_config(flags, os.environ, arguments.config), has_http=has_http)
         check_variables(config)
-        return config if seat is None else seat.settings(config)
+        return config if slot is None else slot.settings(config)
 
     try:
         config = read_config()
@@ -115,10 +115,10 @@ def _start(arguments: argparse.Namespace, given: Sequence[str], *, has_http: boo
         for fault in faults.faults:
             print(f"nodedb: {fault}", file=sys.stderr)
         return 2
-    number = None if seat is None else seat.number
+    number = None if slot is None else slot.number
     log.set_up(config.log_format, is_verbose=config.debug, process=number)
-    if seat is not None:
-        return _run_process(config, read_config, seat)
+    if slot is not None:
+        return _run_process(config, read_config, slot)
     logging.getLogger("nodedb").info("starting on %s", describe_build())
     automatic = layout.automatic_count(usable_cores(), process_limits(config.memory_bytes).resident)
     count = layout.process_count(config, automatic)
@@ -144,16 +144,16 @@ def _start(arguments: argparse.Namespace, given: Sequence[str], *, has_http: boo
 
 
 def _run_supervisor(config: NodeConfig, count: int, given: Sequence[str]) -> int:
-    from nodedb.server.multiprocess.driver import MachineSupervisor  # noqa: PLC0415  one process needs none
+    from nodedb.server.multiprocess.driver import NodeSupervisor  # noqa: PLC0415  one process needs none
 
     async def serve() -> int:
-        return await MachineSupervisor(config, count, given, _announcer()).run()
+        return await NodeSupervisor(config, count, given, _announcer()).run()
 
     return _run_loop(serve(), (StorageError, ValueError))
 
 
 def _run_process(
-    config: NodeConfig, read_config: Callable[[], NodeConfig], seat: Seat | None
+    config: NodeConfig, read_config: Callable[[], NodeConfig], slot: ProcessSlot | None
 ) -> int:
     # numpy, which an extension may load, would start a thread for each core; no product is large.
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
@@ -179,10 +179,10 @@ def _run_process(
         # The loop would keep a set of all asynchronous generators. Operators are such, several for
         # each statement, and closed by who opens them (``sql.executor.node``).
         sys.set_asyncgen_hooks(firstiter=None, finalizer=None)
-        if seat is not None:
-            from nodedb.server.multiprocess.process import MachineProcess  # noqa: PLC0415
+        if slot is not None:
+            from nodedb.server.multiprocess.process import SupervisedProcess  # noqa: PLC0415
 
-            return await MachineProcess(seat, config, read_config_again).serve()
+            return await SupervisedProcess(slot, config, read_config_again).serve()
         # Inside a program the service is that program, and readiness is for it to tell.
         announce = _announcer() if config.has_http else partial(print, flush=True)
         return await NodeServer(config, read_config=read_config_again).run(announce)

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
 
 FREED_AT_ONCE: Final = 8192
 """Elements of a list or a dictionary: a millisecond or two."""
@@ -21,8 +21,8 @@ _END: Final = object()
 class Disposal:
     """Nobody waits for it: what it is given means nothing any more."""
 
-    def __init__(self, schedule: Schedule) -> None:
-        self._schedule = schedule
+    def __init__(self, timers: Timers) -> None:
+        self._timers = timers
         self._work: deque[Iterator[None]] = deque()
         self._is_due = False
 
@@ -44,7 +44,7 @@ class Disposal:
     def _go_on(self) -> None:
         if self._work and not self._is_due:
             self._is_due = True
-            self._schedule.soon(self._step)
+            self._timers.soon(self._step)
 
     def _step(self) -> None:
         self._is_due = False

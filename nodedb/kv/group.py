@@ -49,31 +49,31 @@ from nodedb.kv.log_commands import (
     Completing,
     CopiedRows,
     CopyBegun,
-    Effects,
     Fenced,
     FinishPrepared,
     ForgetOutcomes,
     Intent,
     KeepChanges,
+    LogCommand,
     LongWrites,
     OneGroupCommit,
     Outcome,
     PreparedRows,
-    RowsPiece,
+    RowsChunk,
     RowWrites,
     SweptRows,
     VshardFence,
     Write,
-    decode_effects,
-    encode_effects,
+    decode_log_command,
+    encode_log_command,
 )
 from nodedb.kv.new_versions import RUN_ROWS_MAX, VersionSpaces, by_index, put_each, put_run
 from nodedb.kv.old_versions import clear_some, collect_replaced, take_back
 from nodedb.kv.outcomes import TransactionRecords
-from nodedb.kv.row_cache import KeptRows
+from nodedb.kv.row_cache import RowCache
 from nodedb.kv.saved_group import SavedGroup
 from nodedb.kv.staged_rows import StagedRows
-from nodedb.kv.transaction_chunks import RowPieces
+from nodedb.kv.transaction_chunks import TransactionChunks
 from nodedb.storage.engine import Engine, Space
 
 if TYPE_CHECKING:
@@ -95,7 +95,7 @@ def _prepared_key(transaction_id: int) -> bytes:
     return _PREPARED + transaction_id.to_bytes(8, "big")
 
 
-def _cut(writes: list[Write]) -> Iterator[list[Write]]:
+def _slices_of(writes: list[Write]) -> Iterator[list[Write]]:
     """Cut many writes into slices."""
     return (
         writes[start : start + APPLY_SLICE_ROWS]
@@ -127,17 +127,17 @@ class DataGroup(GroupReads):
         """The commit timestamp of the entry that is being applied in slices, 0 for none."""
         self.prepared: set[int] = set()
         """Transactions whose rows wait for the decision on their catalog change."""
-        self.pieces = RowPieces(self._meta)
-        self.staged = StagedRows(self._meta, self.pieces, self._apply_slice, self._take_back)
+        self.chunks = TransactionChunks(self._meta)
+        self.staged = StagedRows(self._meta, self.chunks, self._apply_slice, self._take_back)
         self.completions = CompletionTable()
         self.records = TransactionRecords(
-            self._meta, self._apply_timestamped, self.pieces, self._run_slices
+            self._meta, self._apply_timestamped, self.chunks, self._run_slices
         )
         """Of transactions that concern several groups."""
         self._hidden = self.records.vshard_fences.hidden
         self.vshard_keys = [0] * VSHARD_COUNT
         self.vshard_bytes = [0] * VSHARD_COUNT
-        self.kept = KeptRows()
+        self.row_cache = RowCache()
         self.changes = ChangeLogs()
         self.journal = Journal(self._meta, self.rows)
         self.dead = DeadRanges(self.rows)
@@ -155,7 +155,7 @@ class DataGroup(GroupReads):
     def _load_state(self) -> None:
         found = self._meta.scan(_PREPARED, _PREPARED + b"\xff" * 9, 1 << 20)
         self.prepared = {int.from_bytes(key[len(_PREPARED) :], "big") for key, _ in found}
-        self.pieces.load()
+        self.chunks.load()
         self.staged.load()
         saved = self._meta.get(_STATE_KEY)
         if saved is None:
@@ -172,7 +172,7 @@ class DataGroup(GroupReads):
 
         An entry that was being applied in slices is part of it, or comes again.
         """
-        self.kept.clear()
+        self.row_cache.clear()
         self.changes.end()
         self.dead = DeadRanges(self.rows)
         self.notes = None
@@ -203,18 +203,20 @@ class DataGroup(GroupReads):
     # Applying
 
     @staticmethod
-    def decode(payload: bytes) -> Effects:
-        """Read an entry as it stands in the log. Raises UnknownEffects."""
-        return decode_effects(payload)
+    def decode(payload: bytes) -> LogCommand:
+        """Read an entry as it stands in the log. Raises UnknownLogCommand."""
+        return decode_log_command(payload)
 
     def apply_payload(self, payload: bytes, index: int) -> None:
         """Apply an entry as it stands in the log (recovery, followers)."""
-        slices = self.apply(decode_effects(payload), index)
+        slices = self.apply(decode_log_command(payload), index)
         if slices is not None:
             for _ in slices:
                 pass
 
-    def apply(self, value: Effects | LongWrites | Completing, index: int) -> Iterator[int] | None:
+    def apply(
+        self, value: LogCommand | LongWrites | Completing, index: int
+    ) -> Iterator[int] | None:
         """Apply one entry's effects; the index is the caller's to keep.
 
         Many writes come back in slices that are still to be run. Their versions are above
@@ -228,7 +230,7 @@ class DataGroup(GroupReads):
                     "commit timestamps grow along the log"
                 )
                 if len(writes) > APPLY_SLICE_ROWS:
-                    return self._apply_sliced(timestamp, _cut(writes))
+                    return self._apply_sliced(timestamp, _slices_of(writes))
                 self._apply_writes(timestamp, writes)
                 self.last_timestamp = max(timestamp, self.last_timestamp)
             case CommitSteps():
@@ -243,15 +245,15 @@ class DataGroup(GroupReads):
                 self.watermark = max(self.watermark, value.watermark)
                 self._hidden.forget_below(self.watermark)
             case PreparedRows():
-                self._meta.put(_prepared_key(value.transaction_id), encode_effects(value))
+                self._meta.put(_prepared_key(value.transaction_id), encode_log_command(value))
                 self.prepared.add(value.transaction_id)
             case FinishPrepared():
                 if self.staged.timestamp and self.staged.transaction_id == value.transaction_id:
                     self.amid_timestamp = value.commit_timestamp
                     return self._finish_staged(value)
                 return self._finish_prepared(value, 0)
-            case RowsPiece():
-                self.pieces.keep(value)
+            case RowsChunk():
+                self.chunks.keep(value)
             case (
                 Intent()
                 | OneGroupCommit()
@@ -262,9 +264,9 @@ class DataGroup(GroupReads):
             ):
                 return self.records.apply(value, self.last_timestamp)
             case Completing():
-                return self._complete(value.completion, self.apply(value.effects, 0))
+                return self._complete(value.completion, self.apply(value.wrapped, 0))
             case Completed():
-                inner = decode_effects(value.effects) if value.effects else None
+                inner = decode_log_command(value.wrapped) if value.wrapped else None
                 return self._complete(
                     value.completion, None if inner is None else self.apply(inner, 0)
                 )
@@ -315,30 +317,30 @@ class DataGroup(GroupReads):
         transaction_id, timestamp = outcome.transaction_id, outcome.commit_timestamp
         stored = self._meta.get(_prepared_key(transaction_id))
         if stored is None:
-            assert not timestamp or transaction_id not in self.pieces.counts, "not prepared yet"
+            assert not timestamp or transaction_id not in self.chunks.counts, "not prepared yet"
             if transaction_id not in self.records.intents:
-                self.pieces.forget(transaction_id)
+                self.chunks.forget(transaction_id)
             return None
         assert not timestamp or timestamp > self.last_timestamp, "timestamps grow along the log"
-        prepared = decode_effects(stored)
+        prepared = decode_log_command(stored)
         assert isinstance(prepared, PreparedRows), transaction_id
         if timestamp and self.journal.is_on:
             self.journal.note_finished(timestamp, transaction_id)
         slices: Iterator[list[Write]] | None = None
-        if timestamp and transaction_id in self.pieces.counts:
-            slices = self.pieces.take(transaction_id, slice_count)
+        if timestamp and transaction_id in self.chunks.counts:
+            slices = self.chunks.take(transaction_id, slice_count)
         completion: CompletionRecord | None = None
-        for payload in prepared.effects if timestamp else ():
-            effects = decode_effects(payload)
-            if isinstance(effects, Completed):
-                completion = effects.completion
-            elif not isinstance(effects, RowWrites):
-                self.apply(effects, 0)
-            elif len(effects.writes) > APPLY_SLICE_ROWS:
+        for payload in prepared.wrapped if timestamp else ():
+            command = decode_log_command(payload)
+            if isinstance(command, Completed):
+                completion = command.completion
+            elif not isinstance(command, RowWrites):
+                self.apply(command, 0)
+            elif len(command.writes) > APPLY_SLICE_ROWS:
                 assert slices is None, "one kind of rows for each transaction"
-                slices = _cut(effects.writes)
+                slices = _slices_of(command.writes)
             else:
-                self._apply_writes(timestamp, effects.writes)
+                self._apply_writes(timestamp, command.writes)
         if slices is not None:
             rest = self._finish_long(timestamp, slices, transaction_id)
             return rest if completion is None else self._complete(completion, rest)
@@ -356,7 +358,7 @@ class DataGroup(GroupReads):
     def _forget_prepared(self, transaction_id: int) -> None:
         self._meta.delete(_prepared_key(transaction_id))
         self.prepared.discard(transaction_id)
-        self.pieces.forget(transaction_id)
+        self.chunks.forget(transaction_id)
 
     def _apply_timestamped(self, timestamp: int, writes: list[Write]) -> Iterator[int] | None:
         """Apply the writes of a transaction that may concern several groups.
@@ -400,8 +402,8 @@ class DataGroup(GroupReads):
         """Remove the versions that some keys have at a timestamp; returns bytes, 0 if none has."""
         keys, byte_count = take_back(self._spaces, timestamp, writes, self.watermark)
         if keys:
-            self.kept.forget_written(keys)
-            self.kept.postings.forget_written(keys)
+            self.row_cache.forget_written(keys)
+            self.row_cache.postings.forget_written(keys)
             self.dead.cut(min(keys), max(keys))
             for prefix in {key[: PREFIX.size] for key in keys}:
                 self.changes.end(prefix)
@@ -412,10 +414,10 @@ class DataGroup(GroupReads):
         if self.staged.timestamp:
             self.staged.make_way(timestamp, writes)
         first, last = writes[0][1], writes[-1][1]
-        if self.kept.ranges:
-            self.kept.forget_written(map(_write_key, writes))
-        if self.kept.postings.indexes:
-            self.kept.postings.forget_written(map(_write_key, writes))
+        if self.row_cache.ranges:
+            self.row_cache.forget_written(map(_write_key, writes))
+        if self.row_cache.postings.indexes:
+            self.row_cache.postings.forget_written(map(_write_key, writes))
         if self.changes.logs:
             self.changes.note(timestamp, writes)
         if self.notes is not None:
@@ -435,10 +437,10 @@ class DataGroup(GroupReads):
             self.staged.make_way(timestamp, writes)
         if self.journal.is_on and is_commit:
             self.journal.note(timestamp, writes)
-        if self.kept.ranges:
-            self.kept.forget_written(map(_write_key, writes))
-        if self.kept.postings.indexes:
-            self.kept.postings.forget_written(map(_write_key, writes))
+        if self.row_cache.ranges:
+            self.row_cache.forget_written(map(_write_key, writes))
+        if self.row_cache.postings.indexes:
+            self.row_cache.postings.forget_written(map(_write_key, writes))
         if self.changes.logs:
             self.changes.note(timestamp, writes)
         if self.notes is not None:
@@ -474,7 +476,7 @@ class DataGroup(GroupReads):
     def _clear_some(self, prefix: bytes, limit: int) -> int:
         """Remove some keys of a prefix of ``clearing``, whose ids never come again."""
         self._emptied[prefix] = None
-        self.kept.forget_storage(prefix)
+        self.row_cache.forget_storage(prefix)
         self.changes.end(prefix)
         if len(self._emptied) > EMPTIED_MAX:
             del self._emptied[next(iter(self._emptied))]

@@ -42,7 +42,7 @@ class HiddenVshards:
         """Read what is durable."""
         saved = self._meta.get(_KEY)
         state = (0, 0, 0, set(), [], []) if saved is None else _DECODER.decode(saved)
-        self.last_cut = state[0]
+        self.last_cutover = state[0]
         """When vshards left last."""
         self.copy_id = state[1]
         """Of the newest copy to this group."""
@@ -67,7 +67,7 @@ class HiddenVshards:
 
     def is_outdated(self, copy_id: int) -> bool:
         """Tell whether a copy comes too late to begin: its vshards may be the group's by now."""
-        return copy_id <= max(self.copied_at, self.last_cut)
+        return copy_id <= max(self.copied_at, self.last_cutover)
 
     # Applying
 
@@ -90,17 +90,17 @@ class HiddenVshards:
         self._save()
         return [write for write in rows.writes if write[0] in self.arriving]
 
-    def arrive(self, vshards: Collection[int], cut: int) -> None:
+    def arrive(self, vshards: Collection[int], cutover: int) -> None:
         """Show vshards from a timestamp on."""
         assert self.arriving.issuperset(vshards), "a cut without its copy"
         self.arriving.difference_update(vshards)
-        self._past.append(((self.copy_id, cut), sorted(vshards)))
+        self._past.append(((self.copy_id, cutover), sorted(vshards)))
         self._save()
 
-    def leave(self, vshards: Collection[int], cut: int) -> None:
+    def leave(self, vshards: Collection[int], cutover: int) -> None:
         """Hide vshards from a timestamp on."""
-        self.last_cut = max(self.last_cut, cut)
-        self.stray |= dict.fromkeys(vshards, (cut, cut))
+        self.last_cutover = max(self.last_cutover, cutover)
+        self.stray |= dict.fromkeys(vshards, (cutover, cutover))
         self._save()
 
     def sweep(self, swept: SweptRows) -> dict[int, list[Write]]:
@@ -126,6 +126,6 @@ class HiddenVshards:
 
     def _save(self) -> None:
         arriving, stray = sorted(self.arriving), sorted(self.stray.items())
-        state = self.last_cut, self.copy_id, self.copied_at, arriving, stray, self._past
+        state = self.last_cutover, self.copy_id, self.copied_at, arriving, stray, self._past
         self._meta.put(_KEY, msgspec.msgpack.encode(state))
         self.has_any = bool(arriving or stray or self._past)

@@ -119,14 +119,14 @@ class Journal:
 
     # Applying
 
-    def keep(self, effects: KeepChanges, last_timestamp: int) -> None:
+    def keep(self, command: KeepChanges, last_timestamp: int) -> None:
         """Begin, end, or raise the floor; unless newer slots were followed already."""
-        if effects.version < self.version:
+        if command.version < self.version:
             return
-        goes_on = self.is_on and effects.above is not None
-        floor = min(effects.above or 0, last_timestamp) if goes_on else last_timestamp
-        self.version, self.floor = effects.version, max(self.floor, floor)
-        self.is_on = effects.above is not None
+        goes_on = self.is_on and command.above is not None
+        floor = min(command.above or 0, last_timestamp) if goes_on else last_timestamp
+        self.version, self.floor = command.version, max(self.floor, floor)
+        self.is_on = command.above is not None
 
     def note(self, timestamp: int, writes: Iterable[Write]) -> None:
         """Note the writes of a commit, before they are applied."""

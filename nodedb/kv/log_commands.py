@@ -18,7 +18,7 @@ from nodedb.kv.completions import CompletionRecord
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-EFFECTS_VERSION: Final = 1
+LOG_COMMAND_VERSION: Final = 1
 Write = tuple[int, bytes, bytes]
 TOMBSTONE: Final = b""
 
@@ -52,12 +52,12 @@ class CollectGarbage(msgspec.Struct, frozen=True, gc=False, array_like=True, tag
 class PreparedRows(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=4):
     """A transaction's effects, kept aside until its decision is known (``FinishPrepared``).
 
-    ``effects`` are encoded entries without a timestamp yet. The transaction also changes the
+    ``command`` are encoded entries without a timestamp yet. The transaction also changes the
     catalog, and the entry of the metadata group that does so is its decision (PROTOCOL rule 55).
     """
 
     transaction_id: int
-    effects: tuple[bytes, ...]
+    wrapped: tuple[bytes, ...]
 
 
 class FinishPrepared(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=5):
@@ -73,13 +73,13 @@ class FinishPrepared(msgspec.Struct, frozen=True, gc=False, array_like=True, tag
 class Completed(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=6):
     """Effects together with the record of the request that had them (``nodedb.kv.completions``).
 
-    ``effects`` is an encoded entry of its own; b"" where it has none, and among ``PreparedRows``.
+    ``command`` is an encoded entry of its own; b"" where it has none, and among ``PreparedRows``.
     """
 
     origin: int
     number: int
     answer: bytes
-    effects: bytes
+    wrapped: bytes
 
     @property
     def completion(self) -> CompletionRecord:
@@ -121,14 +121,14 @@ class Outcome(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=9):
 
     ``is_decision``: this group is its primary, and keeps the record until all ``groups`` have
     confirmed theirs; the first decision in the log counts (rule 22). One without an intent is an
-    abort mark, made at the timestamp ``marked`` (rule 19).
+    abort mark, made at the timestamp ``aborted_at`` (rule 19).
     """
 
     transaction_id: int
     commit_timestamp: int
     is_decision: bool
     groups: tuple[int, ...] = ()
-    marked: int = 0
+    aborted_at: int = 0
 
 
 class DecidingCommit(OneGroupCommit, frozen=True, gc=False, array_like=True, tag=15):
@@ -163,7 +163,7 @@ class Fenced(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=11):
     leader_term: int
 
 
-class RowsPiece(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=12):
+class RowsChunk(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=12):
     """Some of the rows of a transaction that has too many for one entry, kept aside.
 
     ``slices`` are arrays of their own (``encode_slice``), ``first`` is the number of the first one.
@@ -176,7 +176,7 @@ class RowsPiece(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=12):
 
 
 class LongIntent(Intent, frozen=True, gc=False, array_like=True, tag=13):
-    """An intent whose writes have come before it, as ``RowsPiece``.
+    """An intent whose writes have come before it, as ``RowsChunk``.
 
     All that it writes or has locked lies in ``spans``. Written from cluster version 7 on.
     """
@@ -195,7 +195,7 @@ class VshardFence(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=14
     is_leaving: bool = False
 
 
-class CutFence(VshardFence, frozen=True, gc=False, array_like=True, tag=70):
+class CutoverFence(VshardFence, frozen=True, gc=False, array_like=True, tag=70):
     """The fence of a move whose rows were copied before (``nodedb.kv.hidden_vshards``).
 
     This and the next three are written from cluster version 9 on.
@@ -234,37 +234,37 @@ class KeepChanges(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=90
     above: int | None
 
 
-MoveEffects = Union[CutFence, CopyBegun, CopiedRows, SweptRows]
-TransactionEffects = Union[
+MoveCommand = Union[CutoverFence, CopyBegun, CopiedRows, SweptRows]
+TransactionCommand = Union[
     Intent, LongIntent, OneGroupCommit, Outcome, CommitSteps, ForgetOutcomes, Fenced, VshardFence
 ]
-Effects = Union[
+LogCommand = Union[
     RowWrites,
     ClearStorage,
     CollectGarbage,
     PreparedRows,
     FinishPrepared,
     Completed,
-    RowsPiece,
-    TransactionEffects,
-    MoveEffects,
+    RowsChunk,
+    TransactionCommand,
+    MoveCommand,
     KeepChanges,
 ]
 _encoder: Final = msgspec.msgpack.Encoder()
-_decoder: Final[msgspec.msgpack.Decoder[Effects]] = msgspec.msgpack.Decoder(Effects)
+_decoder: Final[msgspec.msgpack.Decoder[LogCommand]] = msgspec.msgpack.Decoder(LogCommand)
 _slice_decoder: Final = msgspec.msgpack.Decoder(list[Write])
-_PREFIX: Final = bytes((EFFECTS_VERSION,))
+_PREFIX: Final = bytes((LOG_COMMAND_VERSION,))
 _ARRAY32: Final = struct.Struct(">BI")
 _ARRAY32_TAG: Final = 0xDD
 
 
-class UnknownEffects(Exception):
+class UnknownLogCommand(Exception):
     """An entry of a newer or foreign version: the replica must stop, not guess."""
 
 
-def encode_effects(effects: Effects) -> bytes:
+def encode_log_command(command: LogCommand) -> bytes:
     """Return the log payload."""
-    return _PREFIX + _encoder.encode(effects)
+    return _PREFIX + _encoder.encode(command)
 
 
 class LongWrites(NamedTuple):
@@ -292,12 +292,12 @@ class Completing(NamedTuple):
     """``Completed`` as its proposer holds it."""
 
     completion: CompletionRecord
-    effects: RowWrites | LongWrites | FinishPrepared | ClearStorage
+    wrapped: RowWrites | LongWrites | FinishPrepared | ClearStorage
 
 
-def encode_completed(completion: CompletionRecord, effects: bytes) -> bytes:
+def encode_completed(completion: CompletionRecord, command: bytes) -> bytes:
     """Return the log payload of effects, encoded already, with the record of their request."""
-    return encode_effects(Completed(*completion, effects))
+    return encode_log_command(Completed(*completion, command))
 
 
 def encode_slice(writes: Sequence[Write]) -> bytes:
@@ -339,11 +339,11 @@ def long_writes(
     )
 
 
-def decode_effects(payload: bytes) -> Effects:
-    """Read a log payload; UnknownEffects when it is not one of ours."""
+def decode_log_command(payload: bytes) -> LogCommand:
+    """Read a log payload; UnknownLogCommand when it is not one of ours."""
     if payload[:1] != _PREFIX:
-        raise UnknownEffects(f"effects version {payload[:1]!r}")
+        raise UnknownLogCommand(f"effects version {payload[:1]!r}")
     try:
         return _decoder.decode(memoryview(payload)[1:])
     except msgspec.MsgspecError as error:
-        raise UnknownEffects(str(error)) from error
+        raise UnknownLogCommand(str(error)) from error

@@ -25,7 +25,7 @@ RUN_ROWS_MIN: Final = 32
 """Fewer writes are as quick one by one."""
 RUN_ROWS_MAX: Final = 256
 _TIMESTAMP: Final = struct.Struct(">Q")
-_GATHERED_BYTES_MAX: Final = 2048
+_RUN_BYTES_MAX: Final = 2048
 """A longer version goes to ``history`` at once: a run of them would take much memory."""
 _SHRUNK_BYTES_MAX: Final = HEADER_BYTES + 16
 """A tombstone in place of no more than this leaves its page about as full as it was."""
@@ -40,7 +40,7 @@ class VersionSpaces(NamedTuple):
     vshard_bytes: list[int]
 
 
-class _GatheredRun:
+class _AscendingRun:
     """What writes in ascending order do to the spaces. ``olds``: their keys' values, if at hand."""
 
     def __init__(self, olds: Sequence[bytes | None] | None) -> None:
@@ -76,7 +76,7 @@ def put_run(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> int:
     if rows.seek_first(start, end) is None:
         return _put_fresh(spaces, timestamp, writes)
     keys, present = [write[1] for write in writes], rows.scan_keys(start, end, len(writes) + 1)
-    run = _GatheredRun(_scan_olds(rows, keys, present))
+    run = _AscendingRun(_scan_olds(rows, keys, present))
     total = _put(spaces, timestamp, writes, run)
     if present == run.shrunk:
         rows.delete_range(start, None, len(present))
@@ -94,7 +94,7 @@ def _scan_olds(
     """Return the keys' values by a scan of their range, unless it has more keys, or long values."""
     if len(present) > len(keys):
         return None
-    values, _ = rows.scan_values(keys[0], None, len(present), _GATHERED_BYTES_MAX * RUN_ROWS_MAX)
+    values, _ = rows.scan_values(keys[0], None, len(present), _RUN_BYTES_MAX * RUN_ROWS_MAX)
     if len(values) < len(present):
         return None
     if present == keys:
@@ -123,7 +123,7 @@ def _put_fresh(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> in
 
 
 def _put(
-    spaces: VersionSpaces, timestamp: int, writes: list[Write], run: _GatheredRun | None
+    spaces: VersionSpaces, timestamp: int, writes: list[Write], run: _AscendingRun | None
 ) -> int:
     rows, history, keys, sizes = spaces
     stamp, olds = _TIMESTAMP.pack(timestamp), None if run is None else run.olds
@@ -138,7 +138,7 @@ def _put(
             old_bytes = len(old)
             total += old_bytes
             stored_key = key + old[:8].translate(INVERTED)  # ``history_key``
-            if run is None or old_bytes > _GATHERED_BYTES_MAX:
+            if run is None or old_bytes > _RUN_BYTES_MAX:
                 history.put(stored_key, old)
             else:
                 run.replaced.append((stored_key, old))

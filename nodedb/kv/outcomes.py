@@ -31,16 +31,16 @@ from nodedb.kv.log_commands import (
     OneGroupCommit,
     Outcome,
     VshardFence,
-    decode_effects,
-    encode_effects,
+    decode_log_command,
+    encode_log_command,
 )
 from nodedb.kv.vshard_fences import VshardFences
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
 
-    from nodedb.kv.log_commands import CommitStep, TransactionEffects, Write
-    from nodedb.kv.transaction_chunks import RowPieces
+    from nodedb.kv.log_commands import CommitStep, TransactionCommand, Write
+    from nodedb.kv.transaction_chunks import TransactionChunks
     from nodedb.storage.engine import Space
 
 _INTENT: Final = b"intent/"
@@ -57,7 +57,7 @@ class Decision(NamedTuple):
 
     commit_timestamp: int
     groups: tuple[int, ...]
-    marked: int
+    aborted_at: int
     was_prepared: bool = False
     """There was an intent here: no mark for something that nobody knew of, or knew any more."""
 
@@ -69,17 +69,17 @@ def _key(prefix: bytes, transaction_id: int) -> bytes:
 class TransactionRecords:
     """One group's intents and decisions. ``apply_writes(timestamp, writes)`` makes rows of them.
 
-    ``apply_slices`` does that for those of a long intent, which are in ``pieces``.
+    ``apply_slices`` does that for those of a long intent, which are in ``chunks``.
     """
 
     def __init__(
         self,
         meta: Space,
         apply_writes: Callable[[int, list[Write]], Iterator[int] | None],
-        pieces: RowPieces,
+        chunks: TransactionChunks,
         apply_slices: Callable[[int, Iterator[list[Write]]], Iterator[int]],
     ) -> None:
-        self._pieces = pieces
+        self._chunks = chunks
         self._apply_slices = apply_slices
         self._meta = meta
         self._apply_writes = apply_writes
@@ -107,7 +107,7 @@ class TransactionRecords:
         intents = scan(_INTENT, _INTENT + b"\xff" * 9, 1 << 20)
         self.intents = {}
         for _, payload in intents:
-            intent = decode_effects(payload)
+            intent = decode_log_command(payload)
             assert isinstance(intent, Intent)
             self.intents[intent.transaction_id] = intent
         self.decisions = {
@@ -136,7 +136,7 @@ class TransactionRecords:
             meta.delete(_key(_INTENT, name))
         for name, intent in intents.items():
             if self._saved_intents.get(name) is not intent:
-                meta.put(_key(_INTENT, name), encode_effects(intent))
+                meta.put(_key(_INTENT, name), encode_log_command(intent))
         for name in self._saved_decisions.keys() - decisions.keys():
             meta.delete(_key(_DECISION, name))
         for name, decision in decisions.items():
@@ -166,7 +166,7 @@ class TransactionRecords:
         if transaction_id not in self._recent and transaction_id not in self.decisions:
             self._remember(transaction_id, 0)
 
-    def apply(self, value: TransactionEffects, last_timestamp: int) -> Iterator[int] | None:
+    def apply(self, value: TransactionCommand, last_timestamp: int) -> Iterator[int] | None:
         """Apply an entry; slices still to be run come back, as ``DataGroup.apply`` says.
 
         ``last_timestamp`` is that of the newest commit before it.
@@ -181,7 +181,7 @@ class TransactionRecords:
         match value:
             case CommitSteps():
                 return self._apply_steps(value.steps)
-            case LongIntent() if not self._pieces.are_whole(value.transaction_id):
+            case LongIntent() if not self._chunks.are_whole(value.transaction_id):
                 pass  # An entry that drops them has come between; its leader refuses the prepare.
             case Intent() | OneGroupCommit() | Outcome():
                 return self._apply_steps((value,))
@@ -239,7 +239,7 @@ class TransactionRecords:
         # One below the bound was in effect before this intent came, which did so too late.
         if intent is not None and timestamp > intent.bound:
             slices = (
-                self._apply_slices(timestamp, self._pieces.take(transaction_id))
+                self._apply_slices(timestamp, self._chunks.take(transaction_id))
                 if isinstance(intent, LongIntent)
                 else self._apply_writes(timestamp, intent.writes)
             )
@@ -259,11 +259,11 @@ class TransactionRecords:
         if was_prepared:
             if self.vshard_fences.standing:
                 self.vshard_fences.end(transaction_id, outcome.commit_timestamp)
-            if transaction_id in self._pieces.counts:
-                self._pieces.forget(transaction_id)
+            if transaction_id in self._chunks.counts:
+                self._chunks.forget(transaction_id)
         if outcome.is_decision:
             decision = Decision(
-                outcome.commit_timestamp, outcome.groups, outcome.marked, was_prepared
+                outcome.commit_timestamp, outcome.groups, outcome.aborted_at, was_prepared
             )
             self.decisions[transaction_id] = decision
         else:

@@ -24,7 +24,7 @@ _TOKEN_AT: Final = PREFIX.size + 1
 _TOKEN_END: Final = b"\0\1"
 
 
-class KeptToken:
+class CachedToken:
     """The first pointers of a token, or all; for readers from the timestamp ``since`` on."""
 
     __slots__ = ("byte_count", "following", "is_open", "members", "pointers", "since", "stem")
@@ -42,17 +42,17 @@ class KeptToken:
         """Whether more may be added."""
 
 
-class KeptPostings:
+class PostingCache:
     """All that one data group keeps; ``indexes`` are the prefixes under which it may have any."""
 
     def __init__(self) -> None:
         self.indexes: set[bytes] = set()
         self.byte_count = 0
         self.use_count = 0
-        self._tokens: OrderedDict[bytes, KeptToken] = OrderedDict()
+        self._tokens: OrderedDict[bytes, CachedToken] = OrderedDict()
         self._bytes_max = 0
 
-    def open(self, stem: bytes, timestamp: int, newest: int, bytes_max: int) -> KeptToken | None:
+    def open(self, stem: bytes, timestamp: int, newest: int, bytes_max: int) -> CachedToken | None:
         """Return what is kept under the stem of a token's keys, if that suits a reader.
 
         ``newest`` is the latest timestamp of which anything is applied.
@@ -63,12 +63,12 @@ class KeptPostings:
         if token is not None:
             self._tokens.move_to_end(stem)
             return token if timestamp >= token.since else None
-        token = self._tokens[stem] = KeptToken(stem, newest)
+        token = self._tokens[stem] = CachedToken(stem, newest)
         self.indexes.add(stem[: PREFIX.size])
         self._grow(token.byte_count)
         return None
 
-    def add(self, token: KeptToken, pointers: list[bytes], following: bytes | None) -> None:
+    def add(self, token: CachedToken, pointers: list[bytes], following: bytes | None) -> None:
         """Keep the next pointers of a token that is open."""
         size = _POINTER_BYTES * len(pointers) + sum(map(len, pointers))
         is_large = 4 * (token.byte_count + size) > self._bytes_max

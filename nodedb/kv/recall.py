@@ -15,14 +15,14 @@ from nodedb.kv.log_commands import (
     FinishPrepared,
     PreparedRows,
     RowWrites,
-    decode_effects,
+    decode_log_command,
 )
 from nodedb.kv.replication.replica import CONF_CHANGE
 
 if TYPE_CHECKING:
     from nodedb.kv.completions import CompletionRecord
     from nodedb.kv.group import DataGroup
-    from nodedb.kv.log_commands import Effects
+    from nodedb.kv.log_commands import LogCommand
     from nodedb.kv.replication.replica import ReplicaLog
 
 CHUNK_ENTRIES: Final = 500
@@ -37,7 +37,7 @@ def recall(group: DataGroup, log: ReplicaLog, applied_index: int, since: int) ->
     """
     if group.completions.has_all_of_log:
         return
-    found: list[Effects] = []
+    found: list[LogCommand] = []
     end, first = applied_index + 1, log.first_index()
     while end > first and _oldest(found) > since:
         start = max(first, end - CHUNK_ENTRIES)
@@ -45,48 +45,48 @@ def recall(group: DataGroup, log: ReplicaLog, applied_index: int, since: int) ->
         if len(entries) < end - start:
             break
         payloads = [payload for _, _, payload in entries]
-        found[:0] = [decode_effects(p) for p in payloads if p and p[0] != CONF_CHANGE]
+        found[:0] = [decode_log_command(p) for p in payloads if p and p[0] != CONF_CHANGE]
         end = start
     group.completions.recall(*_completions(found))
     group.completions.has_all_of_log = _oldest(found) > since
 
 
-def _oldest(found: list[Effects]) -> int:
+def _oldest(found: list[LogCommand]) -> int:
     """Return the first commit timestamp; where there is none yet, one above all."""
     return next(filter(None, map(_timestamp, found)), TIMESTAMP_MAX)
 
 
-def _timestamp(effects: Effects) -> int:
-    if isinstance(effects, Completed) and effects.effects:
-        effects = decode_effects(effects.effects)
-    return effects.commit_timestamp if isinstance(effects, RowWrites | FinishPrepared) else 0
+def _timestamp(command: LogCommand) -> int:
+    if isinstance(command, Completed) and command.wrapped:
+        command = decode_log_command(command.wrapped)
+    return command.commit_timestamp if isinstance(command, RowWrites | FinishPrepared) else 0
 
 
-def _completions(found: list[Effects]) -> tuple[list[tuple[CompletionRecord, int]], int]:
+def _completions(found: list[LogCommand]) -> tuple[list[tuple[CompletionRecord, int]], int]:
     """Return requests with their timestamps, and from which one on none is missing."""
     known_since = _oldest(found)
     timestamp = 0
     completions: list[tuple[CompletionRecord, int]] = []
     prepared: dict[int, CompletionRecord | None] = {}
-    for effects in found:
-        timestamp = max(timestamp, _timestamp(effects))
-        match effects:
+    for command in found:
+        timestamp = max(timestamp, _timestamp(command))
+        match command:
             case Completed():
-                completions.append((effects.completion, timestamp))
+                completions.append((command.completion, timestamp))
             case PreparedRows():
-                prepared[effects.transaction_id] = _completion_among(effects)
-            case FinishPrepared() if effects.commit_timestamp:
-                completion = prepared.get(effects.transaction_id)
+                prepared[command.transaction_id] = _completion_among(command)
+            case FinishPrepared() if command.commit_timestamp:
+                completion = prepared.get(command.transaction_id)
                 if completion is not None:
                     completions.append((completion, timestamp))
-                elif effects.transaction_id not in prepared:
+                elif command.transaction_id not in prepared:
                     known_since = timestamp  # What was prepared stands further back.
     return completions, known_since
 
 
 def _completion_among(prepared: PreparedRows) -> CompletionRecord | None:
-    for payload in prepared.effects:
-        effects = decode_effects(payload)
-        if isinstance(effects, Completed):
-            return effects.completion
+    for payload in prepared.wrapped:
+        command = decode_log_command(payload)
+        if isinstance(command, Completed):
+            return command.completion
     return None

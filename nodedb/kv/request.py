@@ -30,9 +30,9 @@ from nodedb.kv.request_locks import Touch as Touch  # noqa: PLC0414
 from nodedb.kv.request_locks import Unlock as Unlock  # noqa: PLC0414
 from nodedb.kv.sequence_requests import DrawnValues, DrawValues
 
-Presumed = list[tuple[bytes, bytes | None]]
-Edits = tuple[tuple[int, int], ...]
-"""As ``sql.planner.physical.PointEdit.changes``."""
+ExpectedValues = list[tuple[bytes, bytes | None]]
+Modifications = tuple[tuple[int, int], ...]
+"""As ``sql.planner.physical.PointModification.changes``."""
 
 
 class Read(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=1):
@@ -141,16 +141,16 @@ class Commit(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=6):
     ranges: tuple[Range, ...] = ()
     timestamp: int = 0
     is_gateway: bool = False
-    life: int = 0
+    epoch: int = 0
     """In which the transaction began, where every process coordinates."""
     renewed: int = 0
     """The newest timestamp known when this left; 0: the sender does not know ``BEFORE_TERM``."""
     groups: tuple[int, ...] = ()
     """The other groups: it is prepared there, with the same ``issued``, and this decides."""
-    presumed: Presumed | None = None
+    preconditions: ExpectedValues | None = None
     """It has no locks, and waits for nobody: ``CONFLICT`` unless these keys hold these payloads,
     and nobody has locked what it writes."""
-    edits: Edits = ()
+    modifications: Modifications = ()
     """Its one row is made by the leader (``nodedb.kv.leader.read_modify_write``)."""
 
     @property
@@ -173,7 +173,7 @@ class Prepare(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=7):
     spans: tuple[Range, ...] = ()
     """Where its writes were staged: they, and its locks, lie within these."""
     renewed: int = 0
-    presumed: Presumed | None = None
+    preconditions: ExpectedValues | None = None
     """Both as of ``Commit``."""
 
 

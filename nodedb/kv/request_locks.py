@@ -76,7 +76,7 @@ class TakeLocks(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=31):
     """
 
     transaction_id: int
-    life: int
+    epoch: int
     lock_lease: int
     number: int
     keys: list[bytes]

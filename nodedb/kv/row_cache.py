@@ -3,10 +3,10 @@
 Finding and decoding rows takes most of a scan's time. The first scan of a key range is only noted,
 the second one keeps the rows that it makes, and later ones take them from here. The first write to
 the range forgets all of it, so what is kept is always the newest committed state: a reader whose
-snapshot is older than a batch reads the engine (``KeptBatch.newest``). Writers pay for one look at
-an empty dictionary where nothing is scanned.
+snapshot is older than a batch reads the engine (``CachedBatch.newest``). Writers pay for one look
+at an empty dictionary where nothing is scanned.
 
-Searches keep the rows that they fetch in the same way, one by one (``KeptScan.by_pointer``).
+Searches keep the rows that they fetch in the same way, one by one (``CachedScan.by_pointer``).
 
 A scan takes the place of others only if those were not used since it was itself used last: tables
 that do not fit together do not drive each other out in turn.
@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from nodedb.kv.disposal import emptying
 from nodedb.kv.keys import PREFIX
-from nodedb.kv.posting_cache import KeptPostings
+from nodedb.kv.posting_cache import PostingCache
 from sql.executor.node import row_bytes
 
 if TYPE_CHECKING:
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from nodedb.runtime.memory import NodeMemory
 
 KEPT_BYTES_MAX: Final = 256 << 20
-KEPT_SHARE: Final = 16
+CACHE_SHARE: Final = 16
 """At most one part in so many of the node's memory is for kept rows."""
 _RANGES_MAX: Final = 256
 _BATCHES_FREED: Final = 8
@@ -40,12 +40,12 @@ _IDLE_LOOKS: Final = 16
 _PREFIX_BYTES: Final = PREFIX.size
 
 
-def kept_bytes_max(memory: NodeMemory) -> int:
+def cache_bytes_max(memory: NodeMemory) -> int:
     """Return how much a node may keep."""
-    return min(KEPT_BYTES_MAX, memory.limit_bytes // KEPT_SHARE)
+    return min(KEPT_BYTES_MAX, memory.limit_bytes // CACHE_SHARE)
 
 
-class KeptBatch(NamedTuple):
+class CachedBatch(NamedTuple):
     """Rows from one key to another: ``following`` is where the next ones begin, None at the end.
 
     ``newest`` is the latest commit timestamp among them.
@@ -56,17 +56,17 @@ class KeptBatch(NamedTuple):
     newest: int
 
 
-class KeptScan:
+class CachedScan:
     """What is kept of one key range in one form; ``batches`` are found by their first key."""
 
     __slots__ = (
-        "_kept", "batches", "by_pointer", "byte_count", "is_growing", "last_use", "newest",
+        "_cache", "batches", "by_pointer", "byte_count", "is_growing", "last_use", "newest",
         "previous_use",
     )  # fmt: skip
 
-    def __init__(self, kept: KeptRows, use: int) -> None:
-        self._kept = kept
-        self.batches: dict[bytes, KeptBatch] = {}
+    def __init__(self, cache: RowCache, use: int) -> None:
+        self._cache = cache
+        self.batches: dict[bytes, CachedBatch] = {}
         self.by_pointer: dict[bytes, Any] = {}
         self.newest = 0
         """For ``by_pointer``: no row of the range was committed later."""
@@ -75,7 +75,7 @@ class KeptScan:
         """Whether the scan under way may add batches."""
         self.last_use = self.previous_use = use
 
-    def add(self, start: bytes, batch: KeptBatch) -> None:
+    def add(self, start: bytes, batch: CachedBatch) -> None:
         """Keep rows if there is room."""
         is_one = batch.rows[0] is batch.rows[-1]
         size = len(batch.rows) * (8 if is_one else row_bytes(batch.rows))
@@ -89,21 +89,21 @@ class KeptScan:
             self.by_pointer.update(zip(pointers, rows, strict=True))
 
     def _grow(self, size: int) -> bool:
-        if self.is_growing and self._kept.make_room(size, self.previous_use):
+        if self.is_growing and self._cache.make_room(size, self.previous_use):
             self.byte_count += size
-            self._kept.byte_count += size
+            self._cache.byte_count += size
         else:
             self.is_growing = False
         return self.is_growing
 
 
-class KeptRows:
+class RowCache:
     """All that one data group keeps. ``ranges`` has the scans by the prefix of their keys."""
 
     def __init__(self) -> None:
-        self.ranges: dict[bytes, dict[object, KeptScan]] = {}
+        self.ranges: dict[bytes, dict[object, CachedScan]] = {}
         self.byte_count = 0
-        self.postings = KeptPostings()
+        self.postings = PostingCache()
         """As much again may be kept of inverted indexes."""
         self._searches_at_looks = deque([0], maxlen=_IDLE_LOOKS)
         self.run_later: Callable[[Iterator[None]], object] = list
@@ -112,13 +112,13 @@ class KeptRows:
         self._uses = 0
         self._uses_at_looks = deque([0], maxlen=_IDLE_LOOKS)
 
-    def open(self, prefix: bytes, form: object, memory: NodeMemory) -> KeptScan | None:
+    def open(self, prefix: bytes, form: object, memory: NodeMemory) -> CachedScan | None:
         """Return what is kept of a range for another scan of it, None for the first one.
 
         ``form`` tells how the rows were made: those of another one do not suit.
         """
         self._uses += 1
-        self._bytes_max = kept_bytes_max(memory)
+        self._bytes_max = cache_bytes_max(memory)
         scans = self.ranges.get(prefix)
         if scans is None:
             if len(self.ranges) >= _RANGES_MAX:
@@ -128,7 +128,7 @@ class KeptRows:
         if scan is None:
             if len(scans) >= _KINDS_MAX:
                 self._drop(scans.pop(next(iter(scans))))
-            scans[form] = KeptScan(self, self._uses)
+            scans[form] = CachedScan(self, self._uses)
             return None
         scan.previous_use, scan.last_use = scan.last_use, self._uses
         scan.is_growing = not memory.is_short
@@ -186,7 +186,7 @@ class KeptRows:
             self._drop(min(idle, key=lambda scan: scan.last_use))
         return True
 
-    def _drop(self, scan: KeptScan) -> None:
+    def _drop(self, scan: CachedScan) -> None:
         self.byte_count -= scan.byte_count
         scan.byte_count = 0
         if len(scan.batches) > _BATCHES_FREED:

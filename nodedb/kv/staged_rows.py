@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from nodedb.kv.log_commands import Write
-    from nodedb.kv.transaction_chunks import RowPieces
+    from nodedb.kv.transaction_chunks import TransactionChunks
     from nodedb.storage.engine import Space
 
 _KEY: Final = b"staged"
@@ -33,12 +33,12 @@ class StagedRows:
     def __init__(
         self,
         meta: Space,
-        pieces: RowPieces,
+        chunks: TransactionChunks,
         put: Callable[[int, list[Write]], Iterator[int]],
         take_back: Callable[[int, list[Write]], int],
     ) -> None:
         self._meta = meta
-        self._pieces = pieces
+        self._chunks = chunks
         self._put = put
         self._take_back = take_back
         self.transaction_id = self.timestamp = self._slice_count = 0
@@ -55,7 +55,7 @@ class StagedRows:
         assert not self.timestamp, "one at a time"
         self.transaction_id, self.timestamp = transaction_id, timestamp
         self._save()
-        for writes in self._pieces.slices(transaction_id):
+        for writes in self._chunks.slices(transaction_id):
             for byte_count in self._put(timestamp, writes):
                 yield byte_count
                 if self._is_spoiled or self.timestamp != timestamp:
@@ -69,7 +69,7 @@ class StagedRows:
         self.spoil()
         while timestamp and self.timestamp == timestamp:
             # The slice behind the whole ones may be there in part.
-            writes = self._pieces.slice_at(self.transaction_id, self._slice_count)
+            writes = self._chunks.slice_at(self.transaction_id, self._slice_count)
             byte_count = self._take_back(timestamp, writes)
             if self._slice_count:
                 self._slice_count -= 1

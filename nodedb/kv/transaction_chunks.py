@@ -1,7 +1,7 @@
 """Rows of long transactions, kept aside piece by piece until their outcome is in the log.
 
 An entry of the log goes to each peer as one message, and what is behind it waits; so a transaction
-of more than a few megabytes comes in several (``RowsPiece``), each durable and invisible. They lie
+of more than a few megabytes comes in several (``RowsChunk``), each durable and invisible. They lie
 beside the group's small state: a snapshot carries them, and a new leader finds them.
 
 Layout: ``long/<transaction:8>`` -> number of slices; ``slice/<transaction:8><number:4>`` -> slice.
@@ -16,7 +16,7 @@ from nodedb.kv.log_commands import decode_slice, encode_slice
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from nodedb.kv.log_commands import RowsPiece, Write
+    from nodedb.kv.log_commands import RowsChunk, Write
     from nodedb.storage.engine import Space
 
 _COUNT: Final = b"long/"
@@ -32,7 +32,7 @@ def _slice_key(transaction_id: int, number: int) -> bytes:
     return _SLICE + transaction_id.to_bytes(8, "big") + number.to_bytes(4, "big")
 
 
-class RowPieces:
+class TransactionChunks:
     """One group's; ``counts`` has the number of slices of each transaction."""
 
     def __init__(self, meta: Space) -> None:
@@ -47,13 +47,13 @@ class RowPieces:
             for key, value in found
         }
 
-    def keep(self, piece: RowsPiece) -> None:
+    def keep(self, chunk: RowsChunk) -> None:
         """Apply an entry; the second time changes nothing."""
-        for number, rows in enumerate(piece.slices, piece.first):
-            self._meta.put(_slice_key(piece.transaction_id, number), rows)
-        count = piece.first + len(piece.slices)
-        self.counts[piece.transaction_id] = count
-        self._meta.put(_count_key(piece.transaction_id), count.to_bytes(4, "big"))
+        for number, rows in enumerate(chunk.slices, chunk.first):
+            self._meta.put(_slice_key(chunk.transaction_id, number), rows)
+        count = chunk.first + len(chunk.slices)
+        self.counts[chunk.transaction_id] = count
+        self._meta.put(_count_key(chunk.transaction_id), count.to_bytes(4, "big"))
 
     def are_whole(self, transaction_id: int) -> bool:
         """Tell whether none of a transaction's pieces was dropped: the first goes with any."""

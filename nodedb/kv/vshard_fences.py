@@ -16,7 +16,7 @@ import msgspec
 
 from nodedb.kv.hidden_vshards import HiddenVshards
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID
-from nodedb.kv.log_commands import CutFence, VshardFence
+from nodedb.kv.log_commands import CutoverFence, VshardFence
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 TABLE_KEYS: Final = FIRST_TABLE_STORAGE_ID, b"\xff" * 8
 """The range of the keys that go where their vshards do."""
 _KEY: Final = b"vshard-fences"
-_DECODER: Final = msgspec.msgpack.Decoder(tuple[list[VshardFence | CutFence], set[int]])
+_DECODER: Final = msgspec.msgpack.Decoder(tuple[list[VshardFence | CutoverFence], set[int]])
 
 
 def written_vshards(writes: Iterable[Write]) -> set[int]:
@@ -46,13 +46,13 @@ class VshardFences:
         self.closed: set[int] = set()
         """The vshards of both."""
         self.hidden = HiddenVshards(meta)
-        self.last_cut = 0
+        self.last_cutover = 0
         """When vshards left last. Who routes by less than that is shown no rows."""
 
     def load(self) -> None:
         """Read what is durable."""
         self.hidden.load()
-        self.last_cut = self.hidden.last_cut
+        self.last_cutover = self.hidden.last_cutover
         saved = self._meta.get(_KEY)
         fences, self.gone = ([], set()) if saved is None else _DECODER.decode(saved)
         self.standing = {fence.transaction_id: fence for fence in fences}
@@ -63,18 +63,18 @@ class VshardFences:
         self.standing[fence.transaction_id] = fence
         self._save()
 
-    def end(self, transaction_id: int, cut: int) -> None:
-        """Take down a transaction's fence, if it has one; ``cut``: when it committed, else 0."""
+    def end(self, transaction_id: int, cutover: int) -> None:
+        """Lift a transaction's vshard fence, if any. ``cutover`` is its commit timestamp, or 0."""
         fence = self.standing.pop(transaction_id, None)
         if fence is None:
             return
-        if cut and fence.is_leaving:
+        if cutover and fence.is_leaving:
             self.gone.update(fence.vshards)
-        elif cut:
+        elif cutover:
             self.gone.difference_update(fence.vshards)
-        if cut and isinstance(fence, CutFence):
-            (self.hidden.leave if fence.is_leaving else self.hidden.arrive)(fence.vshards, cut)
-            self.last_cut = self.hidden.last_cut
+        if cutover and isinstance(fence, CutoverFence):
+            (self.hidden.leave if fence.is_leaving else self.hidden.arrive)(fence.vshards, cutover)
+            self.last_cutover = self.hidden.last_cutover
         self._save()
 
     def _save(self) -> None:

@@ -122,7 +122,7 @@ class Connection(DirectAnswers):
         self._templates = {}
         # True while the coroutine waits for the first message of what comes next.
         self.may_answer_directly = False
-        self._has_declined = False
+        self._has_fallen_back = False
         self._unfinished = None
         self._repeatable = None
         self._runner = FlushingRunner(self.run(), self.ended, self.after_step)
@@ -343,7 +343,7 @@ class Connection(DirectAnswers):
     def end_batch(self, session: FrontEndSession, status: bytes) -> None:
         """Tell the client that it has the turn, with a transaction of this status."""
         self._is_amid_batch = False
-        self._has_declined = False
+        self._has_fallen_back = False
         if session.has_asynchronous():
             self._append_asynchronous(session)
         self.out += backend.READY_FOR_QUERY[status]
@@ -352,7 +352,7 @@ class Connection(DirectAnswers):
     def begin_again(self, messages: bytes) -> None:
         """Take messages of an unanswered batch back into the input, to begin it again."""
         self.decoder.unread(messages)
-        self._is_amid_batch = self._has_declined = False
+        self._is_amid_batch = self._has_fallen_back = False
 
     def append_ready(self, status: bytes) -> None:
         """Write ReadyForQuery for what came behind the end of a batch."""

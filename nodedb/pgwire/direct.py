@@ -52,8 +52,8 @@ class DirectAnswers(ResultWriter):
     """What ``Connection`` does at once."""
 
     __slots__ = (
-        "_farewell", "_gate", "_has_declined", "_input", "_repeatable", "_templates", "_unfinished",
-        "encoding", "io", "is_eof", "is_write_paused", "session", "steps",
+        "_farewell", "_gate", "_has_fallen_back", "_input", "_repeatable", "_templates",
+        "_unfinished", "encoding", "io", "is_eof", "is_write_paused", "session", "steps",
     )  # fmt: skip
 
     encoding: Encoding | None
@@ -69,7 +69,7 @@ class DirectAnswers(ResultWriter):
     _farewell: FatalError | None
     _templates: dict[bytes, Template]
     # The fast path has just declined what the coroutine now gets to see.
-    _has_declined: bool
+    _has_fallen_back: bool
     # A statement that commits or waits for a row, its template (None: a simple query), the waiter
     # for input, and what it came as.
     _unfinished: tuple[FastPath, Template | None, Waiter[None], bytes] | None
@@ -116,7 +116,7 @@ class DirectAnswers(ResultWriter):
             self._fail_directly(error)
             return True
         if outcome is None:
-            self._has_declined = template is None or not fast_path.is_outdated()
+            self._has_fallen_back = template is None or not fast_path.is_outdated()
             return False
         if outcome is True:
             self._send_answer(session, fast_path, template)
@@ -139,8 +139,8 @@ class DirectAnswers(ResultWriter):
         if len(formats) > 1 or (formats and formats[0] not in FORMAT_CODES) or is_long(bind):
             return False
         answer: AnswerAtOnce | None = None
-        fast_path = None if self._has_declined else session.fast_path(bind.statement)
-        self._has_declined = False
+        fast_path = None if self._has_fallen_back else session.fast_path(bind.statement)
+        self._has_fallen_back = False
         if fast_path is not None and await complete(
             fast_path, fast_path.run(bind.parameters, bind.parameter_formats)
         ):
@@ -172,8 +172,8 @@ class DirectAnswers(ResultWriter):
 
     async def _answer_query_at_once(self, session: FrontEndSession, text: str) -> bool:
         """Answer a simple query by the fast path; False when nothing is done."""
-        found = None if self._has_declined else session.query_fast_path(text)
-        self._has_declined = False
+        found = None if self._has_fallen_back else session.query_fast_path(text)
+        self._has_fallen_back = False
         if found is None:
             return False
         fast_path, parameters = found
@@ -228,7 +228,7 @@ class DirectAnswers(ResultWriter):
         self._input = None
         if outcome is None:
             self.begin_again(data)
-            self._has_declined = True
+            self._has_fallen_back = True
             waiter.set_result(None)
             return
         self._unfinished = fast_path, template, waiter, data

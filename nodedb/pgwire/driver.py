@@ -52,7 +52,7 @@ _MOCK_SECRET_BYTES: Final = 32
 _WRITE_BUFFERS: Final = 4
 _IDLE_SWEEPS_PER_TIMEOUT: Final = 4
 # uvloop reads a socket that stays full 32 times in a row, 8 MB, before it looks at the next.
-_TURN_BYTES: Final = 128 * 1024
+_ITERATION_BYTES: Final = 128 * 1024
 
 
 class PgWireServer:
@@ -353,7 +353,7 @@ class _ClientProtocol(asyncio.Protocol):
     def data_received(self, data: bytes) -> None:
         self.connection.receive(data)
         self._outbox.send_overdue()
-        if len(data) >= _TURN_BYTES and self._was_admitted:
+        if len(data) >= _ITERATION_BYTES and self._was_admitted:
             self._give_way()
 
     def eof_received(self) -> bool:

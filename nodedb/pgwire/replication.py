@@ -32,7 +32,7 @@ from sql.errors import ActiveSqlTransaction, ProtocolViolation
 
 if TYPE_CHECKING:
     from nodedb.pgwire.connection import Connection
-    from nodedb.runtime.schedule import Timer
+    from nodedb.runtime.timers import Timer
     from nodedb.session.context.context import SessionContext
     from nodedb.session.session import Session
     from nodedb.session.statements.replication.decoding import Decoded, SlotReader
@@ -115,7 +115,7 @@ class _Sender:
         connection.out += _COPY_BOTH
         connection.flush()
         if self._timeout_seconds:
-            self._look_for_life()
+            self._check_client_alive()
         try:
             while self._take_replies():
                 self._session.interrupts.check()
@@ -134,7 +134,7 @@ class _Sender:
 
     async def _wait(self, seconds: float) -> None:
         """Wait for the subscriber to say something, at most so long; or for room in the socket."""
-        timer = self._session.node.schedule.later(seconds, self._connection.stop_waiting)
+        timer = self._session.node.timers.later(seconds, self._connection.stop_waiting)
         try:
             await self._connection.wait_input()
         finally:
@@ -195,7 +195,7 @@ class _Sender:
         if asks:
             self._send_keepalive()
 
-    def _look_for_life(self) -> None:
+    def _check_client_alive(self) -> None:
         """Ask a silent subscriber for a word, and give it up after wal_sender_timeout.
 
         By a timer, for the coroutine may be waiting for a leader, or for room in the socket.
@@ -213,7 +213,7 @@ class _Sender:
             self._send_keepalive(asks=True)
             connection.flush()
         seconds = self._timeout_seconds / _LOOKS_PER_TIMEOUT
-        self._watch = self._session.node.schedule.later(seconds, self._look_for_life)
+        self._watch = self._session.node.timers.later(seconds, self._check_client_alive)
 
 
 def _lag(samples: deque[tuple[int, int]], lsn: int, now: int) -> int | None:

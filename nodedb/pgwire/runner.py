@@ -27,7 +27,7 @@ class FlushingRunner(FiberRunner):
     def serve(self, session: FrontEndSession, client: WaitingClient) -> None:
         """Let the functions of a session's statements wait."""
         self.on_pause, self.index_caller, self.client = session.pause, session.index_caller, client
-        self.check_room = session.check_room
+        self.check_memory = session.check_memory
 
     def step(self) -> None:
         """Run until the coroutine waits or ends."""

@@ -18,9 +18,9 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
 from greenlet import getcurrent, greenlet
 
 from nodedb.runtime.waiter import Runner, Waiter
-from sql.functions.long_calls import GIVING_UP, TakesLong
+from sql.functions.long_calls import FALLING_BACK, TakesLong
 from sql.functions.programs import INDEX_CALLER
-from sql.types.memory_check import ROOM_CHECK
+from sql.types.memory_check import MEMORY_CHECK
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
@@ -67,7 +67,7 @@ class Fiber(greenlet):
     def run(self) -> None:
         """Run steps for ever."""
         INDEX_CALLER.set(self._index_caller)
-        ROOM_CHECK.set(self._check_room)
+        MEMORY_CHECK.set(self._check_memory)
         while True:
             assert self.runner is not None
             error: BaseException | None = None
@@ -122,9 +122,9 @@ class Fiber(greenlet):
         """Who waits for what runs here, if that is a connection."""
         return None if self.runner is None else self.runner.client
 
-    def _check_room(self, byte_count: int) -> None:
-        if self.runner is not None and self.runner.check_room is not None:
-            self.runner.check_room(byte_count)
+    def _check_memory(self, byte_count: int) -> None:
+        if self.runner is not None and self.runner.check_memory is not None:
+            self.runner.check_memory(byte_count)
 
     def _index_caller(self, table: Table) -> RoutineCaller:
         """Return who runs the functions of an index for the coroutine that makes its entry.
@@ -133,7 +133,7 @@ class Fiber(greenlet):
         """
         frame: FrameType | None = sys._getframe()  # noqa: SLF001  no other way is quick
         while frame is not None and not frame.f_code.co_flags & CO_COROUTINE:
-            if frame.f_code in GIVING_UP:
+            if frame.f_code in FALLING_BACK:
                 raise TakesLong
             frame = frame.f_back
         if self.runner is None or self.runner.index_caller is None or not self.has_begun(frame):
@@ -162,7 +162,7 @@ class FiberRunner(Runner):
     it.
     """
 
-    __slots__ = ("_fiber", "check_room", "client", "index_caller", "on_pause", "tick_count")
+    __slots__ = ("_fiber", "check_memory", "client", "index_caller", "on_pause", "tick_count")
 
     def __init__(
         self,
@@ -174,7 +174,7 @@ class FiberRunner(Runner):
         self.on_pause: Callable[[], Coroutine[Any, None, None]] | None = None
         self.client: WaitingClient | None = None
         self.index_caller: Callable[[Table], RoutineCaller] | None = None
-        self.check_room: Callable[[int], None] | None = None
+        self.check_memory: Callable[[int], None] | None = None
         """Holds a value that is computed to its session's limit (``sql.types.memory_check``)."""
         self.tick_count = 0
         """Ticks of ``nodedb.runtime.preemption`` since it last waited."""

@@ -32,7 +32,7 @@ _PEER_HANDSHAKES: Final = (16, 256)
 _HTTP: Final = (16, 1024)
 
 
-class DescriptorBudget(NamedTuple):
+class FileDescriptorBudget(NamedTuple):
     """How many connections each port may have, under a limit of ``limit`` descriptors."""
 
     limit: int
@@ -42,7 +42,7 @@ class DescriptorBudget(NamedTuple):
     rpc: int
 
 
-def divide(limit: int, connections_max: int) -> DescriptorBudget:
+def divide(limit: int, connections_max: int) -> FileDescriptorBudget:
     """Divide a limit; ``sessions`` is ``connections_max``, or less where that does not fit."""
 
     def part(share: int, bounds: tuple[int, int]) -> int:
@@ -51,10 +51,10 @@ def divide(limit: int, connections_max: int) -> DescriptorBudget:
     kept = part(8, _KEPT)
     handshakes, http, rpc = part(16, _HANDSHAKES), part(16, _HTTP), part(16, _PEER_HANDSHAKES)
     left = limit - kept - handshakes - http - rpc
-    return DescriptorBudget(limit, max(min(connections_max, left), 1), handshakes, http, rpc)
+    return FileDescriptorBudget(limit, max(min(connections_max, left), 1), handshakes, http, rpc)
 
 
-def take_budget(connections_max: int) -> DescriptorBudget:
+def take_budget(connections_max: int) -> FileDescriptorBudget:
     """Raise this process's limit as far as it may, put spares aside, and say what comes of it."""
     budget = divide(raise_limit(), connections_max)
     _spares.count_wanted = SPARE_COUNT

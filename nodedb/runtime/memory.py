@@ -35,7 +35,7 @@ from sql.errors import OutOfMemory
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
     from sql.functions.context import MemoryBudget
 
 PERIOD_SECONDS: Final = 1.0
@@ -202,7 +202,7 @@ class NodeMemory:
         """Return what queries hold, but for those that never had to ask."""
         return sum(max(budget.used_bytes, 0) for budget in self._queries)
 
-    def room_bytes(self) -> int:
+    def available_bytes(self) -> int:
         """Measure how much more may be taken, the reserve left alone; negative within it."""
         return min(self._left())
 
@@ -211,7 +211,7 @@ class NodeMemory:
 
     def has_room(self, byte_count: int) -> bool:
         """Tell whether the node may come to hold so many more bytes, the reserve left alone."""
-        if self.room_bytes() >= byte_count:
+        if self.available_bytes() >= byte_count:
             return True
         self.give_up()
         if self._usage().resident - self._released_at >= GROWN_BYTES:
@@ -238,7 +238,7 @@ class NodeMemory:
                 hint="Work in smaller pieces, or try again when other statements have ended.",
             )
 
-    def watch(self, schedule: Schedule) -> None:
+    def watch(self, timers: Timers) -> None:
         """Look every ``PERIOD_SECONDS`` whether memory is short."""
         self._released_at = 0  # What was in use then may have been freed since.
         left = self._left()
@@ -247,7 +247,7 @@ class NodeMemory:
             2 * room < -reserve for room, reserve in zip(left, self._reserves, strict=True)
         )
         self.free_bytes = 0 if is_spent else STEP_BYTES
-        schedule.later(PERIOD_SECONDS, lambda: self.watch(schedule))
+        timers.later(PERIOD_SECONDS, lambda: self.watch(timers))
 
 
 UNLIMITED: Final = NodeMemory()
@@ -316,9 +316,9 @@ class MemoryReturn:
     """
 
     def __init__(
-        self, schedule: Schedule, resident_bytes: Callable[[], int], release: Callable[[], None]
+        self, timers: Timers, resident_bytes: Callable[[], int], release: Callable[[], None]
     ) -> None:
-        self._schedule = schedule
+        self._timers = timers
         self._resident_bytes = resident_bytes
         self._release = release
         self._least_bytes = resident_bytes()
@@ -337,7 +337,7 @@ class MemoryReturn:
             self._period = (
                 PERIOD_SECONDS if has_gained else min(2 * self._period, PERIOD_SECONDS_MAX)
             )
-        self._schedule.later(self._period, self.run)
+        self._timers.later(self._period, self.run)
 
 
 def private_bytes() -> int:

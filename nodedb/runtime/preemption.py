@@ -16,7 +16,8 @@ running, the innermost first:
 
 So nothing is paid by statements that are quick. C code that never looks for signals (arithmetic on
 long numbers, copies of long texts) is not interrupted; it takes at most seconds. What may take
-longer is ``sql.functions.long_calls.computed_apart``: the same rules say whether it is waited for.
+longer is ``sql.functions.long_calls.computed_out_of_process``: the same rules say whether it is
+waited for.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ from greenlet import getcurrent
 from nodedb.runtime.fibers import Fiber
 from nodedb.runtime.workers.library_calls import ComputingProcesses
 from sql.functions.long_calls import (
-    GIVING_UP,
+    FALLING_BACK,
     ON_LIBRARY_CALL,
     ON_TICK,
     SUSPENDABLE,
@@ -82,7 +83,7 @@ SUSPENSION_CLASSES: Final = {
     # These stand around self-contained calls and inside them, and keep only finished results.
     "nodedb/session/context/long_parameters.py": _PREPARING,
     "nodedb/session/context/prepared.py": _PREPARING,
-    "nodedb/session/plans/placement.py": _PREPARING,
+    "nodedb/session/plans/execution_site.py": _PREPARING,
     "nodedb/session/plans/plan_cache.py": _PREPARING,
     # Calls of stored programs: what they have called may be suspended if their caller may.
     "nodedb/session/programs/": _PROGRAMS,
@@ -215,7 +216,7 @@ class Watch:
                 return None if frame is innermost else frame
             kind = self._kind(code)
             # A catalog makes its indexes when they are first asked for.
-            if kind == _CATALOG or kind >= _PROGRAMS or code in GIVING_UP:
+            if kind == _CATALOG or kind >= _PROGRAMS or code in FALLING_BACK:
                 return None
             frame = frame.f_back
         return None
@@ -225,7 +226,7 @@ class Watch:
         frame = call.f_back
         while frame is not None:
             code = frame.f_code
-            if code.co_flags & _ASYNCHRONOUS or code in GIVING_UP or code in SUSPENDABLE:
+            if code.co_flags & _ASYNCHRONOUS or code in FALLING_BACK or code in SUSPENDABLE:
                 break
             if self._kind(code) not in (_SQL, _PREPARING, _SESSION):
                 break
@@ -238,8 +239,8 @@ class Watch:
         """Return the fiber of a value's computation, or end that, as its callers allow."""
         while frame is not None:
             code = frame.f_code
-            if code in GIVING_UP:
-                if is_value and (not is_patient or self._has_had(frame, GIVING_UP[code])):
+            if code in FALLING_BACK:
+                if is_value and (not is_patient or self._has_had(frame, FALLING_BACK[code])):
                     raise TakesLong
                 return None
             kind = self._kind(code)

@@ -17,7 +17,7 @@ _LOGGER: Final = logging.getLogger("nodedb.supervisor")
 Work = Coroutine[Any, Any, None]
 
 
-class LoopSchedule:
+class LoopTimers:
     """The event loop's timers for the layers that know no asyncio."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
@@ -55,7 +55,7 @@ class LoopSchedule:
         return self._loop.call_later(seconds, callback)
 
 
-class Supervisor:
+class BackgroundTasks:
     """Tasks of one subsystem. A task that fails is logged; a loop that fails is run again."""
 
     def __init__(self, name: str) -> None:

@@ -25,7 +25,7 @@ from cluster.rebalance.free_space import StoreUse
 from nodedb.kv.replication.log_retention import COMMIT_BYTES, KEPT_LOG_BYTES_MAX
 from nodedb.runtime.errors import StorageError
 from nodedb.runtime.waiter import Waiter
-from nodedb.storage.free_space import TAIL_BYTES_MAX, Room
+from nodedb.storage.free_space import TAIL_BYTES_MAX, FreeSpace
 from nodedb.storage.wal_segments import SPARE_SEGMENTS_MAX
 from sql.errors import DiskFull
 
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 
     from nodedb.kv.replication.replicator import Replicator
     from nodedb.runtime.config import NodeConfig
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
     from nodedb.storage.lmdb_engine import LmdbEngine
     from nodedb.storage.wal import Wal
 
@@ -58,7 +58,7 @@ pages that are not quite full.
 """
 
 
-class RoomLevel(enum.Enum):
+class FreeSpaceLevel(enum.Enum):
     """How much room there is; the value is the word shown to operators."""
 
     AMPLE = "ample"
@@ -66,7 +66,7 @@ class RoomLevel(enum.Enum):
     FULL = "full"
 
 
-class Collected(Protocol):
+class HurriedCollector(Protocol):
     """The collection of replaced versions in one group (``nodedb.txn.mvcc_gc``)."""
 
     def hurry(self, is_hurried: bool) -> None:  # noqa: FBT001  a listener's shape
@@ -80,7 +80,7 @@ class Leading(Protocol):
         """Hand over what others can lead for as long as there is a reason; "" ends it."""
 
 
-class RoomKeeper:
+class DiskSpaceMonitor:
     """One node's."""
 
     def __init__(
@@ -88,27 +88,27 @@ class RoomKeeper:
         engine: LmdbEngine,
         wal: Wal,
         replicator: Replicator,
-        schedule: Schedule,
+        timers: Timers,
         config: NodeConfig,
     ) -> None:
-        self.level = RoomLevel.AMPLE
-        self.room = Room(0, 0, 0, 0, 0, is_scarce=False)
+        self.level = FreeSpaceLevel.AMPLE
+        self.free_space = FreeSpace(0, 0, 0, 0, 0, is_scarce=False)
         self._member: Leading | None = None
-        self._collections: Sequence[Collected] = ()
+        self._collections: Sequence[HurriedCollector] = ()
         self._engine = engine
         self._wal = wal
         self._replicator = replicator
-        self._schedule = schedule
+        self._timers = timers
         self._reserve_bytes = min(config.disk_reserve_bytes, TAIL_BYTES_MAX)
         self._low_bytes = min(self._reserve_bytes, config.map_bytes // MAP_DIVISOR)
         self._rewritten: list[Waiter[None]] = []
         """Of those who wait for the file to be written anew, which is done while there is one."""
         self._shrink_at = 0.0
-        replicator.log_room.check_entry = self.check
-        replicator.log_room.is_commit_due = self._is_commit_due
+        replicator.retention.check_entry = self.check
+        replicator.retention.is_commit_due = self._is_commit_due
         wal.on_full_disk(engine.lend)
 
-    def run(self, collections: Sequence[Collected], member: Leading | None) -> None:
+    def run(self, collections: Sequence[HurriedCollector], member: Leading | None) -> None:
         """Look now, and every ``LOOK_SECONDS``; there may be more ``collections`` later."""
         self._collections = collections
         self._member = member
@@ -116,29 +116,31 @@ class RoomKeeper:
 
     def _look(self) -> None:
         try:
-            self.room = self._engine.claim_room()
+            self.free_space = self._engine.claim_free_space()
         except StorageError:
             return  # The node stops.
-        self._replicator.log_room.commit_bytes = 0 if self.room.is_scarce else COMMIT_BYTES
-        self._replicator.log_room.limit_flushes()
-        taken_bytes = self.store_bytes() - self.room.free_bytes
-        self._replicator.log_room.store_use = StoreUse(taken_bytes, max(self.room.left_bytes, 0))
+        self._replicator.retention.commit_bytes = 0 if self.free_space.is_scarce else COMMIT_BYTES
+        self._replicator.retention.limit_flushes()
+        taken_bytes = self.store_bytes() - self.free_space.free_bytes
+        self._replicator.retention.store_use = StoreUse(
+            taken_bytes, max(self.free_space.left_bytes, 0)
+        )
         self._shrink()
-        level = self._level_of(self.room.left_bytes)
+        level = self._level_of(self.free_space.left_bytes)
         if level is not self.level:
             self._enter(level)
         # No more than is left: it would else fill the disk between two looks, and get rows refused.
-        kept_bytes = self.room.left_bytes if level is RoomLevel.AMPLE else 0
-        self._replicator.log_room.kept_bytes_max = min(kept_bytes, KEPT_LOG_BYTES_MAX)
+        kept_bytes = self.free_space.left_bytes if level is FreeSpaceLevel.AMPLE else 0
+        self._replicator.retention.kept_bytes_max = min(kept_bytes, KEPT_LOG_BYTES_MAX)
         for collection in self._collections:
-            collection.hurry(self.level is not RoomLevel.AMPLE)
-        self._schedule.later(LOOK_SECONDS, self._look)
+            collection.hurry(self.level is not FreeSpaceLevel.AMPLE)
+        self._timers.later(LOOK_SECONDS, self._look)
 
     def _shrink(self) -> None:
         """Write the engine's file anew when most of it is free and the disk is wanted."""
-        room = self.room
-        is_worth_it = room.free_bytes > max(room.file_bytes * 3 // 4, SHRINK_BYTES_MIN)
-        if room.is_scarce and is_worth_it and self._replicator.now() >= self._shrink_at:
+        free_space = self.free_space
+        is_worth_it = free_space.free_bytes > max(free_space.file_bytes * 3 // 4, SHRINK_BYTES_MIN)
+        if free_space.is_scarce and is_worth_it and self._replicator.now() >= self._shrink_at:
             self._shrink_at = self._replicator.now() + SHRINK_PERIOD_SECONDS
             self.begin_rewrite()
 
@@ -151,7 +153,7 @@ class RoomKeeper:
         self._rewritten.append(waiter)
         if len(self._rewritten) == 1:
             if self._engine.begin_rewrite():
-                self._step_rewrite(self._engine.room().file_bytes)
+                self._step_rewrite(self._engine.free_space().file_bytes)
             else:
                 _LOGGER.info("the engine's file cannot be written anew: no room for a copy")
                 self._end_rewrite()
@@ -160,10 +162,10 @@ class RoomKeeper:
     def _step_rewrite(self, before: int) -> None:
         try:
             if self._engine.step_rewrite():
-                self._schedule.later(STEP_SECONDS, partial(self._step_rewrite, before))
+                self._timers.later(STEP_SECONDS, partial(self._step_rewrite, before))
                 return
-            self.room = self._engine.room()
-            after = self.room.file_bytes
+            self.free_space = self._engine.free_space()
+            after = self.free_space.file_bytes
             _LOGGER.info("the engine's file has %d MiB, it had %d", after >> 20, before >> 20)
         except StorageError as error:
             _LOGGER.error("the engine's file cannot be written anew: %s", error)
@@ -179,37 +181,37 @@ class RoomKeeper:
 
         Others may have filled the disk since the last look, so it is measured.
         """
-        room = self._engine.room()
-        if not room.is_scarce:
+        free_space = self._engine.free_space()
+        if not free_space.is_scarce:
             return uncommitted_bytes >= COMMIT_BYTES
-        if self._level_of(room.left_bytes) is RoomLevel.FULL:
+        if self._level_of(free_space.left_bytes) is FreeSpaceLevel.FULL:
             return True  # After each turn that applies anything.
-        free = room.disk_free_bytes + room.reusable_bytes
-        if free > 2 * room.file_bytes:
+        free = free_space.disk_free_bytes + free_space.reusable_bytes
+        if free > 2 * free_space.file_bytes:
             return uncommitted_bytes >= COMMIT_BYTES
         return uncommitted_bytes >= max(min(free // PAGES_FACTOR, COMMIT_BYTES), COMMIT_BYTES_MIN)
 
-    def _level_of(self, left: int) -> RoomLevel:
+    def _level_of(self, left: int) -> FreeSpaceLevel:
         """Return the level; a little more room is needed to leave one than to enter it."""
         slack = self._low_bytes // 8
-        if left < (slack if self.level is RoomLevel.FULL else 0):
-            return RoomLevel.FULL
-        if left < self._low_bytes + (0 if self.level is RoomLevel.AMPLE else slack):
-            return RoomLevel.LOW
-        return RoomLevel.AMPLE
+        if left < (slack if self.level is FreeSpaceLevel.FULL else 0):
+            return FreeSpaceLevel.FULL
+        if left < self._low_bytes + (0 if self.level is FreeSpaceLevel.AMPLE else slack):
+            return FreeSpaceLevel.LOW
+        return FreeSpaceLevel.AMPLE
 
-    def _enter(self, level: RoomLevel) -> None:
+    def _enter(self, level: FreeSpaceLevel) -> None:
         before, self.level = self.level, level
-        is_ample = level is RoomLevel.AMPLE
+        is_ample = level is FreeSpaceLevel.AMPLE
         self._wal.limit_spares(SPARE_SEGMENTS_MAX if is_ample else 1)
-        path, left = self._engine.path, max(self.room.left_bytes, 0) >> 20
-        if level is RoomLevel.FULL:
+        path, left = self._engine.path, max(self.free_space.left_bytes, 0) >> 20
+        if level is FreeSpaceLevel.FULL:
             _LOGGER.error(
                 'no room is left in "%s": statements that add rows get 53100 until space is freed; '
                 "DELETE, TRUNCATE and DROP work",
                 path,
             )
-        elif level is RoomLevel.LOW and before is RoomLevel.AMPLE:
+        elif level is FreeSpaceLevel.LOW and before is FreeSpaceLevel.AMPLE:
             _LOGGER.warning('room is getting short in "%s": %d MiB are left', path, left)
         else:
             _LOGGER.info('there is room again in "%s": %d MiB', path, left)
@@ -223,18 +225,18 @@ class RoomKeeper:
 
     def store_bytes(self) -> int:
         """Return what the engine's file and the log take together."""
-        return self.room.file_bytes + self._wal.disk_bytes()
+        return self.free_space.file_bytes + self._wal.disk_bytes()
 
     def describe(self) -> str:
         """Return a few words for operators."""
-        return f"{self.level.value}, {max(self.room.left_bytes, 0) >> 20} MiB left"
+        return f"{self.level.value}, {max(self.free_space.left_bytes, 0) >> 20} MiB left"
 
     def report(self) -> dict[str, Any]:
         """Return what health says of it."""
         return {
             "level": self.level.value,
-            "left_bytes": max(self.room.left_bytes, 0),
-            "disk_free_bytes": self.room.disk_free_bytes,
+            "left_bytes": max(self.free_space.left_bytes, 0),
+            "disk_free_bytes": self.free_space.disk_free_bytes,
         }
 
     def check(self, payload: bytes) -> None:
@@ -242,8 +244,12 @@ class RoomKeeper:
 
         Asked before anything of its transaction is proposed.
         """
-        room = self._engine.room()
-        left = room.disk_free_bytes + room.reusable_bytes - self._reserve_bytes // KEPT_DIVISOR
+        free_space = self._engine.free_space()
+        left = (
+            free_space.disk_free_bytes
+            + free_space.reusable_bytes
+            - self._reserve_bytes // KEPT_DIVISOR
+        )
         needed = len(payload) * ENTRY_FACTOR
         if needed > left:
             raise DiskFull(

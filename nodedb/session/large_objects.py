@@ -70,7 +70,7 @@ class SessionLargeObjects:
         """Make an object, with a new OID for 0. Raises 23505."""
         session = self._session
         session.check_writable(command)
-        session.node.ensure_room()
+        session.node.ensure_free_space()
         tables = await self._ensure_store()
         await self._keep_role()
         with own_command(session):
@@ -89,7 +89,7 @@ class SessionLargeObjects:
     async def _add_anywhere(self, tables: ObjectStore, rows: ObjectRows) -> int:
         session, sequences = self._session, self._session.node.sequences
         while True:
-            if session.node.transactions.has_lives and sequences.is_shared(tables.oids):
+            if session.node.transactions.is_distributed and sequences.is_shared(tables.oids):
                 draw = session.sequence_values.draw
                 oid = await draw(tables.oids, sequences.home, session.interrupts)
             else:
@@ -207,7 +207,7 @@ class SessionLargeObjects:
     async def _write(self, oid: int, offset: int, data: bytes) -> None:
         if offset + len(data) > OBJECT_BYTES_MAX:
             raise InvalidParameterValue(f"invalid large object write request size: {len(data)}")
-        self._session.node.ensure_room()
+        self._session.node.ensure_free_space()
         with own_command(self._session):
             rows = await newest_rows(self._session, self._tables(oid))
             await rows.find(oid, "key share")

@@ -10,9 +10,9 @@ from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.latency import Latency
 from nodedb.session.context import assignment, roles
 from nodedb.session.context.api import Credential
-from nodedb.session.context.client import ClientIdentity, SessionCensus
+from nodedb.session.context.client import ClientIdentity, SharedSessionCounts
 from nodedb.session.context.context import SessionContext
-from nodedb.session.context.node_services import FrontEnd, NodeServices, StoreRoom
+from nodedb.session.context.node_services import FrontEnd, NodeServices, StoreSpace
 from nodedb.session.context.system_defaults import SystemDefaults
 from nodedb.session.programs.background import BackgroundCaller
 from nodedb.session.services import Services
@@ -41,7 +41,7 @@ if TYPE_CHECKING:
 
     from nodedb.kv.metadata.state import MetadataState
     from nodedb.runtime.clock import Clock
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
     from nodedb.runtime.tracing import Tracer
     from nodedb.runtime.waiter import Interrupts
     from nodedb.session.peers.message import Prime
@@ -66,9 +66,9 @@ class SessionManager(NodeServices[SessionContext]):
         "_connections_max",
         "_connections_reserved",
         "auto_analyze",
-        "census",
         "defaults",
         "read_only",
+        "shared_counts",
     )
 
     def __init__(
@@ -77,7 +77,7 @@ class SessionManager(NodeServices[SessionContext]):
         transactions: TransactionManager,
         metadata: MetadataState,
         virtual_tables: VirtualTables,
-        schedule: Schedule,
+        timers: Timers,
         clock: Clock,
         make_scram_secret: Callable[[str], str],
         collect_garbage: Callable[[], Awaitable[None]],
@@ -88,14 +88,14 @@ class SessionManager(NodeServices[SessionContext]):
         connections_reserved: int = 0,
         tracer: Tracer | None = None,
         temporary_files: TemporaryFiles | None = None,
-        room: StoreRoom | None = None,
+        disk_space: StoreSpace | None = None,
     ) -> None:
         """``defaults`` are the variables that sessions begin with; see ``NodeServices`` too."""
         super().__init__(
             transactions=transactions,
             metadata=metadata,
             virtual_tables=virtual_tables,
-            schedule=schedule,
+            timers=timers,
             clock=clock,
             make_scram_secret=make_scram_secret,
             collect_garbage=collect_garbage,
@@ -103,14 +103,14 @@ class SessionManager(NodeServices[SessionContext]):
             rpc_address=rpc_address,
             tracer=tracer,
             temporary_files=temporary_files,
-            room=room,
+            disk_space=disk_space,
         )
         transactions.locks.names = SessionLockNames(self)
         transactions.needed_snapshots = self._needed_snapshots
         self.read_only = ReadOnlySetting(self)
         self.defaults = SystemDefaults(self, defaults)
         self.slots.setting = lambda name: int(node_setting_text(self.defaults.values, name))
-        self.census = SessionCensus()
+        self.shared_counts = SharedSessionCounts()
         self._connections_max = connections_max
         # Somebody else has to get in too, however few may.
         self._connections_reserved = min(connections_reserved, connections_max - 1)
@@ -197,9 +197,9 @@ class SessionManager(NodeServices[SessionContext]):
             settings.client_socket = socket
             if socket.is_asked_for:
                 # Later: the front end does not know the session yet.
-                self.schedule.soon(socket.follow)
+                self.timers.soon(socket.follow)
         self.sessions[client.process_id] = session
-        self.census.note(client.process_id, role_id=role.id, database_id=found.id)
+        self.shared_counts.note(client.process_id, role_id=role.id, database_id=found.id)
         session.block.statistics.sessions += 1
         return opened
 
@@ -207,7 +207,7 @@ class SessionManager(NodeServices[SessionContext]):
         """Forget a session that is over."""
         super().forget(session)
         if session.process_id not in self.sessions:
-            self.census.forget(session.process_id)
+            self.shared_counts.forget(session.process_id)
 
     def _process_id_in(self, database: Database) -> int:
         """Return a number that no session from before a restart has left temporary tables under."""
@@ -221,7 +221,7 @@ class SessionManager(NodeServices[SessionContext]):
         client: ClientIdentity,
         defaults: dict[str, str],
         leadership: Leadership,
-        executor: FrontEnd | None = None,
+        remote_front_end: FrontEnd | None = None,
         interrupts: Interrupts | None = None,
     ) -> Session:
         """Make a session that begins with these variables."""
@@ -232,20 +232,20 @@ class SessionManager(NodeServices[SessionContext]):
             make_services=Services,
             statistics=self.statistics[client.database_id],
             leadership=leadership,
-            executor=executor,
+            remote_front_end=remote_front_end,
             interrupts=interrupts,
         )
         return Session(context)
 
     def _check_role_limits(self, role: Role, *, is_console: bool) -> None:
-        total = len(self.sessions) + self.census.sessions_elsewhere()
+        total = len(self.sessions) + self.shared_counts.sessions_elsewhere()
         if role.superuser:
             if total >= self._connections_max + SUPERUSER_SESSIONS:
                 raise TooManyConnections("sorry, too many clients already")
             return
         if role.connection_limit >= 0:
             count = sum(s.session_user_id == role.id for s in self.sessions.values())
-            count += self.census.sessions_elsewhere(role_id=role.id)
+            count += self.shared_counts.sessions_elsewhere(role_id=role.id)
             if count >= role.connection_limit:
                 raise TooManyConnections(f'too many connections for role "{role.name}"')
         room = self._connections_max - self._connections_reserved
@@ -259,7 +259,7 @@ class SessionManager(NodeServices[SessionContext]):
     def _check_database_limit(self, role: Role, database: Database) -> None:
         if database.connection_limit >= 0 and not role.superuser:
             count = sum(s.database_id == database.id for s in self.sessions.values())
-            count += self.census.sessions_elsewhere(database_id=database.id)
+            count += self.shared_counts.sessions_elsewhere(database_id=database.id)
             if count >= database.connection_limit:
                 raise TooManyConnections(f'too many connections for database "{database.name}"')
 
@@ -274,7 +274,7 @@ class SessionManager(NodeServices[SessionContext]):
         settings["is_superuser"] = "on" if role.superuser else "off"
         return settings
 
-    def open_executor(self, prime: Prime, front_end: FrontEnd) -> Session:
+    def open_forwarded(self, prime: Prime, front_end: FrontEnd) -> Session:
         """Make a session that runs statements for a client of another node, which let it in.
 
         Raises CannotConnectNow (57P03) while draining.
@@ -292,8 +292,8 @@ class SessionManager(NodeServices[SessionContext]):
             connected_at=prime.backend_start,
         )
         defaults = {} if state is None else known_here(state.defaults)
-        opened = self._open(client, defaults, self.executor_leadership, front_end)
-        self.executors[prime.process_id] = opened.context
+        opened = self._open(client, defaults, self.forwarded_leadership, front_end)
+        self.forwarded_sessions[prime.process_id] = opened.context
         return opened
 
     def background_routines(self, process_id: int, interrupts: Interrupts) -> BackgroundCaller:
@@ -312,11 +312,11 @@ class SessionManager(NodeServices[SessionContext]):
         defaults = self._start_settings(owner, client.database_id)
         if (waiting := self.find_session(process_id)) is not None:
             defaults["search_path"] = waiting.settings.get("search_path")
-        session = self._open(client, defaults, self.executor_leadership, None, interrupts).context
+        session = self._open(client, defaults, self.forwarded_leadership, None, interrupts).context
         session.restriction = roles.MAINTENANCE
         return session
 
-    def open_for_upkeep(self, database_id: int, variables: dict[str, str]) -> Session:
+    def open_for_maintenance(self, database_id: int, variables: dict[str, str]) -> Session:
         """Make a superuser's session for the node's own work in a database that exists.
 
         Limits on connections, and the variables stored for role and database, are for clients.
@@ -327,9 +327,9 @@ class SessionManager(NodeServices[SessionContext]):
         assert role is not None
         client = self._without_connection(self._process_id_in(database), role, database_id)
         defaults = self._start_settings(role, database_id) | variables
-        opened = self._open(client, defaults, self.executor_leadership)
+        opened = self._open(client, defaults, self.forwarded_leadership)
         self.sessions[client.process_id] = opened.context
-        self.census.note(client.process_id, role_id=role.id, database_id=database_id)
+        self.shared_counts.note(client.process_id, role_id=role.id, database_id=database_id)
         return opened
 
     def _without_connection(self, process_id: int, role: Role, database_id: int) -> ClientIdentity:
@@ -350,7 +350,7 @@ class SessionManager(NodeServices[SessionContext]):
         that were opened since ``earliest``; between statements it needs none.
         """
         process_id = transaction.process_id
-        candidates = (self.executors.get(process_id), self.sessions.get(process_id))
+        candidates = (self.forwarded_sessions.get(process_id), self.sessions.get(process_id))
         session = next((s for s in candidates if s and s.block.transaction is transaction), None)
         if transaction.is_snapshot or session is None:
             return young_snapshot(transaction, earliest)

@@ -117,7 +117,7 @@ class Request:
         self._end_trace()
         session.state_change = session.now()
         self._forget_cancellation()
-        if session.block.executor_state == "idle":
+        if session.block.forwarded_state == "idle":
             self._watch_idleness()
 
     def _begin_trace(self, text: str) -> None:
@@ -176,5 +176,5 @@ class Request:
                 session.timeouts.start_idle(
                     settings.idle_in_transaction_timeout_ms, in_transaction=True
                 )
-        elif settings.idle_session_timeout_ms and session.executor is None:
+        elif settings.idle_session_timeout_ms and session.remote_front_end is None:
             session.timeouts.start_idle(settings.idle_session_timeout_ms, in_transaction=False)

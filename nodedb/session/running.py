@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, cast
 
-from nodedb.session import placing
+from nodedb.session import statement_sites
 from nodedb.session.context.api import Result
 from nodedb.session.execution import admission, cursors, planned, result_shape, rows
-from nodedb.session.plans.placement import Placement
+from nodedb.session.plans.execution_site import ExecutionSite
 from nodedb.session.statements.ddl.ddl import run_ddl
 from nodedb.session.statements.utility import UTILITY_CLASSES, columns_of, execute_utility
 from sql.ast import utility as u
@@ -119,7 +119,7 @@ async def _run_unplanned(
     leadership = session.leadership
     if (
         not leadership.has_lease
-        and placing.place(session, statement) is not Placement.HERE
+        and statement_sites.site_of(session, statement) is not ExecutionSite.HERE
         and not leadership.may_serve
     ):
         await admission.wait_until_served(session)

@@ -121,7 +121,7 @@ class Services:
         sequence = await open_sequence(self._session, sequence)
         session, sequences = self._session, self._session.node.sequences
         session.block.note_other_effects()
-        if session.node.transactions.has_lives and sequences.is_shared(sequence):
+        if session.node.transactions.is_distributed and sequences.is_shared(sequence):
             value = await session.sequence_values.draw(sequence, sequences.home, session.interrupts)
         else:
             value = await sequences.next_value(sequence)
@@ -183,7 +183,7 @@ class Services:
         """Wait; cancellable."""
         waiter: Waiter[None] = Waiter()
         session = self._session
-        timer = session.node.schedule.later(max(seconds, 0.0), lambda: _wake(waiter))
+        timer = session.node.timers.later(max(seconds, 0.0), lambda: _wake(waiter))
         session.is_sleeping = True
         try:
             await session.interrupts.wait(waiter)
@@ -307,7 +307,7 @@ class Services:
             return None
         # Leaders of an earlier cluster version have no change logs, and stale reads need no leader.
         if context.store.is_routed and (
-            session.is_stale_read or not session.node.transactions.has_lives
+            session.is_stale_read or not session.node.transactions.is_distributed
         ):
             return None
         return GraphSearch(graphs, source, context, session.interrupts)

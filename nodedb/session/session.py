@@ -18,7 +18,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.session import placing, reading, running
+from nodedb.session import reading, running, statement_sites
 from nodedb.session.context import holdings, roles
 from nodedb.session.context.api import (
     Notice,
@@ -124,7 +124,7 @@ class Session:
     def transaction_status(self) -> bytes:
         """The byte of ReadyForQuery."""
         block = self._block
-        state = block.executor_state
+        state = block.forwarded_state
         return _STATUSES[block.state if state == "idle" else state]
 
     @property
@@ -163,7 +163,7 @@ class Session:
         if self._notices or self._notifications or self._settings.has_changes:
             return b""
         block = self._block
-        return _STATUSES[block.state if block.executor_state == "idle" else block.executor_state]
+        return _STATUSES[block.state if block.forwarded_state == "idle" else block.forwarded_state]
 
     def has_asynchronous(self) -> bool:
         """Tell whether something waits to be taken by one of the three ``take_``."""
@@ -172,7 +172,7 @@ class Session:
     def take_notifications(self) -> list[Notification]:
         """Return and forget the notifications that may be delivered now."""
         block = self._block
-        if block.state != "idle" or block.executor_state != "idle" or not self._notifications:
+        if block.state != "idle" or block.forwarded_state != "idle" or not self._notifications:
             return []
         notifications = self._notifications.copy()
         self._notifications.clear()
@@ -185,9 +185,9 @@ class Session:
         self.context.node.notifications.taken(self.context, count)
         del self._notifications[:count]
 
-    def check_room(self, byte_count: int) -> None:
+    def check_memory(self, byte_count: int) -> None:
         """Raise OutOfMemory (53200) unless one value may take so much while it is computed."""
-        self.context.check_room(byte_count)
+        self.context.check_memory(byte_count)
 
     def index_caller(self, _table: Table) -> RoutineCaller:
         """Return what runs the users' functions in a table's indexes."""
@@ -196,7 +196,7 @@ class Session:
     async def give_way(self) -> None:
         """Let others run between two messages; raises what interrupts a request that has begun."""
         time_slice = self.context.time_slice
-        await (time_slice.give_way() if self.context.is_running else time_slice.next_turn())
+        await (time_slice.give_way() if self.context.is_running else time_slice.next_iteration())
 
     # Simple protocol
 
@@ -233,7 +233,7 @@ class Session:
             prepared.fixed_parameters = True
             portal = Portal("", prepared, (), ())
             if len(statement.text) > LONG_TEXT_CHARACTERS:
-                free = partial(free_gradually, session.node.schedule, portal)
+                free = partial(free_gradually, session.node.timers, portal)
                 session.on_request_end.append(free)
             if is_last and not multiple and isinstance(statement.statement, _FAST_PATH_STATEMENTS):
                 self._simple.remember(prepared)
@@ -433,7 +433,7 @@ class Session:
     def _forget_statement(self, name: str) -> None:
         prepared = self.context.prepared.pop(name, None)
         if prepared is not None and len(prepared.text) > LONG_TEXT_CHARACTERS:
-            free_gradually(self.context.node.schedule, prepared)
+            free_gradually(self.context.node.timers, prepared)
 
     async def close_portal(self, name: str) -> None:
         """Forget a portal."""
@@ -478,7 +478,7 @@ class Session:
 
     # Where statements may run
 
-    def place_text(self, text: str) -> list[placing.Placed]:
+    def place_text(self, text: str) -> list[statement_sites.SitedStatement]:
         """Return where the statements of a simple query may run. Raises SqlError.
 
         A text that does not parse is for this node to refuse: it has no statements.
@@ -487,7 +487,7 @@ class Session:
             statements = self.simple_statements(text)
         except SqlError:
             return []
-        return placing.place_simple(self.context, statements)
+        return statement_sites.site_of_simple(self.context, statements)
 
     # The end
 
@@ -503,13 +503,13 @@ class Session:
             self.request.log.note_error(error)
         session.opened_plans = []
         was_implicit = self._block.state in ("idle", "implicit")
-        part = self._block.part
+        participants = self._block.participants
         self._block.fail()
         if was_implicit:
             self._portals.end_transaction(committed=False)
         self.request.end(has_failed=True)
-        if part is not None:
-            await part.unlocked()
+        if participants is not None:
+            await participants.unlocked()
 
     def interrupt(self, error: Exception) -> None:
         """Have the running statement raise an error at its next safe point."""
@@ -536,7 +536,7 @@ class Session:
             lasted_us = session.now() - session.client.connected_at
             session.block.statistics.end_session(lasted_us, ending)
         session.node.forget(session)
-        if session.node.transactions.has_lives:
+        if session.node.transactions.is_distributed:
             await try_to_drop_temporary(session)
         elif session.leadership.may_serve:
             # What it made elsewhere is dropped by its executor there.

@@ -21,7 +21,7 @@ from nodedb.storage.writeback import Writeback
 
 FILE_NAME: Final = "data.mdb"
 _BLOCK_BYTES: Final = 512
-_NO_ROOM: Final = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
+_NO_SPACE: Final = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
 _ALLOCATION_BYTES_MIN: Final = 1 << 20
 _LOCK_HEADER_BYTES: Final = 128
 _READER_BYTES: Final = 64
@@ -126,7 +126,7 @@ def allocate_lock_file(directory: str, reader_count: int) -> int:
             try:
                 os.posix_fallocate(fd, 0, _LOCK_HEADER_BYTES + count * _READER_BYTES)
             except OSError as error:
-                if error.errno not in _NO_ROOM or count == _READERS_MIN:
+                if error.errno not in _NO_SPACE or count == _READERS_MIN:
                     raise
             else:
                 return count
@@ -168,7 +168,7 @@ class DataFile:
             try:
                 os.posix_fallocate(self._fd, start, length)
             except OSError as error:
-                if error.errno not in _NO_ROOM:
+                if error.errno not in _NO_SPACE:
                     raise
                 length //= 2
             else:

@@ -16,8 +16,8 @@ Keys are compared as bytes, are never empty and have any length. Ranges are half
 is no bound. Everything runs on one thread; nothing that a method returns refers to the engine.
 
 After a StorageError (a full map included) the engine is unusable: what was written since the last
-commit is gone from it, and comes back from the log after a restart. ``ensure_room`` is the way not
-to get there.
+commit is gone from it, and comes back from the log after a restart. ``ensure_free_space`` is the
+way not to get there.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -158,7 +158,7 @@ class Engine(Protocol):
     def sync(self) -> None:
         """Commit, and make that very commit durable."""
 
-    def ensure_room(self, byte_count: int) -> int:
+    def ensure_free_space(self, byte_count: int) -> int:
         """Raise MapFull or StorageFull when that much more data might not fit; return what does."""
 
     def can_take(self, byte_count: int) -> bool:

@@ -21,7 +21,7 @@ TAIL_BYTES_MAX: Final = 256 * 1024 * 1024
 """A larger reserve is only counted, not allocated."""
 SCARCE_FACTOR: Final = 4
 """A disk with less than so many tails left is getting full."""
-_ROOMY_TAIL_BYTES_MAX: Final = 1024 * 1024
+_AMPLE_TAIL_BYTES_MAX: Final = 1024 * 1024
 """Kept on any disk, for the commit under way when another program fills it between two looks."""
 _SMALL_COMMIT_PAGES: Final = 8
 _FLOOR_DIVISOR: Final = 8
@@ -32,7 +32,7 @@ _KEPT_DIVISOR: Final = 4
 """Of the tail this part is never lent, nor counted against free pages."""
 
 
-class Room(NamedTuple):
+class FreeSpace(NamedTuple):
     """Where a store stands.
 
     ``file_bytes``: up to the engine's last page; ``free_bytes``: of free pages among them, if that
@@ -49,7 +49,7 @@ class Room(NamedTuple):
     is_scarce: bool
 
 
-class EngineRoom:
+class SpaceAccount:
     """The account. The engine says how far its pages reach, and how many of them are in use."""
 
     def __init__(
@@ -110,20 +110,20 @@ class EngineRoom:
         if self.is_scarce or self._end > self._map_bytes // 2:
             self._free = max(self._end - self._count_used() * self._page_bytes, 0)
 
-    def look(self) -> Room:
+    def look(self) -> FreeSpace:
         """Return where the store stands, with the disk as it is now."""
         disk_free = free_bytes(self._path)
         reusable = self._reusable()
         left = min(
             disk_free + reusable - self._reserve_bytes, self._map_bytes - self._end + self._free
         )
-        return Room(self._end, self._free, disk_free, reusable, left, self.is_scarce)
+        return FreeSpace(self._end, self._free, disk_free, reusable, left, self.is_scarce)
 
     def tail_bytes(self) -> int:
         """Return how much of the reserve is allocated."""
         return max(self._file.size() - self._end, 0)
 
-    def claim(self) -> Room:
+    def claim(self) -> FreeSpace:
         """Allocate what is missing of the tail, and return where the store stands.
 
         Between commits too: nothing is cut.
@@ -222,7 +222,7 @@ class EngineRoom:
         self.is_scarce = disk_free + tail < self._scarce_bytes * factor
         if not self.is_scarce:
             self._has_holes = True
-            least = min(self._tail_bytes // _KEPT_DIVISOR, _ROOMY_TAIL_BYTES_MAX)
+            least = min(self._tail_bytes // _KEPT_DIVISOR, _AMPLE_TAIL_BYTES_MAX)
             if tail > least and may_cut:
                 self._file.cut(end + least)
             elif tail < least // 2:

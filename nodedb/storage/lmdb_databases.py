@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     import lmdb
 
 META: Final = "nodedb.meta"
-PIECES: Final = "nodedb.pieces/"
+CHUNKS: Final = "nodedb.pieces/"
 """Before a database's name: the name of its companion."""
 _DROP_PAGES_MAX: Final = 4096
 """A database of at most so many pages is removed in one call: about a millisecond."""
@@ -38,11 +38,11 @@ class LmdbDatabases:
         """Return the names of all but the engine's own, and companions."""
         with self.txn.cursor() as cursor:
             names = [bytes(key).decode() for key in cursor.iternext(keys=True, values=False)]
-        return [name for name in names if name != META and not name.startswith(PIECES)]
+        return [name for name in names if name != META and not name.startswith(CHUNKS)]
 
-    def has_pieces(self, name: str) -> bool:
+    def has_chunks(self, name: str) -> bool:
         """Tell whether a database has a companion."""
-        return self.txn.get((PIECES + name).encode()) is not None
+        return self.txn.get((CHUNKS + name).encode()) is not None
 
     def used_pages(self) -> int:
         """Return the pages in use, but for LMDB's own few."""
@@ -69,7 +69,7 @@ class LmdbDatabases:
             del self.handles[part]
 
     def _parts(self, name: str) -> list[str]:
-        return [name, PIECES + name] if self.has_pieces(name) else [name]
+        return [name, CHUNKS + name] if self.has_chunks(name) else [name]
 
     def _pages(self, name: str) -> int:
         stat = self.txn.stat(self.open(name))

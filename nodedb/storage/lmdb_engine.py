@@ -7,9 +7,9 @@ only below the latter (PROTOCOL rule 57). Never ``writemap`` (SIGBUS on a full d
 
 A full map makes LMDB's transaction unusable (every call then fails, commit included), as a full
 disk does, and applying must not fail. Therefore the real map, which is address space only, is much
-larger than the configured size, ``engine_room`` keeps a reserve of the disk, and ``ensure_room``
-refuses work against both before it is proposed. Deleting needs pages too (copy on write): it may
-use the reserve.
+larger than the configured size, ``engine_room`` keeps a reserve of the disk, and
+``ensure_free_space`` refuses work against both before it is proposed. Deleting needs pages too
+(copy on write): it may use the reserve.
 
 Layout: every space is a named database; ``nodedb.meta`` is the engine's own::
 
@@ -33,14 +33,14 @@ import lmdb
 from nodedb.runtime.errors import StorageError
 from nodedb.storage.disk_jobs import DiskJobs, blocking
 from nodedb.storage.engine import DISK_RESERVE_BYTES_DEFAULT, TRIM_ROWS
-from nodedb.storage.free_space import EngineRoom, Room
-from nodedb.storage.lmdb_databases import META, PIECES, LmdbDatabases
+from nodedb.storage.free_space import FreeSpace, SpaceAccount
+from nodedb.storage.lmdb_databases import CHUNKS, META, LmdbDatabases
 from nodedb.storage.lmdb_environment import LmdbEnvironment, translated
 from nodedb.storage.lmdb_generations import Generations
 from nodedb.storage.lmdb_rewrite import RecordingTransaction, Rewrite, discard
 from nodedb.storage.lmdb_snapshot import LmdbSnapshot, SpaceHandle
 from nodedb.storage.lmdb_space import LmdbSpace
-from nodedb.storage.value_chunks import Pieces, piece_bytes_max
+from nodedb.storage.value_chunks import ValueChunks, chunk_bytes_max
 from nodedb.storage.writeback import Writeback
 
 MAP_BYTES_DEFAULT: Final = 1 << 40
@@ -85,8 +85,8 @@ class LmdbEngine:
         discard(path)
         self._map = {"map_bytes": map_bytes, "map_reserve_bytes": map_reserve_bytes}
         self._env = LmdbEnvironment(path, **self._map)
-        self.value_bytes_max = piece_bytes_max(self._env.page_bytes)
-        self._room = EngineRoom(
+        self.value_bytes_max = chunk_bytes_max(self._env.page_bytes)
+        self._account = SpaceAccount(
             path,
             self._env.file,
             lambda: self._databases.used_pages(),  # noqa: PLW0108  bound later, and anew
@@ -103,7 +103,7 @@ class LmdbEngine:
             self._load_applied()
             info = self._env.lmdb.info()
             self._transaction_id = info["last_txnid"]
-            self._room.on_commit(info["last_pgno"], self._transaction_id)
+            self._account.on_commit(info["last_pgno"], self._transaction_id)
         except (lmdb.Error, OSError) as error:
             message = f'cannot open the engine in "{path}": {error}'
             raise translated(error, message) from error
@@ -157,8 +157,8 @@ class LmdbEngine:
         try:
             db = self._databases.open(database)
             space = LmdbSpace(self, name, self._writer(), db, database)
-            if self._databases.has_pieces(database):
-                space.pieces = self.open_pieces(database)
+            if self._databases.has_chunks(database):
+                space.chunks = self.open_chunks(database)
         except lmdb.Error as error:
             raise self.fail(error) from error
         space.has_long_keys = self._meta.get(LONG_PREFIX + database.encode()) is not None
@@ -168,9 +168,11 @@ class LmdbEngine:
         """Remember, with the data, that a database holds keys beyond LMDB's limit."""
         self._meta.put(LONG_PREFIX + database.encode(), b"")
 
-    def open_pieces(self, database: str) -> Pieces:
+    def open_chunks(self, database: str) -> ValueChunks:
         """Return the pieces of a database's values."""
-        return Pieces(self._writer(), self._databases.open(PIECES + database), self.value_bytes_max)
+        return ValueChunks(
+            self._writer(), self._databases.open(CHUNKS + database), self.value_bytes_max
+        )
 
     # Staged generations
 
@@ -269,7 +271,7 @@ class LmdbEngine:
         """Do the same, but wait for the disk in a job, unless room is short."""
         self._prepare_commit()
         if self._commit():
-            in_job = not self._room.is_scarce
+            in_job = not self._account.is_scarce
             self.jobs.begin(partial(self._confirm, writeback, in_job=in_job), writeback)
 
     def _prepare_commit(self) -> None:
@@ -302,7 +304,7 @@ class LmdbEngine:
             self._durable_applied = self._committed_applied
             self._committed_applied = dict(self._applied)
         try:
-            self._room.on_commit(info["last_pgno"], transaction_id)
+            self._account.on_commit(info["last_pgno"], transaction_id)
         except (lmdb.Error, OSError) as error:
             raise self.fail(error) from error
         return has_written
@@ -324,43 +326,43 @@ class LmdbEngine:
 
     # Room
 
-    def ensure_room(self, byte_count: int) -> int:
+    def ensure_free_space(self, byte_count: int) -> int:
         """Raise MapFull or StorageFull when that much more data might not fit; return what does.
 
         The count is as of the last commit; what one commit interval adds fits into the reserves.
         """
         if self._failure is not None:
             raise self._failure
-        return self._room.ensure(byte_count)
+        return self._account.ensure(byte_count)
 
-    def room(self) -> Room:
+    def free_space(self) -> FreeSpace:
         """Return where the store stands."""
-        return self._room.look()
+        return self._account.look()
 
     def tail_bytes(self) -> int:
         """Return how much of the reserve is allocated behind the last page."""
-        return self._room.tail_bytes()
+        return self._account.tail_bytes()
 
     def can_take(self, byte_count: int) -> bool:
         """Tell whether the pages that an entry of the log takes surely fit, reserve included."""
         if self._failure is not None:
             raise self._failure
-        if self._room.can_take(byte_count):
+        if self._account.can_take(byte_count):
             return True
         for _ in range(2):
-            if not self._room.can_commit():
+            if not self._account.can_commit():
                 return False
             # Pages that were freed can be used two commits later, if these have written anything.
             self._meta.put(_TICK, self._transaction_id.to_bytes(8, "big"))
             self.commit()
-        return self._room.can_take(byte_count)
+        return self._account.can_take(byte_count)
 
-    def claim_room(self) -> Room:
+    def claim_free_space(self) -> FreeSpace:
         """Have the reserve allocated if the disk gets full; return where the store stands."""
         if self._failure is not None:
             raise self._failure
         try:
-            return self._room.claim()
+            return self._account.claim()
         except OSError as error:
             raise self.fail(error) from error
 
@@ -369,7 +371,7 @@ class LmdbEngine:
 
         Commits: only between two applied entries.
         """
-        if self._failure is not None or not self._room.lend(byte_count):
+        if self._failure is not None or not self._account.lend(byte_count):
             return False
         self.commit()
         return True
@@ -385,9 +387,9 @@ class LmdbEngine:
         handles = {}
         for name, space in spaces.items():
             database = self._generations.database_of(name)
-            pieces = None if space.pieces is None else self._databases.open(PIECES + database)
+            chunks = None if space.chunks is None else self._databases.open(CHUNKS + database)
             db = self._databases.open(database)
-            handles[name] = SpaceHandle(db, space.has_long_keys, pieces)
+            handles[name] = SpaceHandle(db, space.has_long_keys, chunks)
         try:
             txn = self._env.begin_read((self._transaction_id, len(self._databases.handles)))
         except lmdb.Error as error:
@@ -406,7 +408,7 @@ class LmdbEngine:
     def _note_reads(self) -> None:
         """Tell the account whether older states are being read."""
         if self._failure is None:
-            self._room.on_snapshots(self._env.read_count + (self._rewrite is not None))
+            self._account.on_snapshots(self._env.read_count + (self._rewrite is not None))
 
     @property
     def _is_read(self) -> bool:
@@ -423,7 +425,7 @@ class LmdbEngine:
         if self._rewrite is not None:
             return False
         self.commit()  # Which gives back what free pages have made superfluous of the tail.
-        if not self._room.begin_copy(self._databases.used_pages()):
+        if not self._account.begin_copy(self._databases.used_pages()):
             return False
         try:
             self._rewrite = Rewrite(self._env.lmdb, self.path, self._map)
@@ -443,7 +445,7 @@ class LmdbEngine:
         if rewrite.is_vain:
             self._rewrite = None
             rewrite.give_up()
-            self._room.end_copy()
+            self._account.end_copy()
             self._rebind()
             self._note_reads()
             return False
@@ -464,8 +466,8 @@ class LmdbEngine:
             info = target.lmdb.info()
             self._transaction_id = info["last_txnid"]
             self._committed_applied = self._durable_applied = dict(self._applied)
-            self._room.move(target.file)
-            self._room.on_commit(info["last_pgno"], self._transaction_id)
+            self._account.move(target.file)
+            self._account.on_commit(info["last_pgno"], self._transaction_id)
         except (lmdb.Error, OSError) as error:
             raise self.fail(error) from error
         return False

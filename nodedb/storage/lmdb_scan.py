@@ -7,7 +7,7 @@ from typing import Any, Final
 
 from nodedb.storage.engine import KeyValue, cut_values
 from nodedb.storage.long_keys import iterate
-from nodedb.storage.value_chunks import PieceReader
+from nodedb.storage.value_chunks import ValueChunkReader
 
 _SCAN_STEP_FIRST: Final = 4
 _SCAN_STEP_FACTOR: Final = 4
@@ -23,14 +23,14 @@ def scan_cursor(
     *,
     reverse: bool,
     has_long_keys: bool,
-    pieces: PieceReader | None,
+    chunks: ValueChunkReader | None,
 ) -> list[KeyValue]:
     """Scan with a fresh cursor; see ``Space.scan``."""
     if has_long_keys:
-        return list(islice(iterate(cursor, start, end, reverse=reverse, pieces=pieces), limit))
+        return list(islice(iterate(cursor, start, end, reverse=reverse, chunks=chunks), limit))
     scan = _scan_reverse if reverse else _scan_forward
     found = scan(cursor, start, end, limit)
-    return found if pieces is None else pieces.whole_pairs(found)
+    return found if chunks is None else chunks.whole_pairs(found)
 
 
 def _scan_forward(cursor: Any, start: bytes, end: bytes | None, limit: int) -> list[KeyValue]:
@@ -61,11 +61,11 @@ def scan_cursor_keys(
     limit: int,
     *,
     has_long_keys: bool,
-    pieces: PieceReader | None,
+    chunks: ValueChunkReader | None,
 ) -> list[bytes]:
     """Scan keys with a fresh cursor; see ``Space.scan_keys``."""
     if has_long_keys:
-        pairs = iterate(cursor, start, end, reverse=False, pieces=pieces)
+        pairs = iterate(cursor, start, end, reverse=False, chunks=chunks)
         return list(map(_key_of, islice(pairs, limit)))
     keys = list(islice(cursor.iternext(values=False), limit)) if cursor.set_range(start) else []
     return keys[: bisect_left(keys, end)]
@@ -79,14 +79,14 @@ def scan_cursor_values(
     bytes_max: int,
     *,
     has_long_keys: bool,
-    pieces: PieceReader | None,
+    chunks: ValueChunkReader | None,
 ) -> tuple[list[bytes], bytes | None]:
     """Scan values with a fresh cursor; see ``Space.scan_values``.
 
     No key is made but each step's last. A step that has run over the end is read again with keys.
     """
     if has_long_keys:
-        pairs = iterate(cursor, start, end, reverse=False, pieces=pieces)
+        pairs = iterate(cursor, start, end, reverse=False, chunks=chunks)
         return cut_values(list(islice(pairs, limit)), limit, bytes_max)
     if not cursor.set_range(start):
         return [], None
@@ -97,8 +97,8 @@ def scan_cursor_values(
     while True:
         part: list[bytes] = list(islice(rows, step))
         last: bytes = cursor.key()
-        if pieces is not None:
-            part = pieces.whole_values(part)
+        if chunks is not None:
+            part = chunks.whole_values(part)
         if len(part) < step or (end is not None and last >= end):
             break
         result += part
@@ -143,11 +143,11 @@ def take_cursor(
     bytes_max: int,
     *,
     has_long_keys: bool,
-    pieces: PieceReader | None,
+    chunks: ValueChunkReader | None,
 ) -> list[KeyValue]:
     """Fetch the first pairs at and behind ``start``; see ``Snapshot.take``."""
     if has_long_keys:
-        rows = iterate(cursor, start, None, reverse=False, pieces=pieces)
+        rows = iterate(cursor, start, None, reverse=False, chunks=chunks)
     elif cursor.set_range(start):
         rows = cursor.iternext()
     else:
@@ -157,8 +157,8 @@ def take_cursor(
     step = min(limit, 1)
     while step > 0:
         part = list(islice(rows, step))
-        if pieces is not None and not has_long_keys:
-            part = pieces.whole_pairs(part)
+        if chunks is not None and not has_long_keys:
+            part = chunks.whole_pairs(part)
         result += part
         size += sum([len(key) + len(value) for key, value in part])
         if len(part) < step or size >= bytes_max:

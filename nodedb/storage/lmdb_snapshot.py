@@ -8,7 +8,7 @@ import lmdb
 from nodedb.runtime.errors import StorageError
 from nodedb.storage.engine import KeyValue, chunked
 from nodedb.storage.lmdb_scan import scan_cursor, take_cursor
-from nodedb.storage.value_chunks import PieceReader
+from nodedb.storage.value_chunks import ValueChunkReader
 
 _CHUNK_ROWS: Final = 256
 
@@ -24,11 +24,11 @@ class SnapshotOwner(Protocol):
 
 
 class SpaceHandle(NamedTuple):
-    """What a read transaction needs of a space; ``pieces`` is None where no value is in any."""
+    """What a read transaction needs of a space; ``chunks`` is None where no value is in any."""
 
     db: lmdb._Database
     has_long_keys: bool
-    pieces: lmdb._Database | None
+    chunks: lmdb._Database | None
 
 
 class LmdbSnapshot:
@@ -79,7 +79,7 @@ class LmdbSnapshot:
                     limit,
                     bytes_max,
                     has_long_keys=found.has_long_keys,
-                    pieces=self._pieces(found),
+                    chunks=self._chunks(found),
                 )
         except lmdb.Error as error:
             raise self._engine.fail(error) from error
@@ -98,7 +98,7 @@ class LmdbSnapshot:
                     limit,
                     reverse=False,
                     has_long_keys=found.has_long_keys,
-                    pieces=self._pieces(found),
+                    chunks=self._chunks(found),
                 )
         except lmdb.Error as error:
             raise self._engine.fail(error) from error
@@ -119,5 +119,5 @@ class LmdbSnapshot:
             txn, self._txn = self._txn, None
             self._engine.end_read(txn)
 
-    def _pieces(self, space: SpaceHandle) -> PieceReader | None:
-        return None if space.pieces is None else PieceReader(self._txn, space.pieces)
+    def _chunks(self, space: SpaceHandle) -> ValueChunkReader | None:
+        return None if space.chunks is None else ValueChunkReader(self._txn, space.chunks)

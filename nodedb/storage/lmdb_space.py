@@ -13,7 +13,7 @@ from nodedb.runtime.errors import StorageError
 from nodedb.storage.engine import KeyValue
 from nodedb.storage.lmdb_scan import scan_cursor, scan_cursor_keys, scan_cursor_values
 from nodedb.storage.long_keys import KEY_BYTES_MAX, split_value, stored_key, stored_value
-from nodedb.storage.value_chunks import Pieces
+from nodedb.storage.value_chunks import ValueChunks
 
 
 class SpaceOwner(Protocol):
@@ -28,7 +28,7 @@ class SpaceOwner(Protocol):
     def note_long_keys(self, database: str) -> None:
         """Remember, with the data, that a database holds keys beyond LMDB's limit."""
 
-    def open_pieces(self, database: str) -> Pieces:
+    def open_chunks(self, database: str) -> ValueChunks:
         """Return the pieces of a database's values; remember, with the data, that there are any."""
 
 
@@ -41,9 +41,9 @@ class LmdbSpace:
         "_engine",
         "_txn",
         "_value_bytes_max",
+        "chunks",
         "has_long_keys",
         "name",
-        "pieces",
     )
 
     def __init__(
@@ -64,27 +64,27 @@ class LmdbSpace:
         self._txn: Any = txn
         self._value_bytes_max = engine.value_bytes_max
         self.has_long_keys = False
-        self.pieces: Pieces | None = None
+        self.chunks: ValueChunks | None = None
 
     def rebind(self, txn: lmdb.Transaction) -> None:
         """Go on in the next transaction."""
         self._txn = txn
-        if self.pieces is not None:
-            self.pieces.rebind(txn)
+        if self.chunks is not None:
+            self.chunks.rebind(txn)
 
     def move(self, txn: lmdb.Transaction, open_database: Callable[[str], lmdb._Database]) -> None:
         """Go on in another environment, which has the same databases."""
         self._txn = txn
         self._db = open_database(self._database)
-        if self.pieces is not None:
-            self.pieces = self._engine.open_pieces(self._database)
+        if self.chunks is not None:
+            self.chunks = self._engine.open_chunks(self._database)
 
     def take_place_of(self, staged: "LmdbSpace") -> None:
         """Go on in the generation that another object has filled."""
         self._db = staged._db  # noqa: SLF001  one class
         self._database = staged._database  # noqa: SLF001
         self.has_long_keys = staged.has_long_keys
-        self.pieces = staged.pieces
+        self.chunks = staged.chunks
 
     def get(self, key: bytes) -> bytes | None:
         """Return the value, or None."""
@@ -92,15 +92,15 @@ class LmdbSpace:
             if len(key) > KEY_BYTES_MAX:
                 return self._get_long(key)
             value: bytes | None = self._txn.get(key, None, self._db)
-            if self.pieces is None or value is None:
+            if self.chunks is None or value is None:
                 return value
-            return self.pieces.whole(value)
+            return self.chunks.whole(value)
         except lmdb.Error as error:
             raise self._engine.fail(error) from error
 
     def get_many(self, keys: Sequence[bytes]) -> list[bytes | None]:
         """Return the values, or None, in order."""
-        if self.pieces is not None or max(map(len, keys), default=0) > KEY_BYTES_MAX:
+        if self.chunks is not None or max(map(len, keys), default=0) > KEY_BYTES_MAX:
             return list(map(self.get, keys))
         get, database = self._txn.get, self._db
         try:
@@ -114,11 +114,11 @@ class LmdbSpace:
             if len(key) > KEY_BYTES_MAX:
                 self._note_long()
                 key, value = stored_key(key), stored_value(key, value)
-            if self.pieces is None and len(value) <= self._value_bytes_max:
+            if self.chunks is None and len(value) <= self._value_bytes_max:
                 self._txn.put(key, value, True, True, False, self._db)  # noqa: FBT003  LMDB's own
             else:
-                pieces = self._open_pieces()
-                pieces.remove(self._txn.replace(key, pieces.store(value), self._db))
+                chunks = self._open_chunks()
+                chunks.remove(self._txn.replace(key, chunks.store(value), self._db))
         except lmdb.Error as error:
             raise self._engine.fail(error) from error
 
@@ -129,7 +129,7 @@ class LmdbSpace:
             return
         bytes_max = self._value_bytes_max
         long = [1 for key, value in items if len(key) > KEY_BYTES_MAX or len(value) > bytes_max]
-        if long or self.pieces is not None:
+        if long or self.chunks is not None:
             self._put_some(items)
             return
         try:
@@ -156,8 +156,8 @@ class LmdbSpace:
                 self.put(key, value)
             return
         try:
-            pieces = self._open_pieces()
-            self._put_multi([(key, pieces.store(value)) for key, value in items])
+            chunks = self._open_chunks()
+            self._put_multi([(key, chunks.store(value)) for key, value in items])
         except lmdb.Error as error:
             raise self._engine.fail(error) from error
 
@@ -166,11 +166,11 @@ class LmdbSpace:
         try:
             if len(key) > KEY_BYTES_MAX:
                 key = stored_key(key)
-            if self.pieces is None:
+            if self.chunks is None:
                 was_there: bool = self._txn.delete(key, b"", self._db)
                 return was_there
             stored = self._txn.pop(key, self._db)
-            self.pieces.remove(stored)
+            self.chunks.remove(stored)
         except lmdb.Error as error:
             raise self._engine.fail(error) from error
         return stored is not None
@@ -195,7 +195,7 @@ class LmdbSpace:
                     limit,
                     reverse=reverse,
                     has_long_keys=self.has_long_keys,
-                    pieces=self.pieces,
+                    chunks=self.chunks,
                 )
             finally:
                 cursor.close()
@@ -208,7 +208,7 @@ class LmdbSpace:
             cursor = self._txn.cursor(self._db)
             try:
                 return scan_cursor_keys(
-                    cursor, start, end, limit, has_long_keys=self.has_long_keys, pieces=self.pieces
+                    cursor, start, end, limit, has_long_keys=self.has_long_keys, chunks=self.chunks
                 )
             finally:
                 cursor.close()
@@ -232,7 +232,7 @@ class LmdbSpace:
                     limit,
                     bytes_max,
                     has_long_keys=self.has_long_keys,
-                    pieces=self.pieces,
+                    chunks=self.chunks,
                 )
             finally:
                 cursor.close()
@@ -241,7 +241,7 @@ class LmdbSpace:
 
     def seek_first(self, start: bytes, end: bytes | None) -> KeyValue | None:
         """Return the first pair of [start, end), or None."""
-        if self.has_long_keys or self.pieces is not None:
+        if self.has_long_keys or self.chunks is not None:
             found = self.scan(start, end, 1)
             return found[0] if found else None
         try:
@@ -270,8 +270,8 @@ class LmdbSpace:
                 cursor.set_range(start)
                 # Deleting moves the cursor to the next key; behind the last one its key is empty.
                 while done < limit and (key := cursor.key()) and (end is None or key < end):
-                    if self.pieces is not None:
-                        self.pieces.remove(cursor.value())
+                    if self.chunks is not None:
+                        self.chunks.remove(cursor.value())
                     cursor.delete()
                     done += 1
             finally:
@@ -284,8 +284,8 @@ class LmdbSpace:
         """Remove everything."""
         try:
             self._txn.drop(self._db, delete=False)
-            if self.pieces is not None:
-                self.pieces.clear()
+            if self.chunks is not None:
+                self.chunks.clear()
         except lmdb.Error as error:
             raise self._engine.fail(error) from error
 
@@ -301,7 +301,7 @@ class LmdbSpace:
         stored = self._txn.get(stored_key(key), None, self._db)
         if stored is None:
             return None
-        full, value = split_value(stored if self.pieces is None else self.pieces.whole(stored))
+        full, value = split_value(stored if self.chunks is None else self.chunks.whole(stored))
         assert full == key, "two keys with one 128-bit hash"
         return value
 
@@ -310,7 +310,7 @@ class LmdbSpace:
             self._engine.note_long_keys(self._database)
             self.has_long_keys = True
 
-    def _open_pieces(self) -> Pieces:
-        if self.pieces is None:
-            self.pieces = self._engine.open_pieces(self._database)
-        return self.pieces
+    def _open_chunks(self) -> ValueChunks:
+        if self.chunks is None:
+            self.chunks = self._engine.open_chunks(self._database)
+        return self.chunks

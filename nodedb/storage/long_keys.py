@@ -17,7 +17,7 @@ from operator import itemgetter
 from typing import Any, Final
 
 from nodedb.storage.engine import KeyValue
-from nodedb.storage.value_chunks import PieceReader
+from nodedb.storage.value_chunks import ValueChunkReader
 
 _HASH_BYTES: Final = 16
 STORED_BYTES_MAX: Final = 511
@@ -44,15 +44,15 @@ def split_value(stored: bytes) -> KeyValue:
 
 
 def iterate(
-    cursor: Any, start: bytes, end: bytes | None, *, reverse: bool, pieces: PieceReader | None
+    cursor: Any, start: bytes, end: bytes | None, *, reverse: bool, chunks: ValueChunkReader | None
 ) -> Iterator[KeyValue]:
     """Yield the pairs of [start, end) with full keys in their order, or descending.
 
     ``cursor`` is a fresh ``lmdb.Cursor`` of a transaction without buffers (its stub allows both).
     """
     stored = _descending(cursor, end) if reverse else _ascending(cursor, start)
-    if pieces is not None:
-        stored = ((key, pieces.whole(value)) for key, value in stored)
+    if chunks is not None:
+        stored = ((key, chunks.whole(value)) for key, value in stored)
     ordered = _restore_order(stored, reverse=reverse)
     for pair in ordered:
         key = pair[0]

@@ -33,7 +33,7 @@ _TOPOLOGY: Final = "topology.json"
 _ROUTING: Final = "routing.json"
 _INCARNATION: Final = "incarnation.json"
 _PROMISE: Final = "promise.json"
-_FOUNDER_NODE_ID: Final = 1
+_BOOTSTRAP_NODE_ID: Final = 1
 _Record = TypeVar("_Record", Identity, Topology, RoutingSnapshot, int)
 
 
@@ -128,7 +128,7 @@ class MembershipFile:
             cluster_id = self._store.manifest.cluster_id
             if not cluster_id:
                 return SavedMembership()
-            return SavedMembership(Identity(cluster_id, _FOUNDER_NODE_ID, is_founder=True))
+            return SavedMembership(Identity(cluster_id, _BOOTSTRAP_NODE_ID, is_bootstrap_node=True))
         # A crash may have come between the two.
         self._store.set_cluster_id(identity.cluster_id)
         topology = self._read(_TOPOLOGY, Topology)

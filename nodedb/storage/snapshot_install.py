@@ -160,7 +160,7 @@ class SnapshotLoad:
     def _load(self) -> Iterator[int]:
         stream = _Stream(self._received)
         header = self._read_header(stream)
-        self._engine.ensure_room(self._received.stream_bytes)
+        self._engine.ensure_free_space(self._received.stream_bytes)
         prefix = group_space_prefix(header.group_id)
         # What the group has here and not in the snapshot becomes empty.
         here = [name for name in self._engine.space_names() if name.startswith(prefix)]
@@ -177,7 +177,7 @@ class SnapshotLoad:
             number, pairs = decode_run(payload)
             if number >= len(header.spaces):
                 raise SnapshotCorrupted("a run of rows is of no space")
-            self._engine.ensure_room(len(payload))
+            self._engine.ensure_free_space(len(payload))
             spaces[header.spaces[number]].put_many(pairs)
             rows += len(pairs)
             yield len(payload)

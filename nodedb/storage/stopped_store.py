@@ -18,7 +18,7 @@ from nodedb.runtime.errors import StorageError, StoreCorrupted, StoreLocked, Sto
 from nodedb.storage.data_file import is_torn
 from nodedb.storage.disk_jobs import DiskJobs
 from nodedb.storage.engine import TRIM_ROWS, KeyValue, cut_values
-from nodedb.storage.lmdb_databases import META, PIECES
+from nodedb.storage.lmdb_databases import CHUNKS, META
 from nodedb.storage.lmdb_engine import (
     APPLIED_PREFIX,
     LONG_PREFIX,
@@ -187,7 +187,7 @@ class ReadOnlyEngine:
         handles = {name.decode(): self._env.open_db(name, create=False) for name in names}
         if META not in handles:
             return {}  # Killed before its first commit.
-        own = {META: SpaceHandle(handles.pop(META), has_long_keys=False, pieces=None)}
+        own = {META: SpaceHandle(handles.pop(META), has_long_keys=False, chunks=None)}
         snapshot = LmdbSnapshot(self, self._env.begin(write=False), own, {})
         meta = ReadOnlySpace(snapshot, META)
         for key, value in meta.scan(APPLIED_PREFIX, APPLIED_PREFIX + b"\xff" * 5, 1 << 30):
@@ -196,12 +196,12 @@ class ReadOnlyEngine:
         generations = Generations(meta)
         databases = {}
         for database, handle in handles.items():
-            if database.startswith(PIECES):
+            if database.startswith(CHUNKS):
                 continue
             name = generations.name_of(database)
             if name is not None:
                 is_long = meta.get(LONG_PREFIX + database.encode()) is not None
-                databases[name] = SpaceHandle(handle, is_long, handles.get(PIECES + database))
+                databases[name] = SpaceHandle(handle, is_long, handles.get(CHUNKS + database))
         snapshot.close()
         return databases
 
@@ -261,7 +261,7 @@ class ReadOnlyEngine:
         """Refuse."""
         _refuse()
 
-    def ensure_room(self, byte_count: int) -> int:
+    def ensure_free_space(self, byte_count: int) -> int:
         """Refuse."""
         del byte_count
         _refuse()

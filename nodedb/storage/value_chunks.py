@@ -27,7 +27,7 @@ _KEY: Final = struct.Struct(">QI")
 _PAGE_HEADER_BYTES: Final = 16
 
 
-def piece_bytes_max(page_bytes: int) -> int:
+def chunk_bytes_max(page_bytes: int) -> int:
     """Return how long a value may be that takes one page at most."""
     return page_bytes - _PAGE_HEADER_BYTES
 
@@ -37,7 +37,7 @@ def is_stub(value: bytes) -> bool:
     return len(value) == _STUB.size and value.startswith(_MARK)
 
 
-class PieceReader:
+class ValueChunkReader:
     """Puts values together again, in one transaction."""
 
     __slots__ = ("_db", "_txn")
@@ -73,7 +73,7 @@ class PieceReader:
         ]
 
 
-class Pieces(PieceReader):
+class ValueChunks(ValueChunkReader):
     """The pieces of one database's values, in the engine's write transaction."""
 
     __slots__ = ("_bytes_max", "_next_number")

@@ -291,7 +291,7 @@ class Wal:
         """Do as ``flush`` in a job, which cannot meet a full disk: that is raised here."""
         self._prepare_change()
         if self._is_urgent and self._pending_bytes <= self.flush_bytes_max:
-            self._find_room(self._pending_bytes)
+            self._find_segment(self._pending_bytes)
         self.jobs.begin(self.flush)
 
     def flush(self) -> None:
@@ -379,9 +379,9 @@ class Wal:
 
     # Recycling
 
-    def on_full_disk(self, make_room: Callable[[int], bool]) -> None:
+    def on_full_disk(self, make_space: Callable[[int], bool]) -> None:
         """Have somebody asked for room when a segment is needed and the disk has none."""
-        self._segments.make_room = make_room
+        self._segments.make_space = make_space
 
     def limit_spares(self, count: int) -> None:
         """Keep at most so many free segments from now on; the next ``recycle`` removes others."""
@@ -409,7 +409,7 @@ class Wal:
                     break
                 step_bytes = 0
             group_bytes = len(self._groups) * _GROUP_RECORDS_BYTES
-            self._find_room(self._pending_bytes + oldest.live_bytes + group_bytes)
+            self._find_segment(self._pending_bytes + oldest.live_bytes + group_bytes)
             try:
                 self._rewrite(oldest)
                 self._write_batch(oldest.header.generation + 1)
@@ -504,7 +504,7 @@ class Wal:
         opens: the header may survive a power loss alone, and then the copies are lost.
         """
         segments = self._segments
-        segment = self._find_room(self._pending_bytes)
+        segment = self._find_segment(self._pending_bytes)
         is_new = segment.tail == 0
         oldest_generation = oldest_generation or segment.header.generation
         header = segment.header
@@ -528,11 +528,11 @@ class Wal:
         if self._cached_bytes > self._cache_bytes_max:
             self._shrink_cache()
 
-    def _find_room(self, payload_bytes: int) -> Segment:
+    def _find_segment(self, payload_bytes: int) -> Segment:
         """Return the segment for a batch; an opened one stays empty until a batch is written."""
         total = padded(BATCH_HEADER_BYTES + payload_bytes)
         try:
-            return self._segments.room_for(total, self._oldest_generation)
+            return self._segments.segment_for(total, self._oldest_generation)
         except StorageError as error:
             # A full disk left everything as it was; anything else did not.
             if type(error) is StorageError:
@@ -601,7 +601,7 @@ class Wal:
         """Write some of a segment's entries again; the log's start stays where it is."""
         entries = self._entries_in(oldest, step_bytes)
         byte_count = sum([self._groups[group_id].places[at][2] for group_id, at in entries])
-        self._find_room(self._pending_bytes + byte_count + len(entries) * ENTRY_HEADER_BYTES)
+        self._find_segment(self._pending_bytes + byte_count + len(entries) * ENTRY_HEADER_BYTES)
         try:
             for group_id, position in entries:
                 self._copy_entry(oldest, group_id, position)

@@ -91,12 +91,12 @@ class SegmentSet:
         self.free: list[Segment] = []
         self.next_sequence = 1
         self.spare_max = SPARE_SEGMENTS_MAX
-        self.make_room: Callable[[int], bool] = _make_none
+        self.make_space: Callable[[int], bool] = _make_none
         """Asked for room on a full disk when the log has to grow; True when there is some now."""
         self._newest_generation = 0
         self._next_slot = 1
 
-    def room_for(self, total_bytes: int, oldest_generation: int) -> Segment:
+    def segment_for(self, total_bytes: int, oldest_generation: int) -> Segment:
         """Return the segment that takes a batch of ``total_bytes``, opening the next when needed.
 
         Raises StorageFull with nothing changed. Any other failure is a StorageError.
@@ -192,7 +192,7 @@ class SegmentSet:
         try:
             return self._create(size)
         except StorageFull:
-            if not self.make_room(size):
+            if not self.make_space(size):
                 raise
             return self._create(size)
 

@@ -12,7 +12,7 @@ from typing import Final
 
 from nodedb.runtime.clock import SystemClock
 
-PIECE_COUNT: Final = 32
+CHUNK_COUNT: Final = 32
 _START_WRITING: Final = 2
 """``SYNC_FILE_RANGE_WRITE``. A call that waits would take a write's error away from the sync."""
 _NOT_OFFERED: Final = errno.ENOSYS, errno.EPERM, errno.EINVAL, errno.EOPNOTSUPP
@@ -40,11 +40,11 @@ class Writeback:
 
     def run(self, fd: int) -> None:
         """Have the file written, piece by piece. Raises OSError where writing has failed."""
-        began, length = _now(), os.fstat(fd).st_size // PIECE_COUNT + 1
-        for number in range(PIECE_COUNT):
+        began, length = _now(), os.fstat(fd).st_size // CHUNK_COUNT + 1
+        for number in range(CHUNK_COUNT):
             if self.is_over or not _start_writing(fd, number * length, length):
                 break
-            self._over.wait(began + self.seconds * (number + 1) / PIECE_COUNT - _now())
+            self._over.wait(began + self.seconds * (number + 1) / CHUNK_COUNT - _now())
         self.taken_seconds = _now() - began
         self._over.set()
 

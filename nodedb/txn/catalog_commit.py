@@ -74,7 +74,7 @@ def _change_now(
 ) -> bytes | None:
     """Validate once more, in the turn in which the decision is proposed; returns the change."""
     try:
-        manager.check_life(transaction)
+        manager.check_epoch(transaction)
         manager.validate(transaction)
         change = catalog_change()
     except (DiskFull, SerializationFailure):
@@ -136,7 +136,7 @@ async def finish_orphans(manager: RunningTransactions, decided: Callable[[int], 
     committed = []
     group = manager.group
     for transaction_id in sorted(
-        {*group.prepared, *group.pieces.counts} - group.records.intents.keys()
+        {*group.prepared, *group.chunks.counts} - group.records.intents.keys()
     ):
         timestamp = 0
         if decided(transaction_id):

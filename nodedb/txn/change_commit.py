@@ -9,7 +9,7 @@ from cluster.metadata.command import CatalogChangeWithRows, CatalogCommand, Comm
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from nodedb.txn.participants import Part
+    from nodedb.txn.participants import Participants
     from nodedb.txn.router import Router
     from nodedb.txn.transaction import Transaction
 
@@ -18,13 +18,13 @@ async def commit_change(
     router: Router, transaction: Transaction, catalog_change: Callable[[], bytes | None]
 ) -> int:
     """Commit a catalog change, and the rows that come with it; returns its index."""
-    part = transaction.part if transaction.writes else None
-    if router.running.has_lives:
+    participants = transaction.participants if transaction.writes else None
+    if router.running.is_distributed:
         assert router.decisions.ordered is not None
-        index = await router.decisions.ordered.commit(transaction, part, catalog_change)
+        index = await router.decisions.ordered.commit(transaction, participants, catalog_change)
     else:
-        index = await _commit_as_only_coordinator(router, transaction, part, catalog_change)
-    if part is None:
+        index = await _commit_as_only_coordinator(router, transaction, participants, catalog_change)
+    if participants is None:
         router.leave(transaction)
     return index
 
@@ -32,7 +32,7 @@ async def commit_change(
 async def _commit_as_only_coordinator(
     router: Router,
     transaction: Transaction,
-    part: Part | None,
+    participants: Participants | None,
     catalog_change: Callable[[], bytes | None],
 ) -> int:
     running = router.running
@@ -41,17 +41,17 @@ async def _commit_as_only_coordinator(
     def make(timestamp: int) -> Command:
         nonlocal committed_at
         committed_at = timestamp
-        running.check_life(transaction)
+        running.check_epoch(transaction)
         change = catalog_change()
         assert change is not None, "there was something to change a moment ago"
-        if part is None:
+        if participants is None:
             return CatalogCommand(change, running.fence)
-        return CatalogChangeWithRows(change, running.fence, part.id, timestamp)
+        return CatalogChangeWithRows(change, running.fence, participants.id, timestamp)
 
-    await router.gateway_transactions.bar(transaction)
+    await router.gateway_transactions.block(transaction)
     running.change_count += 1
     try:
-        index = await router.decisions.decide_with(part, make)
+        index = await router.decisions.decide_with(participants, make)
     finally:
         running.change_count -= 1
     running.note_moves(transaction, committed_at)

@@ -19,7 +19,7 @@ from nodedb.kv import request as r
 from nodedb.kv.journal_requests import JournalPage, ReadJournal
 from nodedb.kv.vshard_fences import TABLE_KEYS
 from nodedb.txn.distributed import REQUEST_SECONDS, Level
-from nodedb.txn.participants import Part
+from nodedb.txn.participants import Participants
 from nodedb.txn.relocation import IN_USE
 from sql.errors import SerializationFailure, SqlError
 
@@ -58,13 +58,13 @@ class CopyingMove:
         with self._relocation.taking(self._step):
             self._copy_id = await self._next_timestamp()
             try:
-                await self._copy_and_cut()
+                await self._copy_and_cut_over()
             except SqlError:
                 self._end()
                 raise
             self._end()
 
-    async def _copy_and_cut(self) -> None:
+    async def _copy_and_cut_over(self) -> None:
         now = self._coordinator.now
         began = now()
         await self._copy()
@@ -73,7 +73,7 @@ class CopyingMove:
         while True:
             while await self._copy_noted():
                 pass
-            await self._cut()
+            await self._cut_over()
             self._relocation.refusal = IN_USE if self._wanted() else ""
             if not self._wanted() or now() > deadline:
                 return
@@ -135,35 +135,39 @@ class CopyingMove:
             await self._ask(self._step.target, m.WriteCopy(self._copy_id, timestamp, rows))
             self._row_count += len(rows)
 
-    async def _cut(self) -> None:
+    async def _cut_over(self) -> None:
         router, relocation = self._router, self._relocation
         name = await self._next_timestamp()
-        part = relocation.part = Part(self._coordinator, name, Level.REPEATABLE_READ, router.local)
+        participants = relocation.participants = Participants(
+            self._coordinator, name, Level.REPEATABLE_READ, router.local
+        )
         try:
-            step = await self._fence(part)
+            step = await self._fence(participants)
             if not step.vshards or not await self._catch_up():
-                await part.rollback()
+                await participants.rollback()
                 return
-            await router.decisions.decide_with(part, relocation.decision(step, part))
+            await router.decisions.decide_with(
+                participants, relocation.decision(step, participants)
+            )
         except SqlError:
-            await part.rollback()  # Frees nothing that is prepared.
+            await participants.rollback()  # Frees nothing that is prepared.
             raise
         finally:
-            relocation.part = None
+            relocation.participants = None
         relocation.pass_step("relocation/decided")
         relocation.note_moved(step, self._row_count)
         self._row_count = 0
 
-    async def _fence(self, part: Part) -> VshardMove:
+    async def _fence(self, participants: Participants) -> VshardMove:
         """Return what is behind the fences."""
         step, vshards = self._step, self._wanted()
         self._relocation.phase = "fence"
         for group_id, term in (step.source, self._term), (step.target, 0):
             if vshards:
-                request = m.FenceCut(part.id, vshards, self._copy_id, term)
+                request = m.FenceCut(participants.id, vshards, self._copy_id, term)
                 answer = await self._ask(group_id, request)
                 assert isinstance(answer, m.CutFenced)
-                part.lock_leases[group_id], vshards = answer.lock_lease, answer.vshards
+                participants.lock_leases[group_id], vshards = answer.lock_lease, answer.vshards
         return step._replace(vshards=vshards)
 
     async def _catch_up(self) -> bool:

@@ -73,7 +73,7 @@ _encode: Final = msgspec.msgpack.encode
 class WaitPeers(Protocol):
     """The way to the processes, this one included."""
 
-    def living(self) -> dict[int, int]:
+    def live_epochs(self) -> dict[int, int]:
         """Return the lives by node."""
 
     def leader_id(self) -> int:
@@ -112,7 +112,7 @@ class Deadlocks:
         """Watch this process's tables until nobody waits in them."""
         if not self._is_watching:
             self._is_watching = True
-            self._waits.schedule.later(self._pause, self._look)
+            self._waits.timers.later(self._pause, self._look)
 
     def _look(self) -> None:
         tables = [*self._own_tables(), *(leader.locks for leader in self._led())]
@@ -141,7 +141,7 @@ class Deadlocks:
 
     async def graph(self) -> WaitGraph:
         """Have all who live report."""
-        return await self._round(self._peers.living())
+        return await self._round(self._peers.live_epochs())
 
     async def _round(self, node_ids: Iterable[int]) -> WaitGraph:
         question, asked = _encode(ReportWaits()), list(node_ids)
@@ -152,8 +152,8 @@ class Deadlocks:
     async def written(self, lockers: list[tuple[bytes, int, int]]) -> set[bytes]:
         """Return the keys of (key, life, transaction) that may be written, and not only locked."""
         found = {key for key, _, _ in lockers}
-        for node_id, life in self._peers.living().items():
-            locks = [(key, name) for key, its_life, name in lockers if its_life == life]
+        for node_id, epoch in self._peers.live_epochs().items():
+            locks = [(key, name) for key, its_epoch, name in lockers if its_epoch == epoch]
             if locks and (answer := await self._peers.call(node_id, _encode(AskUnwritten(locks)))):
                 found -= msgspec.msgpack.decode(answer, type=set[bytes])
         return found
@@ -198,7 +198,9 @@ class Deadlocks:
                 self._fail(question)
                 return b""
             case AskUnwritten():
-                named = {t.part.id: t for t in self._running() if t.part and t.is_active}
+                named = {
+                    t.participants.id: t for t in self._running() if t.participants and t.is_active
+                }
                 locks = question.locks
                 return _encode([k for k, n in locks if n in named and k not in named[n].writes])
             case _ as unreachable:
@@ -207,7 +209,10 @@ class Deadlocks:
     def waited_seconds(self) -> dict[int, float]:
         """Return for how long this process's sessions have waited for rows, by process id."""
         now = self._waits.clock.monotonic()
-        waits = ((each.process_id, each.part and each.part.wait) for each in self._running())
+        waits = (
+            (each.process_id, each.participants and each.participants.wait)
+            for each in self._running()
+        )
         return {process_id: now - wait.since for process_id, wait in waits if wait}
 
     def report(self) -> WaitReport:
@@ -229,19 +234,24 @@ class Deadlocks:
 
     def _wait_of(self, transaction: Transaction) -> object | None:
         """Return what stands for a transaction's wait; None too while it gives locks back."""
-        part, waiter = transaction.part, transaction.interrupts.waiter
+        participants, waiter = transaction.participants, transaction.interrupts.waiter
         is_releasing = transaction.process_id in self._waits.releasing
-        if waiter is None or waiter.done or is_releasing or (part and part.unlocking_count):
+        if (
+            waiter is None
+            or waiter.done
+            or is_releasing
+            or (participants and participants.unlocking_count)
+        ):
             return None
-        return waiter if part is None or part.wait is None else part.wait
+        return waiter if participants is None or participants.wait is None else participants.wait
 
     def _reported(self, transaction: Transaction, origin_us: int) -> ReportedTransaction:
-        part = transaction.part
-        wait = None if part is None else part.wait
+        participants = transaction.participants
+        wait = None if participants is None else participants.wait
         return ReportedTransaction(
             transaction.process_id,
             transaction.id,
-            0 if part is None else part.id,
+            0 if participants is None else participants.id,
             self._waits.locks.names.database_id(transaction),
             origin_us + int(transaction.began * 1e6),
             transaction.is_expendable,

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
     from nodedb.txn.distributed import Coordinator
     from nodedb.txn.ordered_changes import OrderedChanges
-    from nodedb.txn.participants import Part
+    from nodedb.txn.participants import Participants
     from nodedb.txn.running import RunningTransactions
 
 
@@ -48,8 +48,10 @@ class Decisions:
     @property
     def is_changing(self) -> bool:
         """Tell whether rows may show that go with definitions, or places, still to come."""
-        keeper = self._running.table_locks.keeper
-        return self._decision_count > 0 or (keeper is not None and keeper.may_be_changing)
+        global_server = self._running.table_locks.global_server
+        return self._decision_count > 0 or (
+            global_server is not None and global_server.may_be_changing
+        )
 
     def is_deciding(self, transaction_id: int) -> bool:
         """Tell whether this process is about to have the metadata group decide a transaction."""
@@ -70,7 +72,9 @@ class Decisions:
         self._coordinator.newest.observe(timestamp)
         return timestamp
 
-    async def decide_with(self, part: Part | None, decision: Callable[[int], Command]) -> int:
+    async def decide_with(
+        self, participants: Participants | None, decision: Callable[[int], Command]
+    ) -> int:
         """Commit a command of the metadata group together with rows; returns its index.
 
         ``decision`` makes it, in the turn in which it is proposed, of the timestamp at which the
@@ -80,18 +84,20 @@ class Decisions:
         await self._fence_groups(self._running.leader_term)
         self._decision_count += 1
         try:
-            return await self._decide(part, decision)
+            return await self._decide(participants, decision)
         finally:
             self._decision_count -= 1
 
-    async def _decide(self, part: Part | None, decision: Callable[[int], Command]) -> int:
-        name = 0 if part is None else part.id
+    async def _decide(
+        self, participants: Participants | None, decision: Callable[[int], Command]
+    ) -> int:
+        name = 0 if participants is None else participants.id
         timestamp, outcome = 0, -1
         # From the first prepare on: a group that asks must not hear that nothing comes of it.
         self._changing.add(name)
         try:
-            if part is not None:
-                timestamp = await part.prepare_for(METADATA_GROUP)
+            if participants is not None:
+                timestamp = await participants.prepare_for(METADATA_GROUP)
             outcome = 0
             command = decision(timestamp)
             index = await self._running.replicator.propose(
@@ -105,15 +111,15 @@ class Decisions:
             raise
         finally:
             self._changing.discard(name)
-            if part is not None and outcome >= 0:
-                self._coordinator.later(self._finish_change(part, outcome))
-        if part is not None:
-            await part.conclude(self._finish_change(part, timestamp))
+            if participants is not None and outcome >= 0:
+                self._coordinator.later(self._finish_change(participants, outcome))
+        if participants is not None:
+            await participants.conclude(self._finish_change(participants, timestamp))
         return index
 
-    async def _finish_change(self, part: Part, outcome: int) -> None:
-        if await part.finish(outcome) and outcome:
-            self._running.note_finished(part.id)
+    async def _finish_change(self, participants: Participants, outcome: int) -> None:
+        if await participants.finish(outcome) and outcome:
+            self._running.note_finished(participants.id)
 
     def outcome_of_change(self, transaction_id: int, decided: dict[int, int]) -> int:
         """Answer a group about a transaction whose decision is in the metadata group's log."""

@@ -36,7 +36,7 @@ from nodedb.kv.ranged_dict import RangedDict, tables_in
 from nodedb.kv.recent_writes import Range, ReadSet
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Runner, Waiter
-from nodedb.txn.last_agent_commit import RENEWALS_MAX, ShortCommit
+from nodedb.txn.last_agent_commit import RENEWALS_MAX, LastAgentCommit
 from nodedb.txn.leader_requests import (
     COMMIT_SECONDS,
     PAUSE_SECONDS_MAX,
@@ -45,7 +45,7 @@ from nodedb.txn.leader_requests import (
     LeaderRequests,
 )
 from nodedb.txn.refusals import conflict, outcome_unknown, refusal_error
-from nodedb.txn.sliced_sort import RUN_KEYS, in_sorted_pieces
+from nodedb.txn.sliced_sort import RUN_KEYS, in_sorted_chunks
 from sql.errors import (
     CannotConnectNow,
     SerializationFailure,
@@ -71,9 +71,9 @@ LOCK_SECONDS: Final = 1.0
 """How long a statement waits for a lock, unless it says otherwise."""
 LOCK_REQUEST_MS: Final = 500
 """Of that in one request: its answer must come before it is taken for lost."""
-PIECE_BYTES: Final = 2 << 20
-PIECE_KEYS_MIN: Final = 512
-PIECE_SECONDS: Final = 1.0
+CHUNK_BYTES: Final = 2 << 20
+CHUNK_KEYS_MIN: Final = 512
+CHUNK_SECONDS: Final = 1.0
 """A commit may take so much longer for each piece."""
 _Result = TypeVar("_Result")
 Place = tuple[int, bytes]
@@ -95,7 +95,7 @@ class Coordinator(LeaderRequests):
 
     long_keys = 50_000
     """A transaction of more is long: a leader validates in one step, shorter than its lease."""
-    piece_keys = 4096
+    chunk_keys_max = 4096
     """So many writes of a long transaction are staged at a time, by one request for each group."""
 
     async def begin(self, level: Level) -> DistributedTransaction:
@@ -109,7 +109,7 @@ class DistributedTransaction:
 
     is_gateway = False
     """Another node coordinates, and has named this one (``txn.before_v9.gateway_transactions``)."""
-    life = 0
+    epoch = 0
     """Of its process when it began, where every process coordinates."""
     open_until = 0
     checked_at = 0
@@ -295,10 +295,10 @@ class DistributedTransaction:
     async def _tell(self, group_id: int, request: r.Request) -> None:
         await self._coordinator.until_served(group_id, request, REQUEST_SECONDS)
 
-    async def commit(self, check_life: Callable[[], None] | None = None) -> int:
+    async def commit(self, check_epoch: Callable[[], None] | None = None) -> int:
         """Commit; returns the commit timestamp, 0 where nothing was written.
 
-        ``check_life`` raises 40001 if its life has ended below the timestamp just taken (rule 73).
+        ``check_epoch`` raises 40001 if its life has ended below the timestamp just taken (rule 73).
         40001: surely not committed. 40003: nobody knows. 57P03: nobody could be asked.
         """
         try:
@@ -309,12 +309,12 @@ class DistributedTransaction:
             if self.is_gateway and len(groups) > 1:
                 raise LeaderChanged
             await self._coordinator.refresh()
-            if self.life and not self.is_long:
+            if self.epoch and not self.is_long:
                 writes = {group_id: list(each.values()) for group_id, each in self._writes.items()}
-                return await ShortCommit(self._coordinator, self, writes)
+                return await LastAgentCommit(self._coordinator, self, writes)
             if len(groups) == 1 and not self.is_long:
                 return await self._commit_one(groups[0])
-            return await self._commit_several(groups, check_life)
+            return await self._commit_several(groups, check_epoch)
         except (SqlError, MemoryError):
             await self.rollback()  # Frees nothing whose outcome is on its way.
             raise
@@ -331,7 +331,7 @@ class DistributedTransaction:
         if requests:
             await self._all(requests)
 
-    def _part(self, group_id: int) -> tuple[list[Write], tuple[bytes, ...], tuple[Any, ...]]:
+    def _share_of(self, group_id: int) -> tuple[list[Write], tuple[bytes, ...], tuple[Any, ...]]:
         writes = [] if self.is_long else list(self._writes.get(group_id, {}).values())
         reads = self.reads.get(group_id)
         if reads is None:
@@ -346,7 +346,7 @@ class DistributedTransaction:
             self.lock_leases.get(group_id, 0),
             issued,
             self.snapshot,
-            *self._part(group_id),
+            *self._share_of(group_id),
             is_gateway=self.is_gateway,
         )
         answer, is_open = await self._served(group_id, request, COMMIT_SECONDS)
@@ -363,13 +363,13 @@ class DistributedTransaction:
         raise refusal_error(answer)
 
     async def _commit_several(
-        self, groups: list[int], check_life: Callable[[], None] | None
+        self, groups: list[int], check_epoch: Callable[[], None] | None
     ) -> int:
         primary = min(self._writes)
         timestamp = await self._prepare_all(groups, primary)
-        if check_life is not None:
+        if check_epoch is not None:
             try:
-                check_life()
+                check_epoch()
             except SerializationFailure:
                 self._abort_in(groups)
                 raise
@@ -402,7 +402,7 @@ class DistributedTransaction:
         places = chain.from_iterable(
             zip(list(table.values()), list(table), strict=True) for table in tables_in(self.places)
         )
-        while locked := keys_by_group(islice(places, coordinator.piece_keys)):
+        while locked := keys_by_group(islice(places, coordinator.chunk_keys_max)):
             for group_id, keys in locked.items():
                 widen_spans(spans.setdefault(group_id, {}), keys)
             await coordinator.pause(0.0)
@@ -419,27 +419,29 @@ class DistributedTransaction:
             self._writes.get(group_id, {})
         )
         # The groups' pieces are made in the same turns, and taken there if they are led here.
-        piece_keys = self._coordinator.piece_keys
-        key_count = max(piece_keys // max(len(self._writes), 1), min(piece_keys, PIECE_KEYS_MIN))
-        for number, piece in enumerate(_in_pieces(writes, key_count)):
+        chunk_keys_max = self._coordinator.chunk_keys_max
+        key_count = max(
+            chunk_keys_max // max(len(self._writes), 1), min(chunk_keys_max, CHUNK_KEYS_MIN)
+        )
+        for number, chunk in enumerate(_in_chunks(writes, key_count)):
             self.check_cancel()
-            request = r.Stage(self.id, self.lock_leases.get(group_id, 0), number, piece)
+            request = r.Stage(self.id, self.lock_leases.get(group_id, 0), number, chunk)
             (answer,) = await self._all([(group_id, request)])
             assert isinstance(answer, r.Locked)
             self.lock_leases[group_id] = answer.lock_lease
-            self._commit_seconds += PIECE_SECONDS
-            if piece:
-                widen_spans(spans, [key for _, key, _ in piece])
+            self._commit_seconds += CHUNK_SECONDS
+            if chunk:
+                widen_spans(spans, [key for _, key, _ in chunk])
 
     async def _in_order(self, writes: dict[bytes, Write]) -> Iterable[Write]:
         """Return very many writes by their keys: so each page of an engine is written once."""
         if len(writes) <= RUN_KEYS:
             return writes.values()
-        pieces = []
-        for keys in in_sorted_pieces(writes):
-            pieces.append(tuple(keys))
+        chunks = []
+        for keys in in_sorted_chunks(writes):
+            chunks.append(tuple(keys))
             await self._coordinator.pause(0.0)
-        return map(writes.__getitem__, chain(*pieces))
+        return map(writes.__getitem__, chain(*chunks))
 
     def give_up_tables(self) -> list[dict[bytes, Any] | list[Write]]:
         """Return what it knows of each key, for the caller to free: the transaction is over."""
@@ -458,7 +460,7 @@ class DistributedTransaction:
         """
         coordinator = self._coordinator
         spans = await self._stage_all() if self.is_long else {}
-        if self.life and not self.lock_leases.keys() >= set(groups):
+        if self.epoch and not self.lock_leases.keys() >= set(groups):
             await coordinator.timestamp(REQUEST_SECONDS)  # Above the beginning of their terms.
         issued = coordinator.newest.value
         requests = [
@@ -468,9 +470,9 @@ class DistributedTransaction:
                 issued,
                 self.snapshot,
                 primary,
-                *self._part(group_id),
+                *self._share_of(group_id),
                 spans=spans.get(group_id, ()),
-                renewed=issued if self.life and group_id not in self.lock_leases else 0,
+                renewed=issued if self.epoch and group_id not in self.lock_leases else 0,
             )
             for group_id in groups
         ]
@@ -482,7 +484,7 @@ class DistributedTransaction:
         refusal = next((a for a in answers if not isinstance(a, r.Prepared)), None)
         if refusal is not None:
             self._abort_in(groups)
-            if self.life and isinstance(refusal, CannotConnectNow):
+            if self.epoch and isinstance(refusal, CannotConnectNow):
                 raise refusal
             raise refusal_error(refusal) if isinstance(refusal, r.Refused) else conflict()
         bounds = [answer.bound for answer in answers if isinstance(answer, r.Prepared)]
@@ -545,17 +547,17 @@ def keys_by_group(places: Iterable[Place]) -> dict[int, list[bytes]]:
     return found
 
 
-def _in_pieces(writes: Iterable[Write], key_count: int) -> Iterator[list[Write]]:
+def _in_chunks(writes: Iterable[Write], key_count: int) -> Iterator[list[Write]]:
     """Cut writes into pieces; none make an empty one."""
-    piece: list[Write] = []
+    chunk: list[Write] = []
     byte_count = 0
     for write in writes:
-        if len(piece) == key_count or byte_count >= PIECE_BYTES:
-            yield piece
-            piece, byte_count = [], 0
-        piece.append(write)
+        if len(chunk) == key_count or byte_count >= CHUNK_BYTES:
+            yield chunk
+            chunk, byte_count = [], 0
+        chunk.append(write)
         byte_count += len(write[1]) + len(write[2])
-    yield piece
+    yield chunk
 
 
 async def _or_error(

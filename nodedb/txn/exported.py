@@ -52,10 +52,10 @@ class ExportedSnapshots:
         self._by_key[key] = snapshot
         return key
 
-    def find(self, key: SnapshotKey, life: int) -> ExportedSnapshot | None:
+    def find(self, key: SnapshotKey, epoch: int) -> ExportedSnapshot | None:
         """Return a snapshot whose transaction still runs, in the life that the process has."""
         found = self._by_key.get(key)
-        is_held = found is not None and found.holder.is_active and found.holder.life == life
+        is_held = found is not None and found.holder.is_active and found.holder.epoch == epoch
         return found if is_held else None
 
     def timestamps(self, earliest: float) -> list[int]:

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from nodedb.kv.disposal import FREED_AT_ONCE
 from nodedb.kv.ranged_dict import RangedDict
-from nodedb.txn.sliced_sort import in_sorted_pieces
+from nodedb.txn.sliced_sort import in_sorted_chunks
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -256,7 +256,7 @@ def used_up(writes: dict[bytes, BufferedWrite] | LargeBuffer) -> Iterator[KeyBat
     """Take all out of a buffer of either kind, as ``LargeBuffer.in_order`` does."""
     if isinstance(writes, LargeBuffer):
         return writes.in_order(takes_out=True)
-    return (_batch_of(keys, list(map(writes.pop, keys))) for keys in in_sorted_pieces(writes))
+    return (_batch_of(keys, list(map(writes.pop, keys))) for keys in in_sorted_chunks(writes))
 
 
 def _batch_of(keys: list[bytes], writes: list[BufferedWrite]) -> KeyBatch:

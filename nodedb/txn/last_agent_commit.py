@@ -33,11 +33,11 @@ if TYPE_CHECKING:
 RENEWALS_MAX: Final = 10
 
 
-class CommittingPart(Protocol):
+class CommittingTransaction(Protocol):
     """What is needed of ``nodedb.txn.distributed.DistributedTransaction``."""
 
     id: int
-    life: int
+    epoch: int
     snapshot: int
     lock_leases: dict[int, int]
     reads: dict[int, ReadSet]
@@ -46,49 +46,49 @@ class CommittingPart(Protocol):
     """The last timestamp that it may get, once a request had to be repeated."""
 
 
-class ShortCommit(Waiter[int]):
+class LastAgentCommit(Waiter[int]):
     """Gives the commit timestamp. 40003: nobody knows; any other error: surely not committed.
 
     After an error the caller frees the locks.
     """
 
     __slots__ = (
-        "_edits",
         "_issued",
         "_leaders",
         "_left",
+        "_modifications",
         "_others",
-        "_part",
-        "_presumed",
+        "_preconditions",
         "_primary",
+        "_transaction",
         "_writes",
     )
 
     def __init__(
         self,
         leaders: LeaderRequests,
-        part: CommittingPart,
+        transaction: CommittingTransaction,
         writes: dict[int, list[Write]],
-        presumed: dict[int, r.Presumed] | None = None,
-        edits: r.Edits = (),
+        preconditions: dict[int, r.ExpectedValues] | None = None,
+        modifications: r.Modifications = (),
     ) -> None:
         """Begin it, with what it writes and presumes in each group; it may have failed at once."""
         Waiter.__init__(self)
         self._leaders = leaders
-        self._part = part
-        self._edits = edits
+        self._transaction = transaction
+        self._modifications = modifications
         self._issued = issued = leaders.newest.value
         # The primary's locks are free first, and rows that many want tend to be locked last.
-        for primary in reversed(part.lock_leases):
+        for primary in reversed(transaction.lock_leases):
             if primary in writes:
                 break
         else:
             primary = next(iter(writes))
         self._primary, self._writes = primary, writes[primary]
-        self._presumed = presumed[primary] if presumed else None
-        groups = writes | part.lock_leases
-        if part.reads:
-            groups.update((group_id, 0) for group_id, reads in part.reads.items() if reads)
+        self._preconditions = preconditions[primary] if preconditions else None
+        groups = writes | transaction.lock_leases
+        if transaction.reads:
+            groups.update((group_id, 0) for group_id, reads in transaction.reads.items() if reads)
         del groups[primary]
         self._others = tuple(groups)
         self._left = len(groups)
@@ -96,28 +96,28 @@ class ShortCommit(Waiter[int]):
         if not groups:
             self._decide()
         for group_id in groups:
-            reads, ranges = self._reads_in(group_id) if part.reads else ((), ())
-            held, written = part.lock_leases.get(group_id, 0), writes.get(group_id, [])
+            reads, ranges = self._reads_in(group_id) if transaction.reads else ((), ())
+            held, written = transaction.lock_leases.get(group_id, 0), writes.get(group_id, [])
             request = r.Prepare(
-                part.id,
+                transaction.id,
                 held,
                 issued,
-                part.snapshot,
+                transaction.snapshot,
                 primary,
                 written,
                 reads,
                 ranges,
                 (),
                 issued,
-                presumed[group_id] if presumed else None,
+                preconditions[group_id] if preconditions else None,
             )
-            send = leaders.send if part.trace is None else self._send_traced
+            send = leaders.send if transaction.trace is None else self._send_traced
             send(group_id, request, partial(self._on_prepare, group_id, request))
             if self.done:
                 break
 
     def _reads_in(self, group_id: int) -> tuple[tuple[bytes, ...], tuple[Range, ...]]:
-        reads = self._part.reads.get(group_id)
+        reads = self._transaction.reads.get(group_id)
         return ((), ()) if reads is None else (tuple(sorted(reads.keys)), tuple(reads.ranges))
 
     def _on_prepare(self, group_id: int, request: r.Prepare, answer: r.Answer | None) -> None:
@@ -131,23 +131,23 @@ class ShortCommit(Waiter[int]):
             self._decide()
 
     def _decide(self) -> None:
-        part, primary = self._part, self._primary
-        reads, ranges = self._reads_in(primary) if part.reads else ((), ())
+        transaction, primary = self._transaction, self._primary
+        reads, ranges = self._reads_in(primary) if transaction.reads else ((), ())
         request = r.Commit(
-            part.id,
-            part.lock_leases.get(primary, 0),
+            transaction.id,
+            transaction.lock_leases.get(primary, 0),
             self._issued,
-            part.snapshot,
+            transaction.snapshot,
             self._writes,
             reads,
             ranges,
-            life=part.life,
+            epoch=transaction.epoch,
             renewed=self._leaders.newest.value,  # The timestamp has to be above the others' bounds.
             groups=self._others,
-            presumed=self._presumed,
-            edits=self._edits,
+            preconditions=self._preconditions,
+            modifications=self._modifications,
         )
-        send = self._leaders.send if part.trace is None else self._send_traced
+        send = self._leaders.send if transaction.trace is None else self._send_traced
         send(primary, request, partial(self._on_commit, request))
 
     def _on_commit(self, request: r.Commit, answer: r.Answer | None) -> None:
@@ -225,7 +225,7 @@ class ShortCommit(Waiter[int]):
                 case _:
                     return answer, is_open
             if isinstance(request, r.Commit):
-                self._part.open_until = request.open_until
+                self._transaction.open_until = request.open_until
             answer, is_open = await leaders.until_served(
                 group_id, request, COMMIT_SECONDS, is_open=is_open
             )
@@ -233,12 +233,12 @@ class ShortCommit(Waiter[int]):
     def _abort(self, error: SqlError) -> None:
         if not self.done:
             for group_id in self._others:
-                self._leaders.later(self._leaders.tell(group_id, r.Finish(self._part.id, 0)))
+                self._leaders.later(self._leaders.tell(group_id, r.Finish(self._transaction.id, 0)))
             self.set_error(error)
 
     def _send_traced(self, group_id: int, request: r.Request, on_answer: OnAnswer) -> None:
-        assert self._part.trace is not None
-        span = self._part.trace.child(type(request).__name__, {"nodedb.group": group_id})
+        assert self._transaction.trace is not None
+        span = self._transaction.trace.child(type(request).__name__, {"nodedb.group": group_id})
 
         def answered(answer: r.Answer | None) -> None:
             if span is not None:

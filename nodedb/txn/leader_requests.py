@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
     from nodedb.kv.leader.served_group import NewestTimestamp
     from nodedb.kv.request import OnAnswer
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
 
 REQUEST_SECONDS: Final = 10.0
 """How long a statement looks for the leader of a group."""
@@ -43,7 +43,7 @@ class LeaderRequests:
         ask: Callable[[int, r.Request], Awaitable[r.Answer]],
         allocate: Callable[[], Awaitable[int]],
         newest: NewestTimestamp,
-        schedule: Schedule,
+        timers: Timers,
         now: Callable[[], float],
         send: Callable[[int, r.Request, OnAnswer], None] | None = None,
     ) -> None:
@@ -51,7 +51,7 @@ class LeaderRequests:
         self.send = send or self._send_by_asking
         self.newest = newest
         self._allocate = allocate
-        self._schedule = schedule
+        self._timers = timers
         self.now = now
         self.fresh_at = now()
         """When ``newest`` was last known to be a timestamp of the present."""
@@ -73,7 +73,7 @@ class LeaderRequests:
     def forget(self, primary: int, transaction_id: int) -> None:
         """Have a decision dropped that all groups have confirmed (rule 20), many at a time."""
         if not self._confirmed:
-            self._schedule.later(FORGET_SECONDS, self._forget_all)
+            self._timers.later(FORGET_SECONDS, self._forget_all)
         self._confirmed.setdefault(primary, []).append(transaction_id)
 
     def _forget_all(self) -> None:
@@ -146,7 +146,7 @@ class LeaderRequests:
     async def pause(self, seconds: float, unless: Waiter[None] | None = None) -> None:
         """Let time pass; less if somebody completes a waiter."""
         waiter: Waiter[None] = unless or Waiter()
-        self._schedule.later(seconds, partial(_wake, waiter))
+        self._timers.later(seconds, partial(_wake, waiter))
         await waiter
 
     def later(self, work: Coroutine[Any, None, None]) -> None:

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from nodedb.txn.routing import Routing
 
 
-class NotAtHand(Exception):
+class NotLocal(Exception):
     """A plain call cannot tell: the group's leader has to be asked. Nothing has happened."""
 
 
@@ -40,7 +40,7 @@ class LocalGroups:
         self._newest = newest
         self._closed = closed
         self._routing: Routing | None = None
-        self._known_cut = 0
+        self._known_cutover = 0
 
     def route_by(self, routing: Routing) -> None:
         """Say by what groups are chosen: a replica that is ahead of it shows nothing."""
@@ -49,15 +49,17 @@ class LocalGroups:
     def _is_ahead(self, leader: LocalLeader) -> bool:
         """Tell whether vshards have left a group, and the routing here does not say so yet."""
         if self._routing is not None:
-            self._known_cut = self._routing.last_cut
-        return leader.fences.last_cut > self._known_cut
+            self._known_cutover = self._routing.last_cutover
+        return leader.fences.last_cutover > self._known_cutover
 
     def showing(
         self, group_id: int, keys: Collection[bytes], timestamp: int = -1
     ) -> DataGroup | None:
         """Return a group in which keys may be read in this step; -1: their newest versions."""
         leader = self.leaders.get(group_id)
-        if leader is None or (leader.fences.last_cut > self._known_cut and self._is_ahead(leader)):
+        if leader is None or (
+            leader.fences.last_cutover > self._known_cutover and self._is_ahead(leader)
+        ):
             return None
         if leader.is_serving() and leader.pending.writer_of(keys, timestamp) is None:
             if timestamp > 0:

@@ -31,7 +31,7 @@ from nodedb.kv.log_commands import (
     PreparedRows,
     RowWrites,
     encode_completed,
-    encode_effects,
+    encode_log_command,
     encode_slice,
     long_writes,
 )
@@ -39,11 +39,11 @@ from nodedb.txn import staging
 from nodedb.txn.catalog_commit import commit_with_catalog
 from nodedb.txn.large_buffer import KeyBatch, used_up
 from nodedb.txn.prepared_rows import (
+    CHUNK_BYTES,
     LONG_BYTES,
-    PIECE_BYTES,
-    commit_in_pieces,
+    commit_in_chunks,
     is_long,
-    send_pieces,
+    send_chunks,
 )
 from nodedb.txn.timestamps import leader_has_changed
 from sql.errors import DiskFull
@@ -57,7 +57,7 @@ if TYPE_CHECKING:
 
 LONG_ROWS: Final = 4 * APPLY_SLICE_ROWS
 """A transaction of more writes is encoded and applied in slices."""
-PIECES_FACTOR: Final = 6
+CHUNKS_FACTOR: Final = 6
 """What a transaction in pieces takes of the disk, in its lengths: log, pieces, versions."""
 
 
@@ -65,12 +65,12 @@ def commit_rows(running: RunningTransactions, transaction: Transaction) -> Waite
     """Propose a short transaction of nothing but rows."""
     if transaction.reads is not None:
         running.validate(transaction)
-    payload, effects = _rows_entry(running, transaction)
+    payload, command = _rows_entry(running, transaction)
     if transaction.completion is not None:
-        payload, effects = _recorded(transaction, payload, effects)
+        payload, command = _recorded(transaction, payload, command)
     if running.has_siblings:
-        return running.replicator.propose_gathered(FIRST_DATA_GROUP, payload, effects)
-    return running.replicator.propose(FIRST_DATA_GROUP, payload, effects)
+        return running.replicator.propose_batched(FIRST_DATA_GROUP, payload, command)
+    return running.replicator.propose(FIRST_DATA_GROUP, payload, command)
 
 
 async def commit(
@@ -84,28 +84,28 @@ async def commit(
         if catalog_change is not None and (has_rows or transaction.completion is not None):
             return await commit_with_catalog(running, transaction, catalog_change)
         if is_long(transaction):
-            await commit_in_pieces(running, transaction)
+            await commit_in_chunks(running, transaction)
             return 0
-    elif transaction.encoded and _comes_in_pieces(running, transaction):
-        return await _commit_pieces(running, transaction, catalog_change)
+    elif transaction.encoded and _comes_in_chunks(running, transaction):
+        return await _commit_chunks(running, transaction, catalog_change)
     change = None if catalog_change is None else catalog_change()
     if not has_rows and change is None:
         return 0
     return await _decide(running, transaction, change)
 
 
-def _comes_in_pieces(running: RunningTransactions, transaction: Transaction) -> bool:
+def _comes_in_chunks(running: RunningTransactions, transaction: Transaction) -> bool:
     """Tell whether it is long and the disk has plenty: one entry takes less, or is refused."""
     if not is_long(transaction) and not staging.is_to_be_staged(running, transaction):
         return False
     try:
-        running.replicator.ensure_room(PIECES_FACTOR * sum(map(len, transaction.encoded)))
+        running.replicator.ensure_free_space(CHUNKS_FACTOR * sum(map(len, transaction.encoded)))
     except DiskFull:
         return False
     return True
 
 
-async def _commit_pieces(
+async def _commit_chunks(
     running: RunningTransactions,
     transaction: Transaction,
     catalog_change: Callable[[], bytes | None] | None,
@@ -114,7 +114,7 @@ async def _commit_pieces(
     running.validate(transaction)
     name = running.allocate_timestamp()  # No later start gives it again.
     try:
-        await send_pieces(running, transaction, name)
+        await send_chunks(running, transaction, name)
         if staging.is_to_be_staged(running, transaction):
             await staging.stage(running, transaction, name)
         change = None if catalog_change is None else catalog_change()
@@ -168,9 +168,9 @@ async def encode_long_writes(running: RunningTransactions, transaction: Transact
 def _encode_slice(transaction: Transaction, batch: KeyBatch, start: int) -> int:
     """Make a slice of the writes from ``start`` on; returns where it ends."""
     payloads = batch.payloads[start : start + APPLY_SLICE_ROWS]
-    if sum(map(len, payloads)) > PIECE_BYTES:
+    if sum(map(len, payloads)) > CHUNK_BYTES:
         sizes = accumulate(map(len, payloads))
-        payloads = payloads[: next(n for n, size in enumerate(sizes, 1) if size > PIECE_BYTES)]
+        payloads = payloads[: next(n for n, size in enumerate(sizes, 1) if size > CHUNK_BYTES)]
     end = start + len(payloads)
     keys = list(batch.keys[start:end])
     writes = list(zip(batch.vshards[start:end], keys, payloads, strict=True))
@@ -194,7 +194,7 @@ def _propose(
     if name:
         timestamp = running.timestamp_of_long(transaction, name)
         steps = PreparedRows(name, ()), FinishPrepared(name, timestamp)
-        entries += [(group_id, encode_effects(step), step) for step in steps]
+        entries += [(group_id, encode_log_command(step), step) for step in steps]
     elif transaction.encoded:
         entries.append((group_id, *_long_entry(running, transaction)))
     elif transaction.writes:
@@ -202,12 +202,12 @@ def _propose(
     rows_at = entries[-1][2].commit_timestamp if entries else 0
     if transaction.cleared:
         clear = ClearStorage(tuple(transaction.cleared))
-        entries.append((group_id, encode_effects(clear), clear))
+        entries.append((group_id, encode_log_command(clear), clear))
     if entries:
         entries[-1] = (group_id, *_recorded(transaction, *entries[-1][1:]))
     elif transaction.completion is not None:
         record = Completed(*transaction.completion, b"")
-        entries.append((group_id, encode_effects(record), record))
+        entries.append((group_id, encode_log_command(record), record))
     if catalog_change is not None:
         command = CatalogCommand(catalog_change, running.fence)
         if rows_at:  # Only on a node by itself.
@@ -220,9 +220,9 @@ def _long_entry(running: RunningTransactions, transaction: Transaction) -> tuple
     """Return the entry of what ``prepare_commit`` has encoded, for the log and to apply."""
     timestamp = running.timestamp_of_long(transaction)
     parts = transaction.encoded
-    effects = long_writes(timestamp, transaction.id, transaction.encoded_counts, parts)
+    command = long_writes(timestamp, transaction.id, transaction.encoded_counts, parts)
     del parts[1:], transaction.encoded_counts[1:]  # One stays: there is something to write.
-    return effects.payload, effects
+    return command.payload, command
 
 
 def _rows_entry(running: RunningTransactions, transaction: Transaction) -> tuple[bytes, RowWrites]:
@@ -230,13 +230,13 @@ def _rows_entry(running: RunningTransactions, transaction: Transaction) -> tuple
     timestamp = running.allocate_timestamp()
     if running.recent_writes.is_watched:
         running.recent_writes.note(timestamp, list(transaction.writes))
-    effects = RowWrites(timestamp, transaction.id, writes)
-    return encode_effects(effects), effects
+    command = RowWrites(timestamp, transaction.id, writes)
+    return encode_log_command(command), command
 
 
-def _recorded(transaction: Transaction, payload: bytes, effects: Any) -> tuple[bytes, Any]:
+def _recorded(transaction: Transaction, payload: bytes, command: Any) -> tuple[bytes, Any]:
     """Return an entry with the record of the request that it is all of, if it is one."""
     completion = transaction.completion
     if completion is None:
-        return payload, effects
-    return encode_completed(completion, payload), Completing(completion, effects)
+        return payload, command
+    return encode_completed(completion, payload), Completing(completion, command)

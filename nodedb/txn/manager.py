@@ -19,7 +19,7 @@ from nodedb.storage.key_codec import prefix_end
 from nodedb.txn import log_commit, routed_commit
 from nodedb.txn.before_v9 import requests
 from nodedb.txn.large_buffer import PAYLOAD
-from nodedb.txn.local_groups import NotAtHand
+from nodedb.txn.local_groups import NotLocal
 from nodedb.txn.numbering import TransactionNumbers
 from nodedb.txn.prepared_rows import drop_left_over
 from nodedb.txn.rows.deferred import count_holders, defer_keys, waiting_check
@@ -29,14 +29,14 @@ from nodedb.txn.rows.store import StatementStore
 from nodedb.txn.running import RELEASED_AT_ONCE, RunningTransactions
 from nodedb.txn.staging import unstage_left_over
 from nodedb.txn.timestamps import leader_has_changed
-from nodedb.txn.transaction import COMMAND_STEP, Mark, Transaction
+from nodedb.txn.transaction import COMMAND_STEP, Transaction, UndoMark
 from sql.errors import FeatureNotSupported, StatementCompletionUnknown
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable
 
     from nodedb.runtime.waiter import Interrupts, Waiter
-    from nodedb.txn.participants import Part
+    from nodedb.txn.participants import Participants
     from nodedb.txn.relocation_status import RelocationStatus
     from nodedb.txn.router import Router
     from nodedb.txn.table_codec import TableCodec, Values
@@ -79,18 +79,18 @@ class TransactionManager(RunningTransactions):
             self.router.relocation.abandon()
             self.router.gateway_transactions.begin_leader_term()
 
-    async def bar_gateway_transactions(self, transaction: Transaction) -> None:
+    async def block_gateway_transactions(self, transaction: Transaction) -> None:
         """Have no other node change rows until a transaction ends, for it changes their tables.
 
         Or locks them against writers.
         """
-        if self.router is not None and not self.has_lives:
-            await self.router.gateway_transactions.bar(transaction)
+        if self.router is not None and not self.is_distributed:
+            await self.router.gateway_transactions.block(transaction)
 
     def status_of(self, number: int) -> str | None:
         """Return what has become of the transaction with a number, if that is known."""
         next_id = self._next_id if self.router is None else None
-        return self.numbers.status(number, self.life, self._active.values(), next_id)
+        return self.numbers.status(number, self.epoch, self._active.values(), next_id)
 
     def snapshot_numbers(self, own: Transaction, timestamp: int) -> tuple[int, int, list[int]]:
         """Return xmin, xmax, and those between them whose rows are not there at a timestamp."""
@@ -109,14 +109,14 @@ class TransactionManager(RunningTransactions):
 
     def recent_timestamp(self) -> int:
         """Return a timestamp above all that were given before the last ``catch_up``."""
-        if self.router is not None and self.has_lives:
+        if self.router is not None and self.is_distributed:
             return self.router.fresh_timestamp()
         return self.allocate_timestamp()
 
     def point_store(self, transaction: Transaction) -> StatementStore:
         """Return the rows for a statement that looks at newest versions only, or at its snapshot.
 
-        That takes no timestamp (rule 11). Raises NotAtHand where ``catch_up`` has to come first.
+        That takes no timestamp (rule 11). Raises NotLocal where ``catch_up`` has to come first.
         """
         router, command = self.router, transaction.command
         if router is None:
@@ -125,13 +125,13 @@ class TransactionManager(RunningTransactions):
             timestamp = self.group.last_timestamp
             transaction.snapshot = transaction.snapshot or timestamp
             return StatementStore(self, transaction, timestamp, command)
-        if not self.has_lives:
+        if not self.is_distributed:
             return self.statement_store(transaction)
-        if not router.part_of(transaction).id:
-            raise NotAtHand
+        if not router.participants_of(transaction).id:
+            raise NotLocal
         if transaction.is_snapshot:
             if not transaction.snapshot and not router.batches.renew():
-                raise NotAtHand
+                raise NotLocal
             return self.statement_store(transaction)
         timestamp = router.coordinator.newest.value
         routed = RoutedKeys(router, transaction, timestamp, command)
@@ -162,7 +162,7 @@ class TransactionManager(RunningTransactions):
     def read_row(
         self, transaction: Transaction | None, codec: TableCodec, key: bytes, clustering: Values
     ) -> bytes | None:
-        """Return the only row that a query reads, under this node's lease. Raises NotAtHand.
+        """Return the only row that a query reads, under this node's lease. Raises NotLocal.
 
         The newest state in one step is a snapshot: it takes no timestamp (PROTOCOL rules 6, 11).
         """
@@ -170,7 +170,7 @@ class TransactionManager(RunningTransactions):
             if transaction.is_snapshot:
                 if transaction.writes:
                     self.validate(transaction)
-                store_of = self.point_store if self.has_lives else self.statement_store
+                store_of = self.point_store if self.is_distributed else self.statement_store
                 return store_of(transaction).read_now(codec, key, clustering)
             write = transaction.writes.get(key)
             if write is not None:
@@ -219,26 +219,28 @@ class TransactionManager(RunningTransactions):
         store = None
         for key in keys:
             check = waiting_check(transaction, key)
-            if check is not None and check.is_presumed and transaction.part is not None:
+            if check is not None and check.is_optimistic and transaction.participants is not None:
                 if store is None:
                     store = self.statement_store(transaction)
                     await store.catch_up()
                     store = store.current()
-                transaction.part.row_counts[key] = await store.count_keys(key, prefix_end(key), 2)
+                transaction.participants.row_counts[key] = await store.count_keys(
+                    key, prefix_end(key), 2
+                )
 
     def check_keys(self, transaction: Transaction, keys: Iterable[bytes]) -> None:
         """Check keys of deferrable constraints that wait, and forget those that are in order.
 
         UniqueViolation (23505). What ``load_keys`` has still to ask for goes on waiting.
         """
-        part = transaction.part
+        participants = transaction.participants
         for key in keys:
             check = waiting_check(transaction, key)
             if check is None:
                 continue
             count = (
-                part.row_counts.pop(key, None)
-                if part
+                participants.row_counts.pop(key, None)
+                if participants
                 else count_holders(self.group, transaction, key, 2)
             )
             if count is None:
@@ -248,7 +250,7 @@ class TransactionManager(RunningTransactions):
             transaction.unchecked.pop(key, None)
             transaction.deferred.pop(key, None)
 
-    def rollback_to(self, transaction: Transaction, mark: Mark, *, release_locks: bool) -> None:
+    def rollback_to(self, transaction: Transaction, mark: UndoMark, *, release_locks: bool) -> None:
         """Undo the writes since a mark; for a savepoint, the locks taken since go too."""
         self._undo(transaction, mark)
         if release_locks:
@@ -258,13 +260,13 @@ class TransactionManager(RunningTransactions):
                 self.router.unlock_rows(transaction, released)
                 self.table_locks.follow(transaction)
 
-    async def undo_in_turns(self, transaction: Transaction, mark: Mark) -> None:
+    async def undo_incrementally(self, transaction: Transaction, mark: UndoMark) -> None:
         """Do ahead of ``rollback_to`` what would take it long; that has to follow."""
         while mark.undo > UNDONE_AT_ONCE and len(transaction.undo) - mark.undo > UNDONE_AT_ONCE:
             transaction.undo_to(mark._replace(undo=len(transaction.undo) - UNDONE_AT_ONCE))
             await self.give_way()
 
-    def _undo(self, transaction: Transaction, mark: Mark) -> None:
+    def _undo(self, transaction: Transaction, mark: UndoMark) -> None:
         """Restore the write buffer by the shorter way: from what stays, or from what goes."""
         if len(transaction.undo) - mark.undo > max(FREED_AT_ONCE, KEPT_COST * mark.undo):
             self._free_buffer(transaction)
@@ -282,18 +284,18 @@ class TransactionManager(RunningTransactions):
 
         Without lives only those in this node.
         """
-        if self.has_lives and transaction.part is not None:
-            transaction.part.reads.clear()
-            transaction.part.is_overtaken = False
+        if self.is_distributed and transaction.participants is not None:
+            transaction.participants.reads.clear()
+            transaction.participants.is_overtaken = False
         elif self.router is not None:
             self.router.leave(transaction)
-        self._undo(transaction, Mark(0, 0, 0))
+        self._undo(transaction, UndoMark(0, 0, 0))
         self._forget_reads(transaction)
         transaction.snapshot = 0
 
     def let_go(self, transaction: Transaction) -> None:
         """Give up all locks of a transaction that has lost some, and is to be restarted."""
-        if self.router is not None and self.has_lives:
+        if self.router is not None and self.is_distributed:
             self.router.leave(transaction)
             self.table_locks.release_all(transaction)
 
@@ -354,13 +356,15 @@ class TransactionManager(RunningTransactions):
         try:
             if transaction.stamped:
                 list(stamp_rows(transaction))
-            if transaction.writes or (transaction.part is not None and transaction.part.modes):
+            if transaction.writes or (
+                transaction.participants is not None and transaction.participants.modes
+            ):
                 self._begin_commit(transaction)
                 if self.router is None:
                     return log_commit.commit_rows(self, transaction)
                 return routed_commit.commit_rows(self.router, transaction)
             if transaction.has_lost_locks:
-                self.check_life(transaction)
+                self.check_epoch(transaction)
         except BaseException:
             self._end(transaction)
             raise
@@ -369,7 +373,7 @@ class TransactionManager(RunningTransactions):
 
     def _begin_commit(self, transaction: Transaction) -> None:
         """Refuse (40001) what is of another term, or a request that another executor has."""
-        if transaction.life != self.life:
+        if transaction.epoch != self.epoch:
             raise leader_has_changed()
         if transaction.completion is None:
             return
@@ -385,10 +389,15 @@ class TransactionManager(RunningTransactions):
             self._note_commit(transaction, is_counted=True)
         elif isinstance(error, StatementCompletionUnknown):
             transaction.is_unknown = True
-            part, transaction.part = transaction.presumed or transaction.part, None
-            if self.router is not None and part is not None and part.open_until:
+            participants, transaction.participants = (
+                transaction.preconditions or transaction.participants,
+                None,
+            )
+            if self.router is not None and participants is not None and participants.open_until:
                 leaders = self.router.coordinator
-                leaders.later(self._keep_locks(transaction, leaders.until_past(part.open_until)))
+                leaders.later(
+                    self._keep_locks(transaction, leaders.until_past(participants.open_until))
+                )
         self._end(transaction)
 
     async def _keep_locks(self, transaction: Transaction, expired: Awaitable[None]) -> None:
@@ -402,16 +411,16 @@ class TransactionManager(RunningTransactions):
 
     def _note_commit(self, transaction: Transaction, *, is_counted: bool) -> None:
         self.commit_count += is_counted
-        if transaction.part is not None:
-            self._free_part(transaction, transaction.part)
-            transaction.part = None
+        if transaction.participants is not None:
+            self._free_participants(transaction, transaction.participants)
+            transaction.participants = None
         if transaction.moves and self.router is None:
             timestamp = max(self.group.newest_version(m.key)[0] for m in transaction.moves)
             self.note_moves(transaction, timestamp)
 
-    def _free_part(self, transaction: Transaction, part: Part) -> None:
-        if len(transaction.writes) + len(part.modes) > FREED_AT_ONCE:
-            self.disposal.free(*part.give_up_tables())
+    def _free_participants(self, transaction: Transaction, participants: Participants) -> None:
+        if len(transaction.writes) + len(participants.modes) > FREED_AT_ONCE:
+            self.disposal.free(*participants.give_up_tables())
 
     def rollback(self, transaction: Transaction) -> None:
         """Forget the transaction's writes and release its locks. Idempotent."""
@@ -430,16 +439,16 @@ class TransactionManager(RunningTransactions):
         if transaction.reads is not None:
             self._forget_reads(transaction)
         if self.router is not None:
-            if (part := transaction.part) is not None:
+            if (participants := transaction.participants) is not None:
                 self.router.leave(transaction)
-                self._free_part(transaction, part)
-            if not self.has_lives:
+                self._free_participants(transaction, participants)
+            if not self.is_distributed:
                 self.router.gateway_transactions.readmit(transaction)
         if len(transaction.undo) > FREED_AT_ONCE or len(transaction.writes) > FREED_AT_ONCE:
             self._free_buffer(transaction)
         transaction.forget_writes()
         self.locks.release_all(transaction)
-        if self.has_lives:
+        if self.is_distributed:
             self.table_locks.follow(transaction)
         completion = transaction.completion
         # One whose fate is unknown may yet be committed in this term: it keeps its name.

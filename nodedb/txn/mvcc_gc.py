@@ -13,7 +13,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol
 
 from cluster.metadata.oracle import pack_timestamp
-from nodedb.kv.log_commands import CollectGarbage, encode_effects
+from nodedb.kv.log_commands import CollectGarbage, encode_log_command
 from nodedb.runtime.errors import StorageError
 from nodedb.runtime.waiter import Waiter
 from nodedb.txn.liveness.calls import started
@@ -26,11 +26,11 @@ if TYPE_CHECKING:
     from nodedb.kv.group import DataGroup
     from nodedb.kv.replication.replicator import Replicator
     from nodedb.runtime.clock import Clock
-    from nodedb.runtime.schedule import Schedule, Timer
-    from nodedb.txn.liveness.process import Lives
+    from nodedb.runtime.timers import Timer, Timers
+    from nodedb.txn.liveness.process import Liveness
 
 BATCH: Final = 2000
-PIECE: Final = 125
+CHUNK_KEYS: Final = 125
 """Of a batch, between two looks at the clock."""
 STEP_SECONDS: Final = 0.005
 TIME_SHARE: Final = 0.2
@@ -86,9 +86,9 @@ class LeaderVersions:
 
     def raise_watermark(self, watermark: int) -> Waiter[int]:
         """Propose a new watermark, held back by who still reads."""
-        effects = CollectGarbage(min(watermark, self._readable_from()))
-        payload = encode_effects(effects)
-        return self._replicator.propose(self.group.group_id, payload, effects)
+        command = CollectGarbage(min(watermark, self._readable_from()))
+        payload = encode_log_command(command)
+        return self._replicator.propose(self.group.group_id, payload, command)
 
     def collect(self, position: bytes, limit: int) -> tuple[bytes | None, int]:
         """Remove some of what the watermark allows."""
@@ -101,35 +101,35 @@ class LeaderVersions:
 class Horizon:
     """Who else reads: with lives any process may, in any group (PROTOCOL rule 80)."""
 
-    lives: Lives | None = None
+    liveness: Liveness | None = None
 
     @property
     def is_shared(self) -> bool:
         """Tell whether the metadata leader has to be asked."""
-        return self.lives is not None and self.lives.is_on
+        return self.liveness is not None and self.liveness.is_on
 
     async def below(self, watermark: int) -> int:
         """Return how far up to a watermark nobody reads; 0 while a living process does not say."""
-        assert self.lives is not None
+        assert self.liveness is not None
         try:
-            return min(watermark, await self.lives.horizon())
+            return min(watermark, await self.liveness.horizon())
         except CannotConnectNow:
             return 0
 
 
-class Collection:
+class GarbageCollector:
     """The collection of one group on one node."""
 
     def __init__(
         self,
         transactions: Versions,
         clock: Clock,
-        schedule: Schedule,
+        timers: Timers,
         ttl_seconds: int,
         *,
         line_at: Callable[[int], int] | None = None,
         horizon: Horizon | None = None,
-        amid_round: set[Collection] | None = None,
+        amid_round: set[GarbageCollector] | None = None,
     ) -> None:
         """``line_at`` turns a time of the clock into one of the timestamps (milliseconds).
 
@@ -140,7 +140,7 @@ class Collection:
         self._line_at = line_at or int
         self._transactions = transactions
         self._clock = clock
-        self._schedule = schedule
+        self._timers = timers
         self._ttl_seconds = ttl_seconds
         self._is_hurried = False
         self._is_stopped = False
@@ -168,7 +168,7 @@ class Collection:
 
     def schedule_rounds(self) -> None:
         """Collect again and again, ``ROUNDS_PER_TTL`` times in each ``ttl_seconds``."""
-        self._next_round = self._schedule.later(self._interval, self._begin_round)
+        self._next_round = self._timers.later(self._interval, self._begin_round)
 
     def stop(self) -> None:
         """Collect no more: the replica is removed."""
@@ -221,7 +221,7 @@ class Collection:
 
     def _step_later(self, pause: float, position: bytes) -> None:
         self._step_due = self._clock.monotonic() + pause
-        self._schedule.later(pause, partial(self._step, position))
+        self._timers.later(pause, partial(self._step, position))
 
     def _count(self) -> int:
         """Count the newest versions too: they are garbage once their table is dropped."""
@@ -243,7 +243,7 @@ class Collection:
 
         Versions of scattered rows take many times as long as those of neighbours.
         """
-        limit = BATCH if self._is_hurried else PIECE
+        limit = BATCH if self._is_hurried else CHUNK_KEYS
         for count in range(limit, max(BATCH, self._debt) + limit, limit):
             following, _ = self._transactions.collect(position, limit)
             if following is None or self._clock.monotonic() > deadline:
@@ -289,7 +289,7 @@ class Collection:
         while position is not None and not self._is_stopped:
             position, _ = self._transactions.collect(position, BATCH)
             pause: Waiter[None] = Waiter()
-            self._schedule.soon(partial(_wake, pause))
+            self._timers.soon(partial(_wake, pause))
             await pause
 
 

@@ -28,21 +28,21 @@ class TransactionNumbers:
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
-        self._life = -1
+        self._epoch = -1
         self._base = 0
         self._ended: OrderedDict[int, tuple[str | None, int]] = OrderedDict()
         """By number in the order of their ends: the status, and the newest timestamp then."""
 
-    def _base_in(self, life: int) -> int:
-        if life != self._life:
+    def _base_in(self, epoch: int) -> int:
+        if epoch != self._epoch:
             seconds = self._clock.wall_us() // 1_000_000 - _FIRST_SECOND
-            self._life, self._base = life, max(seconds << 32, self._base + (1 << 32))
+            self._epoch, self._base = epoch, max(seconds << 32, self._base + (1 << 32))
         return self._base
 
     def number(self, transaction: Transaction) -> int:
         """Return a transaction's; from now on its end will be remembered."""
         if not transaction.number:
-            transaction.number = self._base_in(transaction.life) + transaction.id
+            transaction.number = self._base_in(transaction.epoch) + transaction.id
         return transaction.number
 
     def note_end(self, transaction: Transaction, timestamp: int, *, is_aborted: bool) -> None:
@@ -54,14 +54,14 @@ class TransactionNumbers:
                 self._ended.popitem(last=False)
 
     def status(
-        self, number: int, life: int, running: Iterable[Transaction], next_id: int | None
+        self, number: int, epoch: int, running: Iterable[Transaction], next_id: int | None
     ) -> str | None:
         """Return what ``pg_xact_status`` says; ``next_id`` None: others give numbers too."""
         if number in self._ended:
             return self._ended[number][0]
         if number in _FROZEN:
             return "committed"
-        base = self._base_in(life)
+        base = self._base_in(epoch)
         if any(number == (each.number or base + each.id) for each in running):
             return "in progress"
         if next_id is None:
@@ -77,7 +77,7 @@ class TransactionNumbers:
         self, own: Transaction, timestamp: int, running: Iterable[Transaction], next_id: int
     ) -> tuple[int, int, list[int]]:
         """Return xmin, xmax, and those between them whose rows are not there at a timestamp."""
-        base = self._base_in(own.life)
+        base = self._base_in(own.epoch)
         unseen = {each.number or base + each.id for each in running}
         for number, (_, ended_at) in reversed(self._ended.items()):
             if ended_at <= timestamp:

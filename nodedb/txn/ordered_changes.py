@@ -27,8 +27,8 @@ if TYPE_CHECKING:
     from cluster.metadata.state import ClusterState
     from nodedb.runtime.waiter import Interrupts
     from nodedb.txn.distributed import Coordinator
-    from nodedb.txn.liveness.process import Lives
-    from nodedb.txn.participants import Part
+    from nodedb.txn.liveness.process import Liveness
+    from nodedb.txn.participants import Participants
     from nodedb.txn.running import RunningTransactions
     from nodedb.txn.transaction import Transaction
 
@@ -44,7 +44,7 @@ class OrderedChanges:
         self,
         running: RunningTransactions,
         coordinator: Coordinator,
-        lives: Lives,
+        liveness: Liveness,
         cluster: Callable[[], ClusterState],
         catch_up: Callable[[Interrupts], Awaitable[int]],
     ) -> None:
@@ -52,57 +52,62 @@ class OrderedChanges:
         """Transactions with rows, from their first prepare to their decision."""
         self._running = running
         self._coordinator = coordinator
-        self._lives = lives
+        self._liveness = liveness
         self._cluster = cluster
         self._catch_up = catch_up
         self._finished: list[int] = []
         self._stop_waiting: Callable[[], None] | None = None
-        lives.on_begin.append(self._on_new_life)
+        liveness.on_begin.append(self._on_new_epoch)
 
-    def _on_new_life(self) -> None:
+    def _on_new_epoch(self) -> None:
         """Have a change of the last life look its outcome up, before one of this life hides it."""
         if self._stop_waiting is not None:
             self._stop_waiting()
 
     async def commit(
-        self, transaction: Transaction, part: Part | None, make: Callable[[], bytes | None]
+        self,
+        transaction: Transaction,
+        participants: Participants | None,
+        make: Callable[[], bytes | None],
     ) -> int:
         """Commit what ``make`` makes of the newest catalog, and a part's rows; returns its index.
 
         After 40003 the groups ask the metadata leader; after any other error nothing has happened.
         """
-        if part is None:
-            index, _ = await self._decide(transaction, make, CatalogChangeAt(b"", transaction.life))
+        if participants is None:
+            index, _ = await self._decide(
+                transaction, make, CatalogChangeAt(b"", transaction.epoch)
+            )
             await self._publish(index)
             return index
         began_index, timestamp = self._cluster().applied_index, 0
-        self.deciding.add(part.id)
+        self.deciding.add(participants.id)
         try:
-            timestamp = await part.prepare_for(METADATA_GROUP)
+            timestamp = await participants.prepare_for(METADATA_GROUP)
             draft = CatalogChangeAt(
-                b"", transaction.life, part.id, timestamp, prepared_index=began_index
+                b"", transaction.epoch, participants.id, timestamp, prepared_index=began_index
             )
             index, timestamp = await self._decide(transaction, make, draft)
         except SqlError as error:
             if timestamp and not isinstance(error, StatementCompletionUnknown):
-                self._coordinator.later(self._finish(part, 0))
+                self._coordinator.later(self._finish(participants, 0))
             raise
         finally:
-            self.deciding.discard(part.id)
+            self.deciding.discard(participants.id)
         await self._publish(index)
-        await part.conclude(self._finish(part, timestamp))
+        await participants.conclude(self._finish(participants, timestamp))
         return index
 
     async def _decide(
         self, transaction: Transaction, make: Callable[[], bytes | None], draft: CatalogChangeAt
     ) -> tuple[int, int]:
         """Return the change's index and its rows' timestamp, which is at least the draft's."""
-        locks, node_id = self._running.table_locks, self._lives.node_id
+        locks, node_id = self._running.table_locks, self._liveness.node_id
         await locks.take(transaction, CATALOG_COMMIT, COMMIT_MODE)
         try:
             while True:
                 fresh = await self._catch_up(transaction.interrupts)
-                self._running.check_life(transaction)
+                self._running.check_epoch(transaction)
                 base_index, payload = self._cluster().catalog_order.index, make()
                 assert payload is not None, "there was something to change a moment ago"
                 command = replace(draft, payload=payload, node_id=node_id, base_index=base_index)
@@ -117,13 +122,13 @@ class OrderedChanges:
 
     async def _propose(self, command: CatalogChangeAt) -> int:
         """Return the index at which a command took effect, 0 if it never will."""
-        lives, is_ordered = self._lives, True
-        proposed = started(propose_by_leader(lives, command))
+        liveness, is_ordered = self._liveness, True
+        proposed = started(propose_by_leader(liveness, command))
 
         def stop_waiting() -> None:
             proposed.set_error(_outcome_unknown())
 
-        timer = self._running.schedule.later(DECISION_SECONDS, stop_waiting)
+        timer = self._running.timers.later(DECISION_SECONDS, stop_waiting)
         self._stop_waiting = stop_waiting
         try:
             await proposed
@@ -137,25 +142,25 @@ class OrderedChanges:
         index = self._cluster().catalog_order.last_of(command.node_id)
         if index > command.base_index:
             return index
-        if is_ordered or lives.has_ended(command.fence):
+        if is_ordered or liveness.has_ended(command.fence):
             return 0
         # It may yet take effect, so its locks must stay until the log says that it cannot.
-        if lives.life == command.fence:
-            lives.give_up()
+        if liveness.epoch == command.fence:
+            liveness.give_up()
         raise _outcome_unknown()
 
     async def _publish(self, index: int) -> None:
         try:
-            await self._lives.all_applied(index)
+            await self._liveness.all_applied(index)
         except SqlError as error:
             raise _outcome_unknown() from error
 
-    async def _finish(self, part: Part, outcome: int) -> None:
-        if await part.finish(outcome) and outcome:
-            self._finished.append(part.id)
+    async def _finish(self, participants: Participants, outcome: int) -> None:
+        if await participants.finish(outcome) and outcome:
+            self._finished.append(participants.id)
         if len(self._finished) >= FINISHED_MAX:
             command, self._finished = ForgetDecisions(tuple(sorted(self._finished))), []
-            self._coordinator.later(propose_by_leader(self._lives, command))
+            self._coordinator.later(propose_by_leader(self._liveness, command))
 
 
 def _outcome_unknown() -> StatementCompletionUnknown:

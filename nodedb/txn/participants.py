@@ -140,7 +140,7 @@ class Traffic:
         self.byte_count += sum(found)
 
 
-class Part(DistributedTransaction):
+class Participants(DistributedTransaction):
     """One transaction's part in the data groups.
 
     ``vshards`` are those of keys that do not tell themselves.
@@ -407,19 +407,19 @@ class Part(DistributedTransaction):
 
     async def unlocked(self) -> None:
         """Wait until what it has given back is free: NOWAIT at any node must not find it locked."""
-        if self.unlocking_count and self.life:
+        if self.unlocking_count and self.epoch:
             self._unlocked = Waiter()
             await self._coordinator.pause(UNLOCK_SECONDS, self._unlocked)
 
     # Locks under one coordinator
 
-    def lock_plainly(self, group_id: int, key: bytes, mode: int, life: int) -> bool:
+    def lock_locally(self, group_id: int, key: bytes, mode: int, epoch: int) -> bool:
         """Have a lock of this process's own table count at the key's leader, if that is here.
 
         False: it takes a request. 40001 when what it had locked there is lost.
         """
         leader = self._local.leaders.get(group_id)
-        if leader is None or not (term := leader.term_for(life)) or not leader.is_free(key, mode):
+        if leader is None or not (term := leader.term_for(epoch)) or not leader.is_free(key, mode):
             return False
         if self.terms.setdefault(group_id, term) != term:
             raise LeaderChanged
@@ -428,7 +428,7 @@ class Part(DistributedTransaction):
         self.places[key] = group_id
         return True
 
-    def declare_locks(self, life: int) -> None:
+    def declare_locks(self, epoch: int) -> None:
         """Tell the leaders here of its plain locks, for a commit by requests; 40001: lost."""
         if not self.terms:
             return
@@ -437,7 +437,7 @@ class Part(DistributedTransaction):
         for group_id, term in self.terms.items():
             self._asked.add(group_id)
             locks = [(key, self.modes[key]) for key in locked.get(group_id, ())]
-            held = self._local.leaders[group_id].adopt(self.id, term, life, locks)
+            held = self._local.leaders[group_id].adopt(self.id, term, epoch, locks)
             if not held or self.lock_leases.setdefault(group_id, held) != held:
                 raise LeaderChanged
 
@@ -525,12 +525,12 @@ class Part(DistributedTransaction):
         may_stage = cluster_version >= STAGING_VERSION and not self.is_gateway
         return may_stage and write_count > self._coordinator.long_keys
 
-    async def take_long(self, pieces: Iterable[Iterable[tuple[int, Write]]]) -> None:
+    async def take_long(self, chunks: Iterable[Iterable[tuple[int, Write]]]) -> None:
         """Do the same for writes that are staged, and come in the order of their keys."""
         found: defaultdict[int, list[Write]] = defaultdict(list)
         self._sorted_writes = found
-        for piece in pieces:
-            for group_id, write in piece:
+        for chunk in chunks:
+            for group_id, write in chunk:
                 found[group_id].append(write)
             await self._coordinator.pause(0.0)
         self._writes = {group_id: {} for group_id in found}

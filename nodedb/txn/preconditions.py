@@ -16,20 +16,20 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from nodedb.kv.recent_writes import ReadSet
-    from nodedb.kv.request import Edits
+    from nodedb.kv.request import Modifications
     from nodedb.runtime.tracing import TraceSpan
     from nodedb.txn.table_codec import TableCodec, Values
     from sql.types.base import Row
 
 
-class PresumedKeys:
-    """One transaction's. Implements ``nodedb.txn.last_agent_commit.CommittingPart``."""
+class Preconditions:
+    """One transaction's. Implements ``nodedb.txn.last_agent_commit.CommittingTransaction``."""
 
     __slots__ = (
-        "edits",
+        "epoch",
         "id",
-        "life",
         "lock_leases",
+        "modifications",
         "open_until",
         "payloads",
         "reads",
@@ -37,13 +37,13 @@ class PresumedKeys:
         "trace",
     )
 
-    def __init__(self, name: int, life: int) -> None:
+    def __init__(self, name: int, epoch: int) -> None:
         self.id = self.snapshot = name
-        self.life = life
+        self.epoch = epoch
         self.open_until = 0
         self.payloads: dict[bytes, bytes | None] = {}
         """Of keys that it writes."""
-        self.edits: Edits = ()
+        self.modifications: Modifications = ()
         """Its one write is no row, but the operands of these."""
         self.lock_leases: dict[int, int] = {}
         self.reads: dict[int, ReadSet] = {}

@@ -20,9 +20,9 @@ from nodedb.kv.log_commands import (
     Completed,
     FinishPrepared,
     PreparedRows,
-    RowsPiece,
+    RowsChunk,
     RowWrites,
-    encode_effects,
+    encode_log_command,
     encode_long,
 )
 from nodedb.runtime.waiter import Runner
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
 LONG_BYTES: Final = 4 << 20
 """An entry is copied and checksummed for the log in one turn, and other commits wait for it."""
-PIECE_BYTES: Final = 1 << 20
+CHUNK_BYTES: Final = 1 << 20
 RETRY_SECONDS: Final = 0.2
 _ID_BITS: Final = 40
 
@@ -62,18 +62,18 @@ async def prepare(
     leader_term = manager.leader_term
     try:
         if is_long(transaction):
-            await send_pieces(manager, transaction, transaction_id)
-        await propose(manager, PreparedRows(transaction_id, tuple(_effects(transaction))))
+            await send_chunks(manager, transaction, transaction_id)
+        await propose(manager, PreparedRows(transaction_id, tuple(_commands(transaction))))
     except StatementCompletionUnknown as error:
         # Whatever becomes of it: without a decision, which nobody asks for, it is dropped.
         raise leader_has_changed() from error
     except BaseException:
-        if manager.leader_term == leader_term and transaction_id in manager.group.pieces.counts:
+        if manager.leader_term == leader_term and transaction_id in manager.group.chunks.counts:
             drop(manager, transaction_id)
         raise
 
 
-async def send_pieces(
+async def send_chunks(
     manager: RunningTransactions, transaction: Transaction, transaction_id: int
 ) -> None:
     """Send the encoded rows, one piece after the other; they leave the buffer as they go."""
@@ -83,16 +83,16 @@ async def send_pieces(
     while encoded:
         slices: list[bytes] = []
         byte_count = 0
-        while encoded and byte_count < PIECE_BYTES:
+        while encoded and byte_count < CHUNK_BYTES:
             slices.append(encoded.pop())
             byte_count += len(slices[-1])
-        await propose(manager, RowsPiece(transaction_id, first, tuple(slices)))
-        manager.check_life(transaction)  # A later one has dropped what was there.
+        await propose(manager, RowsChunk(transaction_id, first, tuple(slices)))
+        manager.check_epoch(transaction)  # A later one has dropped what was there.
         transaction.check_cancel()
         first += len(slices)
 
 
-async def commit_in_pieces(manager: RunningTransactions, transaction: Transaction) -> None:
+async def commit_in_chunks(manager: RunningTransactions, transaction: Transaction) -> None:
     """Commit rows that are too many for one entry.
 
     Raises 40001, 53100 and 57014 when surely nothing is committed, 40003 when nobody knows.
@@ -103,7 +103,7 @@ async def commit_in_pieces(manager: RunningTransactions, transaction: Transactio
     await prepare(manager, transaction, transaction_id)
     try:
         # One step from here to the proposal: nobody else commits between.
-        manager.check_life(transaction)
+        manager.check_epoch(transaction)
         manager.validate(transaction)
         await propose(
             manager, FinishPrepared(transaction_id, manager.timestamp_of_long(transaction))
@@ -114,7 +114,7 @@ async def commit_in_pieces(manager: RunningTransactions, transaction: Transactio
         raise
 
 
-def _effects(transaction: Transaction) -> Iterable[bytes]:
+def _commands(transaction: Transaction) -> Iterable[bytes]:
     """Encode what a transaction does to rows, without a timestamp."""
     if transaction.encoded:
         counts, parts = transaction.encoded_counts, transaction.encoded
@@ -123,19 +123,19 @@ def _effects(transaction: Transaction) -> Iterable[bytes]:
         writes = [
             (vshard, key, payload) for key, (_, payload, vshard, _) in transaction.writes.items()
         ]
-        yield encode_effects(RowWrites(0, transaction.id, writes))
+        yield encode_log_command(RowWrites(0, transaction.id, writes))
     if transaction.cleared:
-        yield encode_effects(ClearStorage(tuple(transaction.cleared)))
+        yield encode_log_command(ClearStorage(tuple(transaction.cleared)))
     if transaction.completion is not None:
-        yield encode_effects(Completed(*transaction.completion, b""))
+        yield encode_log_command(Completed(*transaction.completion, b""))
 
 
 async def propose(
-    manager: RunningTransactions, effects: PreparedRows | RowsPiece | FinishPrepared
+    manager: RunningTransactions, command: PreparedRows | RowsChunk | FinishPrepared
 ) -> None:
     """Have an entry in the log of the data group, and applied."""
-    payload = encode_effects(effects)
-    await manager.replicator.propose(manager.group.group_id, payload, effects)
+    payload = encode_log_command(command)
+    await manager.replicator.propose(manager.group.group_id, payload, command)
 
 
 def drop(manager: RunningTransactions, transaction_id: int) -> None:
@@ -158,7 +158,7 @@ def drop_left_over(manager: RunningTransactions) -> None:
     """Forget the pieces of commits that a node by itself did not live to finish."""
     group = manager.group
     for transaction_id in sorted(
-        group.pieces.counts.keys() - group.prepared - group.records.intents.keys()
+        group.chunks.counts.keys() - group.prepared - group.records.intents.keys()
     ):
         drop(manager, transaction_id)
 

@@ -43,7 +43,7 @@ from nodedb.kv.vshard_fences import TABLE_KEYS
 from nodedb.runtime.waiter import Interrupts, Waiter
 from nodedb.txn.distributed import REQUEST_SECONDS, Coordinator, Level, gather, refusal_error
 from nodedb.txn.large_buffer import VSHARD
-from nodedb.txn.participants import TAKEN_AT_ONCE, Part
+from nodedb.txn.participants import TAKEN_AT_ONCE, Participants
 from nodedb.txn.relocation_status import RelocationStatus
 from nodedb.txn.timestamps import leader_has_changed
 from sql.errors import SerializationFailure, SqlError
@@ -63,9 +63,9 @@ if TYPE_CHECKING:
 _LOGGER: Final = logging.getLogger("nodedb.relocation")
 COPY_BYTES: Final = 32 << 20
 """How much is copied by one pass over a group."""
-CUT_BYTES: Final = 4 << 20
+CUTOVER_BYTES: Final = 4 << 20
 """How much one cut moves, if it is more than one vshard: writers wait for it."""
-CUT_VSHARDS_MAX: Final = 64
+CUTOVER_VSHARDS_MAX: Final = 64
 """The fence waits for everybody who has locks in one of them."""
 VSHARD_BYTES_MAX: Final = 40 << 20
 """A vshard that is larger does not fit into one transaction of two groups."""
@@ -124,7 +124,7 @@ class Relocation:
         self._commits: set[Transaction] = set()
         """Serializable transactions that commit."""
         self.step: VshardMove | None = None
-        self.part: Part | None = None
+        self.participants: Participants | None = None
         """The transaction of the cut: its fences and pieces last only while it is heard of."""
         self.phase = ""
         """Of the step that is being taken: copy, fence, cut."""
@@ -138,34 +138,36 @@ class Relocation:
 
     # What transactions ask
 
-    async def enter(self, transaction: Transaction, part: Part, vshards: Collection[int]) -> None:
+    async def enter(
+        self, transaction: Transaction, participants: Participants, vshards: Collection[int]
+    ) -> None:
         """Note where a transaction locks something, after waiting for the fence.
 
         Whoever has locks behind it already may go on: it is being waited for.
         """
-        await self._wait(transaction, part, vshards)
-        part.vshards_locked.update(vshards)
+        await self._wait(transaction, participants, vshards)
+        participants.vshards_locked.update(vshards)
 
-    def try_enter(self, part: Part, vshard: int) -> bool:
+    def try_enter(self, participants: Participants, vshard: int) -> bool:
         """Do as ``enter`` if that takes no waiting."""
-        if vshard in self._closed and part.vshards_locked.isdisjoint(self._closed):
+        if vshard in self._closed and participants.vshards_locked.isdisjoint(self._closed):
             return False
-        part.vshards_locked.add(vshard)
+        participants.vshards_locked.add(vshard)
         return True
 
-    async def hold_writes(self, transaction: Transaction, part: Part) -> None:
+    async def hold_writes(self, transaction: Transaction, participants: Participants) -> None:
         """Keep the vshards that a transaction is about to commit in where they are."""
         # Rows that nobody else can know of were written without a lock.
-        if self._running.has_lives:
-            await self._pin_unlocked(transaction, part)
+        if self._running.is_distributed:
+            await self._pin_unlocked(transaction, participants)
             return
         vshards = {vshard for _, _, vshard, _ in transaction.writes.values()}
-        await self.enter(transaction, part, vshards)
+        await self.enter(transaction, participants, vshards)
         if transaction.is_validated:
-            await self.begin_commit(transaction, part)
+            await self.begin_commit(transaction, participants)
         self.note_writes(transaction)
 
-    async def _pin_unlocked(self, transaction: Transaction, part: Part) -> None:
+    async def _pin_unlocked(self, transaction: Transaction, participants: Participants) -> None:
         """Pin them at their leaders: a commit that is refused cannot be routed again."""
         routing, writes, now = self._routing, transaction.writes, self._coordinator.now
         if not routing.is_moving and len(writes) <= PINNED_KEYS:
@@ -173,7 +175,7 @@ class Relocation:
         left: set[int] = set()
         items = iter(writes.items())
         while some := list(islice(items, TAKEN_AT_ONCE // 4)):
-            modes = get_all(part.modes, [key for key, _ in some], 0)
+            modes = get_all(participants.modes, [key for key, _ in some], 0)
             unlocked = compress(some, map(not_, modes))
             left.update(write[VSHARD] for key, write in unlocked if key >= FIRST_TABLE_STORAGE_ID)
             if len(writes) > TAKEN_AT_ONCE:
@@ -184,10 +186,12 @@ class Relocation:
         while left:
             group_id = routing.group_at(min(left))
             vshards = tuple(sorted(v for v in left if routing.group_at(v) == group_id))
-            request = PinVshards(part.id, part.lock_leases.get(group_id, 0), vshards)
+            request = PinVshards(
+                participants.id, participants.lock_leases.get(group_id, 0), vshards
+            )
             answer, _ = await self._coordinator.until_served(group_id, request, REQUEST_SECONDS)
             if isinstance(answer, r.Locked):
-                part.lock_leases[group_id] = answer.lock_lease
+                participants.lock_leases[group_id] = answer.lock_lease
                 left.difference_update(vshards)
                 continue
             assert isinstance(answer, r.Refused)
@@ -195,11 +199,11 @@ class Relocation:
                 raise refusal_error(answer)
             await self._coordinator.pause(FOLLOW_SECONDS)
 
-    async def begin_commit(self, transaction: Transaction, part: Part) -> None:
+    async def begin_commit(self, transaction: Transaction, participants: Participants) -> None:
         """Let a serializable transaction with writes commit; 40001 when its reads have moved."""
-        if part.vshards_locked.isdisjoint(self._closed):
-            await self._wait(transaction, part, self._closed)
-        if part.is_overtaken:
+        if participants.vshards_locked.isdisjoint(self._closed):
+            await self._wait(transaction, participants, self._closed)
+        if participants.is_overtaken:
             raise SerializationFailure(
                 "could not serialize access due to read/write dependencies among transactions",
                 detail="Rows that it may have read have moved to another data group.",
@@ -233,8 +237,12 @@ class Relocation:
         self._closed = frozenset()
         self._wake()
 
-    async def _wait(self, transaction: Transaction, part: Part, vshards: Collection[int]) -> None:
-        while not self._closed.isdisjoint(vshards) and part.vshards_locked.isdisjoint(self._closed):
+    async def _wait(
+        self, transaction: Transaction, participants: Participants, vshards: Collection[int]
+    ) -> None:
+        while not self._closed.isdisjoint(vshards) and participants.vshards_locked.isdisjoint(
+            self._closed
+        ):
             waiter: Waiter[None] = Waiter()
             self._waiting.append(waiter)
             await transaction.interrupts.wait(waiter)
@@ -271,7 +279,7 @@ class Relocation:
     async def _move(self, step: VshardMove, sizes: Mapping[int, int]) -> None:
         try:
             # Their locks would not be seen, and they would look for rows where those were.
-            await self._gateway_transactions.bar(self)
+            await self._gateway_transactions.block(self)
             self._changed, self._dropped = {}, ()
             self._tracked = frozenset(step.vshards)
             await self._end_of_commits()
@@ -279,9 +287,9 @@ class Relocation:
                 await self._begin_notes(step)
             copy = await self._copy(step)
             self.pass_step("relocation/copied")
-            for vshards in _in_cuts(step.vshards, sizes):
+            for vshards in _in_cutovers(step.vshards, sizes):
                 rows = {key: row for key, row in copy.items() if row[0] in vshards}
-                if not await self._cut(step._replace(vshards=tuple(sorted(vshards))), rows):
+                if not await self._cut_over(step._replace(vshards=tuple(sorted(vshards))), rows):
                     break
             self._coordinator.later(self._end_notes(step.source))
         finally:
@@ -330,7 +338,7 @@ class Relocation:
             bound = answer.bound
         return copy
 
-    async def _cut(self, step: VshardMove, rows: Rows) -> bool:
+    async def _cut_over(self, step: VshardMove, rows: Rows) -> bool:
         self._closed = frozenset(step.vshards)
         is_moved = False
         try:
@@ -341,27 +349,28 @@ class Relocation:
             self.pass_step("relocation/fenced")
             self.phase = "cut"
             self.check_leader_term()  # Its name is unique only where timestamps are given.
-            part = self.part = Part(
+            participants = self.participants = Participants(
                 self._coordinator,
                 self._decisions.fresh_timestamp(),
                 Level.REPEATABLE_READ,
                 self._local,
             )
-            await self._catch_up(part, step, rows)
+            await self._catch_up(participants, step, rows)
             dropped = self._dropped
             rows = {key: row for key, row in rows.items() if not key.startswith(dropped)}
-            await part.take_writes(_both_sides(step, rows), self._routing.cluster_version)
+            await participants.take_writes(_both_sides(step, rows), self._routing.cluster_version)
             await self._decisions.decide_with(
-                part if rows or part.lock_leases else None, self.decision(step, part, dropped)
+                participants if rows or participants.lock_leases else None,
+                self.decision(step, participants, dropped),
             )
             is_moved = True
             self.pass_step("relocation/decided")
         except SqlError:
-            if self.part is not None:
-                await self.part.rollback()  # Frees nothing that is prepared.
+            if self.participants is not None:
+                await self.participants.rollback()  # Frees nothing that is prepared.
             raise
         finally:
-            self.part = None
+            self.participants = None
             self._open(is_moved=is_moved)
         self.note_moved(step, len(rows))
         return True
@@ -379,7 +388,7 @@ class Relocation:
         )
 
     def decision(
-        self, step: VshardMove, part: Part, dropped: tuple[bytes, ...] = ()
+        self, step: VshardMove, participants: Participants, dropped: tuple[bytes, ...] = ()
     ) -> Callable[[int], MoveVshards]:
         """Return what makes the decision, when all have prepared and a timestamp is there.
 
@@ -396,7 +405,7 @@ class Relocation:
                 isinstance(order, WantVshards | Batch) for order in orders
             ):
                 raise SerializationFailure("something else is wanted by now")
-            name = part.id if timestamp else 0
+            name = participants.id if timestamp else 0
             moment = timestamp or self._decisions.fresh_timestamp()
             return MoveVshards(step.target, step.vshards, moment, name, self._running.fence)
 
@@ -412,21 +421,21 @@ class Relocation:
         coordinator, closed = self._coordinator, self._closed
         deadline = coordinator.now() + FENCE_SECONDS
         while self._commits or any(
-            not part.vshards_locked.isdisjoint(closed) for _, part in self._parts()
+            not participants.vshards_locked.isdisjoint(closed) for _, participants in self._parts()
         ):
             if coordinator.now() > deadline:
                 return False
             await coordinator.pause(POLL_SECONDS)
         return True
 
-    async def _catch_up(self, part: Part, step: VshardMove, rows: Rows) -> None:
+    async def _catch_up(self, participants: Participants, step: VshardMove, rows: Rows) -> None:
         """Bring a copy up to date."""
         if self._notes is None:
-            written = await self._read_changed(part, step.source)
+            written = await self._read_changed(participants, step.source)
         else:
-            leaving = r.FenceVshards(part.id, step.vshards, *self._notes)
-            arriving = r.FenceVshards(part.id, step.vshards)
-            fence = part.fence_vshards
+            leaving = r.FenceVshards(participants.id, step.vshards, *self._notes)
+            arriving = r.FenceVshards(participants.id, step.vshards)
+            fence = participants.fence_vshards
             written, _ = await gather([fence(step.source, leaving), fence(step.target, arriving)])
         for vshard, key, payload in written:
             if payload:
@@ -434,13 +443,13 @@ class Relocation:
             else:
                 rows.pop(key, None)
 
-    async def _read_changed(self, part: Part, source: int) -> list[Write]:
+    async def _read_changed(self, participants: Participants, source: int) -> list[Write]:
         vshards = self._closed
         changed = {key: vshard for key, vshard in self._changed.items() if vshard in vshards}
         if not changed:
             return []
         places = [(source, key) for key in changed]
-        payloads = await part.read_at(places, part.snapshot, Interrupts())
+        payloads = await participants.read_at(places, participants.snapshot, Interrupts())
         return [
             (vshard, key, payload or b"")
             for (key, vshard), payload in zip(changed.items(), payloads, strict=True)
@@ -449,12 +458,12 @@ class Relocation:
     def _open(self, *, is_moved: bool) -> None:
         self._closed = frozenset()
         if is_moved:
-            for transaction, part in self._parts():
-                part.is_overtaken = transaction.is_validated
+            for transaction, participants in self._parts():
+                participants.is_overtaken = transaction.is_validated
         self._wake()
 
-    def _parts(self) -> list[tuple[Transaction, Part]]:
-        return [(t, t.part) for t in self._running.running() if t.part is not None]
+    def _parts(self) -> list[tuple[Transaction, Participants]]:
+        return [(t, t.participants) for t in self._running.running() if t.participants is not None]
 
     def _wake(self) -> None:
         waiting, self._waiting = self._waiting, []
@@ -469,19 +478,19 @@ def _both_sides(step: VshardMove, rows: Rows) -> Iterable[tuple[int, tuple[int, 
         yield step.target, (vshard, key, payload)
 
 
-def _in_cuts(vshards: Iterable[int], sizes: Mapping[int, int]) -> list[set[int]]:
+def _in_cutovers(vshards: Iterable[int], sizes: Mapping[int, int]) -> list[set[int]]:
     """Return vshards in parts that are cut over together."""
-    cuts: list[set[int]] = [set()]
+    cutovers: list[set[int]] = [set()]
     byte_count = 0
     for vshard in vshards:
-        if cuts[-1] and (
-            byte_count + sizes[vshard] > CUT_BYTES or len(cuts[-1]) == CUT_VSHARDS_MAX
+        if cutovers[-1] and (
+            byte_count + sizes[vshard] > CUTOVER_BYTES or len(cutovers[-1]) == CUTOVER_VSHARDS_MAX
         ):
-            cuts.append(set())
+            cutovers.append(set())
             byte_count = 0
-        cuts[-1].add(vshard)
+        cutovers[-1].add(vshard)
         byte_count += sizes[vshard]
-    return cuts
+    return cutovers
 
 
 def next_step(

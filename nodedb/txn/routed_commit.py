@@ -18,7 +18,7 @@ from nodedb.kv.keys import PREFIX
 from nodedb.kv.log_commands import (
     RowWrites,
     Write,
-    encode_effects,
+    encode_log_command,
 )
 from nodedb.kv.vshard_fences import written_vshards
 from nodedb.runtime.memory import STEP_BYTES
@@ -26,7 +26,7 @@ from nodedb.runtime.waiter import Runner, Waiter
 from nodedb.txn.before_v9 import requests
 from nodedb.txn.change_commit import commit_change
 from nodedb.txn.large_buffer import LargeBuffer
-from nodedb.txn.last_agent_commit import ShortCommit
+from nodedb.txn.last_agent_commit import LastAgentCommit
 from nodedb.txn.leader_requests import FRESH_SECONDS
 from nodedb.txn.prepared_rows import LONG_BYTES
 from nodedb.txn.refusals import outcome_unknown
@@ -37,9 +37,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from nodedb.kv.leader.local_leader import LocalLeader
-    from nodedb.kv.request import Presumed
-    from nodedb.txn.participants import Part
-    from nodedb.txn.preconditions import PresumedKeys
+    from nodedb.kv.request import ExpectedValues
+    from nodedb.txn.participants import Participants
+    from nodedb.txn.preconditions import Preconditions
     from nodedb.txn.router import Router
     from nodedb.txn.transaction import Transaction
 
@@ -61,9 +61,11 @@ def commit_rows(router: Router, transaction: Transaction) -> Waiter[int]:
     """Begin to commit a short transaction of nothing but rows; it is done in a later turn."""
     if transaction.completion is not None and transaction.writes:
         requests.record(transaction, transaction.completion)
-    keys = transaction.presumed
+    keys = transaction.preconditions
     begun = (
-        _begin(router, transaction) if keys is None else _begin_presuming(router, transaction, keys)
+        _begin(router, transaction)
+        if keys is None
+        else _begin_optimistic_commit(router, transaction, keys)
     )
     if begun is not None and not begun.done:
         return begun
@@ -78,7 +80,7 @@ def commit_rows(router: Router, transaction: Transaction) -> Waiter[int]:
         else:
             waiter.set_error(error)
 
-    router.running.schedule.soon(Runner(run(), ended).step)
+    router.running.timers.soon(Runner(run(), ended).step)
     return waiter
 
 
@@ -103,46 +105,51 @@ def _begin(router: Router, transaction: Transaction) -> Waiter[int] | None:
     if (
         not 0 < len(transaction.writes) <= APPLY_SLICE_ROWS
         or transaction.byte_count > LONG_BYTES
-        or (transaction.moves and running.has_lives)
+        or (transaction.moves and running.is_distributed)
     ):
         return None
-    part, group_of = router.part_of(transaction), router.routing.group_of
-    if part.is_overtaken or not part.id:
+    participants, group_of = router.participants_of(transaction), router.routing.group_of
+    if participants.is_overtaken or not participants.id:
         return None
     writes: dict[int, list[Write]] = {}
     for key, (_, payload, vshard, _) in transaction.writes.items():
         writes.setdefault(group_of(key, vshard), []).append((vshard, key, payload))
-    if running.leader_term and (proposed := _propose(router, transaction, part, writes)):
+    if running.leader_term and (proposed := _propose(router, transaction, participants, writes)):
         return proposed
     if (
-        not part.life
+        not participants.epoch
         or router.routing.is_moving
-        or len(part.modes) > coordinator.long_keys
+        or len(participants.modes) > coordinator.long_keys
         or coordinator.now() - coordinator.fresh_at > FRESH_SECONDS
     ):
         return None
-    return ShortCommit(coordinator, part, writes)
+    return LastAgentCommit(coordinator, participants, writes)
 
 
-def _begin_presuming(router: Router, transaction: Transaction, keys: PresumedKeys) -> Waiter[int]:
+def _begin_optimistic_commit(
+    router: Router, transaction: Transaction, keys: Preconditions
+) -> Waiter[int]:
     writes: dict[int, list[Write]] = {}
-    presumed: dict[int, Presumed] = {}
+    preconditions: dict[int, ExpectedValues] = {}
     for key, (_, payload, vshard, _) in transaction.writes.items():
         group_id = router.routing.group_at(vshard)
         if group_id not in writes:
-            writes[group_id], presumed[group_id] = [], []
+            writes[group_id], preconditions[group_id] = [], []
         writes[group_id].append((vshard, key, payload))
         if key in keys.payloads:
-            presumed[group_id].append((key, keys.payloads[key]))
-    return ShortCommit(router.coordinator, keys, writes, presumed, keys.edits)
+            preconditions[group_id].append((key, keys.payloads[key]))
+    return LastAgentCommit(router.coordinator, keys, writes, preconditions, keys.modifications)
 
 
 def _propose(
-    router: Router, transaction: Transaction, part: Part, writes: dict[int, list[Write]]
+    router: Router,
+    transaction: Transaction,
+    participants: Participants,
+    writes: dict[int, list[Write]],
 ) -> Waiter[int] | None:
     """Commit by plain calls; None, and nothing is done, if anybody has to be asked or awaited."""
     running, newest = router.running, router.coordinator.newest
-    admitted = _admitted(router, part, writes) if router.relocation.step is None else None
+    admitted = _admitted(router, participants, writes) if router.relocation.step is None else None
     if admitted is None or running.timestamps.is_ahead or not router.has_lease():
         return None
     if (timestamp := running.allocate_timestamp()) <= newest.value:
@@ -150,12 +157,12 @@ def _propose(
     router.newest_commit = newest.value = timestamp
     entries = []
     for group_id, rows in writes.items():
-        effects = RowWrites(timestamp, part.id, rows)
-        entries.append((group_id, encode_effects(effects), effects))
+        command = RowWrites(timestamp, participants.id, rows)
+        entries.append((group_id, encode_log_command(command), command))
     waiters = running.replicator.propose_together(entries)
     for leader, _, keys in admitted:
         if keys:
-            leader.mark(part.id, keys, timestamp)
+            leader.add_pending(participants.id, keys, timestamp)
     committed: Waiter[int] = Waiter()
     left = len(waiters)
 
@@ -165,7 +172,7 @@ def _propose(
         if left:
             return
         for leader, term, _ in admitted:
-            leader.unmark(part.id, term)
+            leader.remove_pending(participants.id, term)
         errors = [waiter.error for waiter in waiters if waiter.error is not None]
         if errors:
             committed.set_error(errors[0] if len(errors) == len(waiters) else outcome_unknown())
@@ -179,22 +186,22 @@ def _propose(
 
 
 def _admitted(
-    router: Router, part: Part, writes: dict[int, list[Write]]
+    router: Router, participants: Participants, writes: dict[int, list[Write]]
 ) -> list[tuple[LocalLeader, int, list[bytes]]] | None:
     """Validate in all its groups (rule 8); returns leader, term and written keys of each."""
     found = []
-    for group_id in {*writes, *part.terms, *part.lock_leases, *part.reads}:
+    for group_id in {*writes, *participants.terms, *participants.lock_leases, *participants.reads}:
         leader = router.local.leaders.get(group_id)
-        if leader is None or not (term := leader.term_for(router.running.life)):
+        if leader is None or not (term := leader.term_for(router.running.epoch)):
             return None
         keys = [key for _, key, _ in writes.get(group_id, ())]
-        held, reads = part.lock_leases.get(group_id, 0), part.reads.get(group_id)
+        held, reads = participants.lock_leases.get(group_id, 0), participants.reads.get(group_id)
         closed = leader.fences.closed
         if (
-            part.terms.get(group_id, term) != term
+            participants.terms.get(group_id, term) != term
             or (keys and len(writes) > 1 and not leader.votes_alone)
             or (keys and closed and closed & written_vshards(writes[group_id]))
-            or not leader.admits(part.id, held, keys, reads, part.snapshot)
+            or not leader.admits(participants.id, held, keys, reads, participants.snapshot)
         ):
             return None
         found.append((leader, term, keys))
@@ -204,25 +211,29 @@ def _admitted(
 async def _commit_by_requests(
     router: Router, transaction: Transaction, catalog_change: Callable[[], bytes | None] | None
 ) -> int:
-    tables = _with_changed_keys(transaction) if router.running.has_lives else ()
+    tables = _with_changed_keys(transaction) if router.running.is_distributed else ()
     router.key_changes.begin(tables)
     try:
         if transaction.writes:
             await _hand_over_writes(router, transaction)
-        part = transaction.part
-        router.running.check_life(transaction)
-        if part is not None:
-            part.declare_locks(transaction.life)
-            part.check_cancel = transaction.check_cancel
+        participants = transaction.participants
+        router.running.check_epoch(transaction)
+        if participants is not None:
+            participants.declare_locks(transaction.epoch)
+            participants.check_cancel = transaction.check_cancel
         if catalog_change is not None and catalog_change() is not None:
             return await commit_change(router, transaction, catalog_change)
-        if part is not None:
-            check_life = partial(router.running.check_life, transaction) if part.life else None
-            router.running.note_moves(transaction, await part.commit(check_life))
+        if participants is not None:
+            check_epoch = (
+                partial(router.running.check_epoch, transaction) if participants.epoch else None
+            )
+            router.running.note_moves(transaction, await participants.commit(check_epoch))
         return 0
     except StatementCompletionUnknown:
         if tables:
-            router.key_changes.note_unknown(transaction.part.open_until if transaction.part else 0)
+            router.key_changes.note_unknown(
+                transaction.participants.open_until if transaction.participants else 0
+            )
         raise
     finally:
         router.key_changes.end(tables)
@@ -235,20 +246,24 @@ def _with_changed_keys(transaction: Transaction) -> list[bytes]:
 
 async def _hand_over_writes(router: Router, transaction: Transaction) -> None:
     """Give each write to the group that has its vshard, which stays there from now on."""
-    if not router.part_of(transaction).id:
+    if not router.participants_of(transaction).id:
         await router.catch_up(transaction.interrupts)
     router.check_name(transaction)
-    part, relocation, writes = router.part_of(transaction), router.relocation, transaction.writes
+    participants, relocation, writes = (
+        router.participants_of(transaction),
+        router.relocation,
+        transaction.writes,
+    )
     if transaction.is_gateway and transaction.moves:
         raise leader_has_changed()  # Who waits for the rows at the coordinator asks it.
-    if transaction.moves and router.running.has_lives:
-        await part.tell_moves(transaction.moves)
-    await relocation.hold_writes(transaction, part)
+    if transaction.moves and router.running.is_distributed:
+        await participants.tell_moves(transaction.moves)
+    await relocation.hold_writes(transaction, participants)
     routing, group_of = router.routing, router.routing.group_of
-    if isinstance(writes, LargeBuffer) and part.is_surely_long(
+    if isinstance(writes, LargeBuffer) and participants.is_surely_long(
         len(writes), routing.cluster_version
     ):
-        await part.take_long(
+        await participants.take_long(
             zip(
                 routing.group_of_each(keys, vshards),
                 zip(vshards, keys, payloads, strict=True),
@@ -257,7 +272,7 @@ async def _hand_over_writes(router: Router, transaction: Transaction) -> None:
             for keys, payloads, vshards in writes.in_order(takes_out=False)
         )
         return
-    await part.take_writes(
+    await participants.take_writes(
         (
             (group_of(key, vshard), (vshard, key, payload))
             for key, (_, payload, vshard, _) in writes.items()

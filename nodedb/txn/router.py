@@ -22,8 +22,8 @@ from nodedb.txn.decisions import Decisions
 from nodedb.txn.distributed import Coordinator, Level
 from nodedb.txn.key_changes import KeyChanges
 from nodedb.txn.leader_requests import PAUSE_SECONDS_MIN, REQUEST_SECONDS
-from nodedb.txn.local_groups import LocalGroups, NotAtHand
-from nodedb.txn.participants import Part, interruptible
+from nodedb.txn.local_groups import LocalGroups, NotLocal
+from nodedb.txn.participants import Participants, interruptible
 from nodedb.txn.refusals import unreachable
 from nodedb.txn.relocation import Relocation
 from nodedb.txn.timestamps import leader_has_changed
@@ -76,10 +76,10 @@ class Router:
         )
 
     def newest(self, key: bytes, vshard: int) -> bytes | None:
-        """Return a row's newest payload, without a timestamp (rules 0, 6). Raises NotAtHand."""
+        """Return a row's newest payload, without a timestamp (rules 0, 6). Raises NotLocal."""
         group = self.local.showing(self.routing.group_at(vshard), (key,))
         if group is None:
-            raise NotAtHand
+            raise NotLocal
         return group.newest(key)
 
     def is_locked_plainly(self, key: bytes, mode: int) -> bool:
@@ -101,14 +101,14 @@ class Router:
 
     def shown_timestamp(self) -> int:
         """Return a timestamp at or above all commits that this node has shown to its clients."""
-        if self.running.has_lives or not self.running.leader_term:
+        if self.running.is_distributed or not self.running.leader_term:
             return self.coordinator.newest.value
         self.newest_commit = self.newest_commit or self.fresh_timestamp()
         return self.newest_commit
 
     async def catch_up(self, interrupts: Interrupts) -> None:
         """Have ``fresh_timestamp`` be above all that were given before this call. 57P03."""
-        if not self.running.has_lives or self.batches.renew():
+        if not self.running.is_distributed or self.batches.renew():
             return
         try:
             await interrupts.wait(self.batches.allocate().join())
@@ -117,51 +117,60 @@ class Router:
 
     def fresh_timestamp(self) -> int:
         """Return a timestamp to read at; with lives it is as fresh as the last ``catch_up``."""
-        return self.batches.recent if self.running.has_lives else self.decisions.fresh_timestamp()
+        return (
+            self.batches.recent if self.running.is_distributed else self.decisions.fresh_timestamp()
+        )
 
     def take_rowids(self, count: int) -> int:
-        """Return the first of so many row ids. Raises NotAtHand: they come with ``catch_up``."""
-        if not self.running.has_lives:
+        """Return the first of so many row ids. Raises NotLocal: they come with ``catch_up``."""
+        if not self.running.is_distributed:
             return self.running.allocate_timestamp(count)
         if first := self.batches.take_rowids(count):
             return first
-        raise NotAtHand
+        raise NotLocal
 
-    def part_of(self, transaction: Transaction) -> Part:
+    def participants_of(self, transaction: Transaction) -> Participants:
         """Return a transaction's part in the data groups, beginning it.
 
         Its name is 0 while none is to be had: statements without rows need no oracle.
         """
-        part = transaction.part
-        if not self.running.has_lives:
-            if part is None:
+        participants = transaction.participants
+        if not self.running.is_distributed:
+            if participants is None:
                 # One that reads in the past has its snapshot already.
                 snapshot = transaction.snapshot or self.fresh_timestamp()
-                part = Part(self.coordinator, snapshot, _level_of(transaction), self.local)
-                transaction.part, part.is_gateway = part, transaction.is_gateway
-            return part
-        if part is None:
+                participants = Participants(
+                    self.coordinator, snapshot, _level_of(transaction), self.local
+                )
+                transaction.participants, participants.is_gateway = (
+                    participants,
+                    transaction.is_gateway,
+                )
+            return participants
+        if participants is None:
             name = self.batches.take_name()
-            part = transaction.part = Part(self.coordinator, name, _READ_COMMITTED, self.local)
-        elif not (part.id and part.life):
-            part.id = self.batches.take_name()  # It has done nothing yet.
-        part.life = transaction.life
-        return part
+            participants = transaction.participants = Participants(
+                self.coordinator, name, _READ_COMMITTED, self.local
+            )
+        elif not (participants.id and participants.epoch):
+            participants.id = self.batches.take_name()  # It has done nothing yet.
+        participants.epoch = transaction.epoch
+        return participants
 
     def take_snapshot(self, transaction: Transaction) -> int:
         """Return the timestamp at which a statement beginning now reads."""
-        if self.running.has_lives:
-            part, timestamp = self.part_of(transaction), self.batches.recent
+        if self.running.is_distributed:
+            participants, timestamp = self.participants_of(transaction), self.batches.recent
             transaction.snapshot = transaction.snapshot or timestamp
             if transaction.is_snapshot:
                 timestamp = transaction.snapshot
-                if part.level is _READ_COMMITTED:
-                    part.level = _level_of(transaction)
-            part.snapshot = timestamp
+                if participants.level is _READ_COMMITTED:
+                    participants.level = _level_of(transaction)
+            participants.snapshot = timestamp
             return timestamp
-        is_first = transaction.part is None
-        part = self.part_of(transaction)
-        timestamp = part.snapshot
+        is_first = transaction.participants is None
+        participants = self.participants_of(transaction)
+        timestamp = participants.snapshot
         if not (transaction.is_snapshot or transaction.is_gateway or is_first):
             timestamp = self.fresh_timestamp()
         # An idle block of READ COMMITTED lets go of its snapshot (``SessionManager``).
@@ -170,17 +179,20 @@ class Router:
 
     def leave(self, transaction: Transaction) -> None:
         """Free what a transaction has locked at the leaders."""
-        part, transaction.part = transaction.part, None
-        if part is not None:
-            self.coordinator.later(part.rollback())
+        participants, transaction.participants = transaction.participants, None
+        if participants is not None:
+            self.coordinator.later(participants.rollback())
 
     def names_by_group(self) -> dict[int, tuple[int, ...]]:
         """Return the running transactions' names by the groups in which they have locks."""
         found: dict[int, list[int]] = {}
-        for part in (self.relocation.part, *(each.part for each in self.running.running())):
-            if part is not None:
-                for group_id in part.locked_groups:
-                    found.setdefault(group_id, []).append(part.id)
+        for participants in (
+            self.relocation.participants,
+            *(each.participants for each in self.running.running()),
+        ):
+            if participants is not None:
+                for group_id in participants.locked_groups:
+                    found.setdefault(group_id, []).append(participants.id)
         return {group_id: tuple(names) for group_id, names in found.items()}
 
     def oldest_long_snapshot(self) -> int:
@@ -195,8 +207,8 @@ class Router:
         A transaction that began there has one that others have too: as its name in the groups it
         would end theirs.
         """
-        if self.running.has_lives:
-            if not self.part_of(transaction).id:
+        if self.running.is_distributed:
+            if not self.participants_of(transaction).id:
                 raise leader_has_changed()
         elif not self.running.leader_term and not transaction.is_gateway:
             raise leader_has_changed()
@@ -204,20 +216,20 @@ class Router:
     def has_row(self, key: bytes) -> bool:
         """Tell whether a key has a row, by what those who have locked it were told."""
         for owner in self.running.locks.holders(key, ROW_UPDATE):
-            part = owner.part if isinstance(owner, Transaction) else None
-            if part is not None and part.known.get(key, (0, None))[1] is not None:
+            participants = owner.participants if isinstance(owner, Transaction) else None
+            if participants is not None and participants.known.get(key, (0, None))[1] is not None:
                 return True
         return False
 
     def unlock_rows(self, transaction: Transaction, released: Sequence[Hashable]) -> None:
         """Let go at the leaders of rows that were just let go of here."""
-        part = transaction.part
-        if part is not None and self.running.has_lives:
-            part.give_back(released)
-        elif part is not None and released:
+        participants = transaction.participants
+        if participants is not None and self.running.is_distributed:
+            participants.give_back(released)
+        elif participants is not None and released:
             modes_of = self.running.locks.modes_of
             left = {key: modes_of(transaction, key) for key in rows_in(released)}
-            part.unlock_keys(left)
+            participants.unlock_keys(left)
 
     async def settle(self, start: bytes, end: bytes) -> None:
         """Wait until all that has committed in a range of the first data group is there.
@@ -225,7 +237,7 @@ class Router:
         Rows that are committed with definitions, or in several groups, come a moment later. 40001
         where only another node coordinates: this one's replica may be behind.
         """
-        if self.running.has_lives:
+        if self.running.is_distributed:
             await self.catch_up(Interrupts())
             await self._ask(FIRST_DATA_GROUP, r.Scan(start, end, self.fresh_timestamp(), 1))
             await self._follow_first_group()

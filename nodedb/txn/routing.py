@@ -32,14 +32,14 @@ class Routing:
         self._in_use: tuple[int, ...] = ()
         self._owners: tuple[int, ...] = ()
         """The groups that have vshards."""
-        self._last_cut = 0
+        self._last_cutover = 0
 
     @property
-    def last_cut(self) -> int:
+    def last_cutover(self) -> int:
         """The timestamp of the newest move that is known here; all before it are, too."""
         if self._version != self._metadata.cluster.routing_version:
             self._read()
-        return self._last_cut
+        return self._last_cutover
 
     @property
     def is_moving(self) -> bool:
@@ -118,8 +118,10 @@ class Routing:
         if start[:4] < FIRST_TABLE_STORAGE_ID:
             return (FIRST_DATA_GROUP,)
         if not vshards:
-            is_known = self.last_cut <= timestamp < TIMESTAMP_MAX
-            return self._owners if is_known and self._metadata.cluster.has_lives else self.groups
+            is_known = self.last_cutover <= timestamp < TIMESTAMP_MAX
+            return (
+                self._owners if is_known and self._metadata.cluster.is_distributed else self.groups
+            )
         return sorted({self.group_at(vshard, timestamp) for vshard in vshards})
 
     def _read(self) -> None:
@@ -128,7 +130,7 @@ class Routing:
         self._moved = {}
         for moved in cluster.moved:
             self._moved.setdefault(moved.vshard, []).append((moved.until, moved.group_id))
-        self._last_cut = max((moved.until for moved in cluster.moved), default=0)
+        self._last_cutover = max((moved.until for moved in cluster.moved), default=0)
         self._owners = tuple(sorted(set(self._groups)))
         had = {moved.group_id for moved in cluster.moved}
         now = {FIRST_DATA_GROUP, *self._groups, *cluster.wanted.values()}

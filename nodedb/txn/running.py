@@ -1,9 +1,10 @@
 """The transactions that run in this process, and what they share: locks, timestamps, the life.
 
-``life`` is the epoch in which this process coordinates transactions, 0 while it does not. What
+``epoch`` is the epoch in which this process coordinates transactions, 0 while it does not. What
 began in one life is never committed in another (PROTOCOL rules 3, 27): locks and validation are in
 memory. ``leader_term`` is the term in which it is the metadata leader, and constant on a node by
-itself. Unless the cluster ``has_lives`` only that leader coordinates, and its term is its life.
+itself. Unless the cluster ``is_distributed`` only that leader coordinates, and its term is its
+life.
 
 Statements and commits are built on this (``nodedb.txn.manager``).
 """
@@ -28,7 +29,7 @@ from nodedb.kv.log_commands import (
     FinishPrepared,
     LongWrites,
     RowWrites,
-    encode_effects,
+    encode_log_command,
 )
 from nodedb.kv.recent_writes import RecentWrites
 from nodedb.runtime.memory import TRANSACTION_BYTES_MAX, UNLIMITED, NodeMemory
@@ -50,7 +51,7 @@ if TYPE_CHECKING:
     from nodedb.kv.group import DataGroup
     from nodedb.kv.replication.replicator import Replicator
     from nodedb.runtime.clock import Clock
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
     from sql.catalog.descriptor import Table
 
 SNAPSHOT_AGE_SECONDS_MAX_DEFAULT: Final = 3600.0
@@ -74,7 +75,7 @@ ID_STEP: Final = 256
 _FIRST_ID: Final = 3
 _FIRST_IDS: Final = 1 << 29
 _SCATTER: Final = 2_654_435_761
-_VOID_LIFE: Final = -1
+_VOID_EPOCH: Final = -1
 """Of transactions that may commit in no life."""
 SOLE_LEADER_TERM: Final = 1
 """Of a node by itself, whose term nobody contests."""
@@ -88,12 +89,40 @@ class RunningTransactions:
 
     # With those of the subclasses they would be too many for CPython's compact attributes.
     __slots__ = (
-        "_active", "_bytes_max", "_clock", "_finished", "_id_step", "_next_id", "_requests",
-        "_snapshot_age_seconds_max", "allocate_timestamp", "change_count", "checks", "commit_count",
-        "disposal", "exported", "finishing_count", "group", "has_lives", "is_replicated",
-        "leader_term", "life", "lock_waits", "locks", "may_write_chunks", "memory", "moves",
-        "needed_snapshots", "outcome_of", "recent_writes", "replicator", "rollback_count",
-        "schedule", "table_locks", "timestamps", "written",
+        "_active",
+        "_bytes_max",
+        "_clock",
+        "_finished",
+        "_id_step",
+        "_next_id",
+        "_requests",
+        "_snapshot_age_seconds_max",
+        "allocate_timestamp",
+        "change_count",
+        "checks",
+        "commit_count",
+        "disposal",
+        "epoch",
+        "exported",
+        "finishing_count",
+        "group",
+        "is_distributed",
+        "is_replicated",
+        "leader_term",
+        "lock_waits",
+        "locks",
+        "may_write_chunks",
+        "memory",
+        "moves",
+        "needed_snapshots",
+        "outcome_of",
+        "recent_writes",
+        "replicator",
+        "rollback_count",
+        "table_locks",
+        "timers",
+        "timestamps",
+        "written",
     )  # fmt: skip
 
     def __init__(
@@ -103,7 +132,7 @@ class RunningTransactions:
         replicator: Replicator,
         oracle: TimestampOracle,
         clock: Clock,
-        schedule: Schedule,
+        timers: Timers,
         bytes_max: int = TRANSACTION_BYTES_MAX,
         checks: Checks = ALL_CHECKS,
         snapshot_age_seconds_max: float = SNAPSHOT_AGE_SECONDS_MAX_DEFAULT,
@@ -117,18 +146,18 @@ class RunningTransactions:
         """
         self.group = group
         self.locks = LockTable()
-        self.disposal = Disposal(schedule)
-        self.locks.run_later = group.kept.run_later = self.disposal.add
-        self.lock_waits = LockWaits(self.locks, schedule, clock)
+        self.disposal = Disposal(timers)
+        self.locks.run_later = group.row_cache.run_later = self.disposal.add
+        self.lock_waits = LockWaits(self.locks, timers, clock)
         self.table_locks = TableLocks(
-            self.locks, self.lock_waits, schedule, clock, lambda: self.has_lives
+            self.locks, self.lock_waits, timers, clock, lambda: self.is_distributed
         )
         self.replicator = replicator
-        self.timestamps = LocalTimestamps(oracle, replicator, clock, schedule)
+        self.timestamps = LocalTimestamps(oracle, replicator, clock, timers)
         self.allocate_timestamp = self.timestamps.allocate
-        self.timestamps.is_elsewhere = lambda: self.has_lives and not self.leader_term
+        self.timestamps.is_elsewhere = lambda: self.is_distributed and not self.leader_term
         self._clock = clock
-        self.schedule = schedule
+        self.timers = timers
         self._bytes_max = bytes_max
         self.memory = memory
         """Of the node: whoever is about to hold much asks it."""
@@ -148,8 +177,8 @@ class RunningTransactions:
         self.written = WrittenRows()
         self.commit_count = 0
         self.rollback_count = 0
-        self.life = self.leader_term = SOLE_LEADER_TERM if outcome_of is None else 0
-        self.has_lives = False
+        self.epoch = self.leader_term = SOLE_LEADER_TERM if outcome_of is None else 0
+        self.is_distributed = False
         """Every process coordinates. Set between two terms, for good."""
         self.is_replicated = self.timestamps.is_replicated = outcome_of is not None
         """Other nodes hold replicas: an entry is not durable by this node's flush alone."""
@@ -165,7 +194,7 @@ class RunningTransactions:
         """Why the metadata group refused the entry at an index, "" if it did not."""
 
     def _give_up_memory(self) -> None:
-        self.group.kept.clear()
+        self.group.row_cache.clear()
         self.disposal.finish()
 
     @property
@@ -186,38 +215,38 @@ class RunningTransactions:
         """Begin to count anywhere: an id may be kept as a row's ``xmin``, and outlive a restart."""
         self._next_id = _FIRST_ID + self._clock.wall_us() * _SCATTER % _FIRST_IDS
 
-    def begin_life(self, life: int) -> None:
+    def begin_epoch(self, epoch: int) -> None:
         """Begin to coordinate transactions."""
-        assert life > 0
-        self.end_life()
+        assert epoch > 0
+        self.end_epoch()
         self.recent_writes = RecentWrites()
         # Commits of this node's last life may still be on their way, if no other node has led.
         committing = (t.completion for t in self._active.values() if not t.is_active)
         self._requests = {completion.name for completion in committing if completion is not None}
-        if self.has_lives:
+        if self.is_distributed:
             self._id_step = ID_STEP
             self._next_id += (self.replicator.node_id - self._next_id) % ID_STEP
-        self.life = life
+        self.epoch = epoch
 
-    def end_life(self) -> None:
+    def end_epoch(self) -> None:
         """Stop coordinating: the transactions that run lose their locks, and end with 40001."""
-        if not self.life:
+        if not self.epoch:
             return
-        self.life = 0
+        self.epoch = 0
         for transaction in list(self._active.values()):
             if transaction.is_active:
                 if transaction.held or transaction.writes or transaction.snapshot:
                     # A leader may begin again, in the same term.
-                    transaction.life = _VOID_LIFE
+                    transaction.epoch = _VOID_EPOCH
                 self.locks.forget(transaction)
                 transaction.has_lost_locks = bool(transaction.held)
                 self.locks.release_all(transaction)
                 self._forget_reads(transaction)
                 transaction.interrupts.interrupt(leader_has_changed())
 
-    def check_life(self, transaction: Transaction) -> None:
+    def check_epoch(self, transaction: Transaction) -> None:
         """Raise SerializationFailure (40001) for a transaction of another life."""
-        if transaction.life != self.life:
+        if transaction.epoch != self.epoch:
             raise leader_has_changed()
 
     def begin_leader_term(self, leader_term: int, oracle: TimestampOracle) -> None:
@@ -227,8 +256,8 @@ class RunningTransactions:
         self.timestamps.reset(oracle)
         self._finished = []
         self.leader_term = leader_term
-        if not self.has_lives:
-            self.begin_life(leader_term)
+        if not self.is_distributed:
+            self.begin_epoch(leader_term)
 
     def end_leader_term(self) -> None:
         """Stop what this node was doing as the leader: another one has taken over, or may have."""
@@ -236,8 +265,8 @@ class RunningTransactions:
             return
         self.leader_term = 0
         self.finishing_count = 0
-        if not self.has_lives:
-            self.end_life()
+        if not self.is_distributed:
+            self.end_epoch()
 
     @property
     def fence(self) -> int:
@@ -250,7 +279,7 @@ class RunningTransactions:
         transaction = Transaction(
             self._next_id, process_id, interrupts, self._bytes_max, began, self.memory
         )
-        transaction.life = self.life
+        transaction.epoch = self.epoch
         self._active[self._next_id] = transaction
         self._next_id += self._id_step
         return transaction
@@ -265,12 +294,12 @@ class RunningTransactions:
         if self.group.amid_timestamp:
             recent.note(self.group.amid_timestamp, (), [EVERY_KEY])
         for proposed in self.replicator.in_flight(self.group.group_id):
-            effects = proposed.effects if isinstance(proposed, Completing) else proposed
-            if isinstance(effects, RowWrites):
-                keys = [key for _, key, _ in effects.writes]
-                recent.note(effects.commit_timestamp, keys)
-            elif isinstance(effects, (LongWrites, FinishPrepared)) and effects.commit_timestamp:
-                recent.note(effects.commit_timestamp, (), [EVERY_KEY])
+            command = proposed.wrapped if isinstance(proposed, Completing) else proposed
+            if isinstance(command, RowWrites):
+                keys = [key for _, key, _ in command.writes]
+                recent.note(command.commit_timestamp, keys)
+            elif isinstance(command, (LongWrites, FinishPrepared)) and command.commit_timestamp:
+                recent.note(command.commit_timestamp, (), [EVERY_KEY])
 
     def validate(self, transaction: Transaction, until: int = TIMESTAMP_MAX) -> None:
         """Check that what a serializable transaction has read still stands (40001 if not).
@@ -308,7 +337,7 @@ class RunningTransactions:
 
     def note_moves(self, transaction: Transaction, timestamp: int) -> None:
         """Tell where a commit's rows have gone, before those who wait for them get the locks."""
-        if transaction.moves and not self.has_lives:
+        if transaction.moves and not self.is_distributed:
             self.moves.record(transaction.moves, timestamp, self.oldest_snapshot())
             transaction.moves.clear()
 
@@ -339,13 +368,13 @@ class RunningTransactions:
     async def give_way(self) -> None:
         """Let all else that is ready run."""
         waiter: Waiter[None] = Waiter()
-        self.schedule.soon(partial(wake, waiter))
+        self.timers.soon(partial(wake, waiter))
         await waiter
 
     async def pause(self, seconds: float) -> None:
         """Let time pass."""
         waiter: Waiter[None] = Waiter()
-        self.schedule.later(seconds, partial(wake, waiter))
+        self.timers.later(seconds, partial(wake, waiter))
         await waiter
 
     async def wait_for_lock(
@@ -379,8 +408,8 @@ class RunningTransactions:
             done: Waiter[int] = Waiter()
             done.set_result(0)
             return done
-        effects = CollectGarbage(watermark)
-        return self.replicator.propose(self.group.group_id, encode_effects(effects), effects)
+        command = CollectGarbage(watermark)
+        return self.replicator.propose(self.group.group_id, encode_log_command(command), command)
 
     def collect(self, position: bytes, limit: int) -> tuple[bytes | None, int]:
         """Collect garbage as ``DataGroup.collect``.

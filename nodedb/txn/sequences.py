@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 import msgspec
 
 from nodedb.kv.keys import SEQUENCE_STORAGE_ID, index_prefix, vshard_of
-from nodedb.kv.log_commands import RowWrites, encode_effects
+from nodedb.kv.log_commands import RowWrites, encode_log_command
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Waiter
 from nodedb.storage.key_codec import prefix_end
@@ -44,7 +44,7 @@ class _Running:
 
     __slots__ = (
         "ahead",
-        "epoch",
+        "generation",
         "is_called",
         "is_forgotten",
         "is_private",
@@ -65,7 +65,7 @@ class _Running:
         self.remaining = 0
         self.steps: tuple[int, int, int] | None = None
         """Increment and bounds that the reservation was made with: changed ones void it."""
-        self.epoch = 0
+        self.generation = 0
         """Grows when the value is set from outside.
 
         A reservation under way then counts for nothing.
@@ -104,7 +104,7 @@ class Sequences:
     def is_shared(self, sequence: Sequence) -> bool:
         """Tell whether the home has to be asked."""
         running = self._running.get(sequence.storage_id)
-        return self._manager.has_lives and (running is None or not running.is_private)
+        return self._manager.is_distributed and (running is None or not running.is_private)
 
     def _find(self, sequence: Sequence) -> _Running:
         storage_id = sequence.storage_id or sequence.id
@@ -118,7 +118,7 @@ class Sequences:
     async def _load(self, sequence: Sequence) -> None:
         """Wait for the value that another process has committed with the definition."""
         storage_id = sequence.storage_id or sequence.id
-        if self._manager.has_lives and storage_id not in self._running:
+        if self._manager.is_distributed and storage_id not in self._running:
             key = sequence_key(storage_id)
             await self._manager.settle(key, prefix_end(key))
 
@@ -164,7 +164,7 @@ class Sequences:
     async def _reserve(self, sequence: Sequence, running: _Running, wanted: int) -> None:
         """Write a value some steps ahead; the steps in between may then be handed out."""
         manager = self._manager
-        if manager.has_lives:
+        if manager.is_distributed:
             if not manager.leader_term:
                 raise LeaderChanged
             # The entry goes to every process, and all who draw wait for it.
@@ -174,10 +174,10 @@ class Sequences:
         first, count = _stretch(sequence, running, wanted * -(-running.ahead // wanted))
         ahead = _Running(first + (count - 1) * sequence.increment, is_called=True)
         gate = running.reserving = _Gate()
-        epoch = running.epoch
+        generation = running.generation
         try:
             await self._write(sequence, ahead)
-            if running.epoch == epoch:
+            if running.generation == generation:
                 running.remaining = count
         finally:
             running.reserving = None
@@ -203,18 +203,18 @@ class Sequences:
         self._set(running, value, is_called=is_called)
         if running.is_private:
             return
-        epoch = running.epoch
+        generation = running.generation
         try:
             await self._write(sequence, running)
         except BaseException:
-            if running.epoch == epoch:
+            if running.generation == generation:
                 self._set(running, before[0], is_called=before[1])
             raise
 
     @staticmethod
     def _set(running: _Running, last: int, *, is_called: bool) -> None:
         running.last, running.is_called, running.remaining = last, is_called, 0
-        running.epoch += 1
+        running.generation += 1
 
     def state(self, sequence: Sequence) -> tuple[int, bool]:
         """Return (last_value, is_called) of one that is not shared."""
@@ -246,8 +246,10 @@ class Sequences:
         key = sequence_key(storage_id)
         payload = msgspec.msgpack.encode((last, is_called))
         manager = self._manager
-        effects = RowWrites(manager.allocate_timestamp(), 0, [(vshard_of(key[6:]), key, payload)])
-        return manager.replicator.propose(manager.group.group_id, encode_effects(effects), effects)
+        command = RowWrites(manager.allocate_timestamp(), 0, [(vshard_of(key[6:]), key, payload)])
+        return manager.replicator.propose(
+            manager.group.group_id, encode_log_command(command), command
+        )
 
     def begin(self, sequence: Sequence, value: int, *, is_called: bool) -> None:
         """Begin a new storage, known to one transaction."""
@@ -259,7 +261,7 @@ class Sequences:
         """Return (key, payload, vshard) of a value begun, to be written with its transaction."""
         running = self._running[storage_id]
         assert running.is_private, storage_id
-        if self._manager.has_lives:
+        if self._manager.is_distributed:
             del self._running[storage_id]  # Others may see the commit before ``publish``.
         key = sequence_key(storage_id)
         payload = msgspec.msgpack.encode((running.last, running.is_called))
@@ -274,7 +276,7 @@ class Sequences:
     def forget(self, storage_id: int) -> None:
         """Forget a storage that was begun in vain, or dropped."""
         self.forget_here(storage_id)
-        if self._manager.has_lives:
+        if self._manager.is_distributed:
             self.home.forget(storage_id)
 
     def forget_here(self, storage_id: int) -> None:
@@ -286,7 +288,9 @@ class Sequences:
     def forget_all(self) -> None:
         """Forget everything: another node has led meanwhile, and drawn from them."""
         for storage_id, running in list(self._running.items()):
-            if not (running.is_private and self._manager.has_lives):  # Such a transaction goes on.
+            if not (
+                running.is_private and self._manager.is_distributed
+            ):  # Such a transaction goes on.
                 self.forget_here(storage_id)
 
     def write_back(self) -> bool:

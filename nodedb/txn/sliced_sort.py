@@ -15,14 +15,14 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
 RUN_KEYS: Final = 16_384
-PIECE_KEYS: Final = 4096
+CHUNK_KEYS: Final = 4096
 """About so many are merged in one step."""
 _SAMPLED_OF: Final = 256
 _SHIFT: Final = 97
 """Each run's sample begins elsewhere, or those of runs that are alike would lie together."""
 
 
-def in_sorted_pieces(keys: Iterable[bytes]) -> Iterator[list[bytes]]:
+def in_sorted_chunks(keys: Iterable[bytes]) -> Iterator[list[bytes]]:
     """Yield different keys in ascending order, and an empty piece for each step of other work.
 
     All keys have been taken when the first of them is yielded.
@@ -34,17 +34,17 @@ def in_sorted_pieces(keys: Iterable[bytes]) -> Iterator[list[bytes]]:
         sample += run[len(runs) * _SHIFT % _SAMPLED_OF :: _SAMPLED_OF]
         runs.append(run)
         yield []
-    step = PIECE_KEYS // _SAMPLED_OF
+    step = CHUNK_KEYS // _SAMPLED_OF
     starts = [0] * len(runs)
     for cut in (*sorted(sample)[step::step], None):
-        piece: list[bytes] = []
+        chunk: list[bytes] = []
         for number, run in enumerate(runs):
             start = starts[number]
             if start < len(run) and (cut is None or run[start] < cut):
                 starts[number] = len(run) if cut is None else bisect_left(run, cut, start)
-                piece += run[start : starts[number]]
-        piece.sort()
-        yield piece
+                chunk += run[start : starts[number]]
+        chunk.sort()
+        yield chunk
     while len(runs) > 1:
         runs.pop()
         yield []

@@ -77,7 +77,7 @@ async def _run(
     """Take a step in each turn in which the engine has room for it."""
     applier = running.replicator.applier
     while not applier.is_stopped:
-        if not applier.has_room:
+        if not applier.has_free_space:
             await running.pause(RETRY_SECONDS)
         elif applier.change_locally(steps):
             await running.give_way()

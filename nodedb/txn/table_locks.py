@@ -22,12 +22,12 @@ if TYPE_CHECKING:
 
     from nodedb.kv.locks.table import LockOwner, LockTable
     from nodedb.runtime.clock import Clock
-    from nodedb.runtime.schedule import Schedule, Timer
+    from nodedb.runtime.timers import Timer, Timers
     from nodedb.runtime.waiter import Interrupts
-    from nodedb.txn.global_locks.client import BookClient, Booked
-    from nodedb.txn.global_locks.message import BookResource, Verdict
-    from nodedb.txn.global_locks.server import BookKeeper
-    from nodedb.txn.liveness.process import Lives
+    from nodedb.txn.global_locks.client import GlobalLockClient, GlobalLockRequest
+    from nodedb.txn.global_locks.message import GlobalResource, Verdict
+    from nodedb.txn.global_locks.server import GlobalLockServer
+    from nodedb.txn.liveness.process import Liveness
     from nodedb.txn.transaction import Transaction
     from nodedb.txn.waiting import LockWaits
 
@@ -46,35 +46,39 @@ class Taken(Enum):
     AFTER_OTHERS = "who had it may have changed what was looked up"
 
 
-def is_weak(resource: BookResource, mode: int) -> bool:
+def is_weak(resource: GlobalResource, mode: int) -> bool:
     """Tell whether any process grants a lock by itself."""
     return isinstance(resource, int) and mode <= ROW_EXCLUSIVE
 
 
 class TableLocks:
-    """Those of one process. It has a ``book`` while it lives, a ``keeper`` while it leads."""
+    """One process's table locks.
+
+    It has a ``global_client`` during each of its epochs, and a ``global_server`` while it is the
+    metadata leader.
+    """
 
     def __init__(
         self,
         locks: LockTable,
         waits: LockWaits,
-        schedule: Schedule,
+        timers: Timers,
         clock: Clock,
-        has_lives: Callable[[], bool],
+        is_distributed: Callable[[], bool],
     ) -> None:
-        self.book: BookClient | None = None
-        self.keeper: BookKeeper | None = None
-        self.lives: Lives | None = None
+        self.global_client: GlobalLockClient | None = None
+        self.global_server: GlobalLockServer | None = None
+        self.liveness: Liveness | None = None
         self._locks = locks
         self._waits = waits
-        self._schedule = schedule
+        self._timers = timers
         self._clock = clock
-        self._has_lives = has_lives
+        self._is_distributed = is_distributed
 
     async def take(
         self,
         running: Transaction,
-        resource: BookResource,
+        resource: GlobalResource,
         mode: int,
         *,
         owner: LockOwner | None = None,
@@ -87,20 +91,22 @@ class TableLocks:
         when the transaction's life is over, 57P03 when the book is out of reach.
         """
         owner = running if owner is None else owner
-        has_lives = self._has_lives()
-        if not has_lives or is_weak(resource, mode):
+        is_distributed = self._is_distributed()
+        if not is_distributed or is_weak(resource, mode):
             if self._locks.try_acquire(owner, resource, mode):
                 return Taken.FREE
             if waits:
                 await self.wait(running, owner, resource, mode)
                 return Taken.AFTER_OTHERS
-            if not has_lives:
+            if not is_distributed:
                 return Taken.NOT
             # The proxy in its way may stand for a lock that was given back: the book knows.
         elif self._locks.holds(owner, resource, mode):
             return Taken.FREE
         if waits:
-            verdict = await self._wait_in_book(running, owner, resource, mode, overtakes=False)
+            verdict = await self._wait_for_global_lock(
+                running, owner, resource, mode, overtakes=False
+            )
         else:
             verdict = await self._ask(running, owner, resource, mode, 0, waits=False)
         if not verdict.is_granted:
@@ -108,20 +114,20 @@ class TableLocks:
         return Taken.AFTER_OTHERS if verdict.changed_index > seen_index else Taken.FREE
 
     async def wait(
-        self, running: Transaction, owner: LockOwner, resource: BookResource, mode: int
+        self, running: Transaction, owner: LockOwner, resource: GlobalResource, mode: int
     ) -> None:
         """Wait for a lock in this process's lock table; raises as ``take``."""
         try:
             await self._waits.wait(owner, resource, mode, running)
         except QueueDeadlock:
             # Only the book can have the proxies in its way step back.
-            await self._wait_in_book(running, owner, resource, mode, overtakes=True)
+            await self._wait_for_global_lock(running, owner, resource, mode, overtakes=True)
 
-    async def _wait_in_book(
+    async def _wait_for_global_lock(
         self,
         running: Transaction,
         owner: LockOwner,
-        resource: BookResource,
+        resource: GlobalResource,
         mode: int,
         *,
         overtakes: bool,
@@ -146,10 +152,10 @@ class TableLocks:
                 raise LeaderChanged  # A proxy has lost its place in the queue.
             return verdict
 
-    def release(self, owner: LockOwner, resource: BookResource, mode: int) -> bool:
+    def release(self, owner: LockOwner, resource: GlobalResource, mode: int) -> bool:
         """Release one lock; False if it was not held."""
-        if self.book is not None:
-            self.book.release(owner, resource, mode)
+        if self.global_client is not None:
+            self.global_client.release(owner, resource, mode)
         return self._locks.release(owner, resource, mode)
 
     def release_all(self, owner: LockOwner) -> None:
@@ -159,35 +165,41 @@ class TableLocks:
 
     def follow(self, owner: LockOwner) -> None:
         """Give back to the book what an owner has just released in this process's lock table."""
-        if self.book is not None and owner in self.book.granted:
-            self.book.follow(owner)
+        if self.global_client is not None and owner in self.global_client.granted:
+            self.global_client.follow(owner)
 
-    def book_of(self, running: Transaction) -> BookClient:
+    def global_client_of(self, running: Transaction) -> GlobalLockClient:
         """Return the book. LeaderChanged (40001) for a transaction of another life, or of none."""
-        if self.book is None or self.book.life != running.life:
+        if self.global_client is None or self.global_client.epoch != running.epoch:
             raise LeaderChanged
-        return self.book
+        return self.global_client
 
     async def ask_everybody(
         self, question: CatalogQuestion, kind: type[_Answer], interrupts: Interrupts
     ) -> list[_Answer]:
         """Return the answers of all living processes, unless the statement is cancelled."""
-        assert self.lives is not None
-        return await interrupts.wait(started(ask_everybody(self.lives, question, kind)))
+        assert self.liveness is not None
+        return await interrupts.wait(started(ask_everybody(self.liveness, question, kind)))
 
     async def _ask(
         self,
         running: Transaction,
         owner: LockOwner,
-        resource: BookResource,
+        resource: GlobalResource,
         mode: int,
         timeout_ms: int,
         *,
         waits: bool,
         overtakes: bool = False,
     ) -> Verdict:
-        book, later, now_us = self.book_of(running), self._schedule.later, self._clock.wall_us()
-        booked = book.ask(owner, resource, mode, waits=waits, now_us=now_us, overtakes=overtakes)
+        global_client, later, now_us = (
+            self.global_client_of(running),
+            self._timers.later,
+            self._clock.wall_us(),
+        )
+        booked = global_client.ask(
+            owner, resource, mode, waits=waits, now_us=now_us, overtakes=overtakes
+        )
         logged: list[str] = []
 
         async def log() -> None:
@@ -202,16 +214,16 @@ class TableLocks:
         try:
             verdict = await running.interrupts.wait(booked.verdict)
         finally:
-            book.withdraw(booked)
+            global_client.withdraw(booked)
             for timer in timers:
                 timer.cancel()
         if logged:
             self._waits.log_acquired(owner, logged[0], self._waited_ms(booked))
         return verdict
 
-    def _waited_ms(self, booked: Booked) -> float:
+    def _waited_ms(self, booked: GlobalLockRequest) -> float:
         return (self._clock.wall_us() - booked.want.since_us) / 1000
 
 
-def _expire(booked: Booked) -> None:
+def _expire(booked: GlobalLockRequest) -> None:
     booked.verdict.set_error(LockNotAvailable("canceling statement due to lock timeout"))

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Generator
 
     from nodedb.kv.request import OnAnswer
-    from nodedb.runtime.schedule import Schedule, Timer
+    from nodedb.runtime.timers import Timer, Timers
     from nodedb.txn.leader_requests import LeaderRequests
 
 NAME_COUNT: Final = 8192
@@ -73,14 +73,14 @@ class TimestampBatch:
 class BatchedTimestamps:
     """One process's; sans I/O."""
 
-    def __init__(self, way: OracleWay, leaders: LeaderRequests, schedule: Schedule) -> None:
+    def __init__(self, way: OracleWay, leaders: LeaderRequests, timers: Timers) -> None:
         self._way = way
         self._leaders = leaders
         self._now = leaders.now
-        self._schedule = schedule
+        self._timers = timers
         self.recent = 0
         """The newest timestamp that was asked for here."""
-        self._gathering: TimestampBatch | None = None
+        self._next_batch: TimestampBatch | None = None
         self._away: tuple[TimestampBatch, Timer] | None = None
         self._name = self._names_end = 0
         self._rowid = self._rowids_end = 0
@@ -88,9 +88,9 @@ class BatchedTimestamps:
 
     def allocate(self) -> TimestampBatch:
         """Return the request that leaves next."""
-        batch = self._gathering
+        batch = self._next_batch
         if batch is None:
-            batch = self._gathering = TimestampBatch()
+            batch = self._next_batch = TimestampBatch()
             if self._away is None:
                 self._way.flush_soon()
         return batch
@@ -133,10 +133,10 @@ class BatchedTimestamps:
 
     def flush(self) -> None:
         """Have the request leave, if there is one."""
-        batch = self._gathering
+        batch = self._next_batch
         if batch is not None and self._away is None:
-            self._gathering = None
-            self._away = batch, self._schedule.later(AWAY_SECONDS, self._make_way)
+            self._next_batch = None
+            self._away = batch, self._timers.later(AWAY_SECONDS, self._make_way)
             if self._names_end - self._name <= NAME_COUNT // 2:
                 batch.name_count = NAME_COUNT
             request = r.TakeTimestamps(batch.name_count + batch.rowid_count + len(batch.waiters))
@@ -144,7 +144,7 @@ class BatchedTimestamps:
 
     def _make_way(self) -> None:
         self._away = None
-        if self._gathering is not None:
+        if self._next_batch is not None:
             self._way.flush_soon()
 
     def _on_answer(self, batch: TimestampBatch, seconds: float, answer: r.Answer | None) -> None:
@@ -156,7 +156,7 @@ class BatchedTimestamps:
                 waiter.set_error(r.Unanswered("no timestamps are to be had"))
         elif self._way.applied_index() < answer.index:
             again = partial(self._on_answer, batch, seconds - POLL_SECONDS, answer)
-            self._schedule.later(POLL_SECONDS, again)
+            self._timers.later(POLL_SECONDS, again)
         else:
             self._hand_out(batch, answer.first)
 

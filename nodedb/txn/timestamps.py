@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from cluster.metadata.oracle import OracleStart, TimestampOracle
     from nodedb.kv.replication.replicator import Replicator
     from nodedb.runtime.clock import Clock
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
     from sql.errors import SerializationFailure
 
 _LOGGER: Final = logging.getLogger("nodedb.timestamps")
@@ -42,7 +42,7 @@ def leader_has_changed() -> SerializationFailure:
     return LeaderChanged()
 
 
-def _no_room() -> DiskFull:
+def _no_space() -> DiskFull:
     return DiskFull(
         "could not extend the write-ahead log: no space left on device",
         detail="The window of the timestamps could not be raised. Nothing was committed.",
@@ -58,13 +58,13 @@ class LocalTimestamps:
     """Timestamps from this node's oracle, whose window is kept durable in the metadata group."""
 
     def __init__(
-        self, oracle: TimestampOracle, replicator: Replicator, clock: Clock, schedule: Schedule
+        self, oracle: TimestampOracle, replicator: Replicator, clock: Clock, timers: Timers
     ) -> None:
         self._oracle = oracle
         self._replicator = replicator
         self._clock = clock
         self._real_clock = clock
-        self._schedule = schedule
+        self._timers = timers
         self._is_waiting = False
         self.is_replicated = False
         """The window takes other nodes to raise: a timestamp does not run ahead of it."""
@@ -166,7 +166,7 @@ class LocalTimestamps:
             if error is None:
                 self._tell_followers(None)
             else:
-                self._tell_followers(_no_room if self.is_disk_full else leader_has_changed)
+                self._tell_followers(_no_space if self.is_disk_full else leader_has_changed)
 
         waiter.on_done(decided)
 
@@ -204,7 +204,7 @@ class LocalTimestamps:
             self._tell(wait_ms)
             waiter: Waiter[None] = Waiter()
             seconds = min(wait_ms / 1000, WAIT_SECONDS_MAX)
-            timer = self._schedule.later(seconds, partial(_wake, waiter))
+            timer = self._timers.later(seconds, partial(_wake, waiter))
             try:
                 await interrupts.wait(waiter)
             finally:
@@ -250,7 +250,7 @@ class TimestampRequests:
 
     def __init__(self, send: Callable[[int, int], None]) -> None:
         self._send = send
-        self._gathering: list[tuple[Waiter[int], int]] = []
+        self._next_batch: list[tuple[Waiter[int], int]] = []
         self._away: list[tuple[Waiter[int], int]] = []
         self._number = 0
         self._newest = 0
@@ -259,7 +259,7 @@ class TimestampRequests:
         """Return a waiter for the first of ``count`` timestamps in a row."""
         assert 0 < count < 1 << COUNTER_BITS
         waiter: Waiter[int] = Waiter()
-        self._gathering.append((waiter, count))
+        self._next_batch.append((waiter, count))
         if not self._away:
             self._leave()
         return waiter
@@ -275,7 +275,7 @@ class TimestampRequests:
         served, self._away = self._away, []
         self._newest = first + sum(count for _, count in served) - 1
         # The next request leaves before anybody is resumed: who asks again then joins a later one.
-        if self._gathering:
+        if self._next_batch:
             self._leave()
         for waiter, count in served:
             waiter.set_result(first)
@@ -286,13 +286,13 @@ class TimestampRequests:
         if not self._away or number != self._number:
             return
         failed, self._away = self._away, []
-        if self._gathering:
+        if self._next_batch:
             self._leave()
         for waiter, _ in failed:
             waiter.set_error(make_error())
 
     def _leave(self) -> None:
-        self._away, self._gathering = self._gathering, []
+        self._away, self._next_batch = self._next_batch, []
         self._number += 1
         self._send(self._number, sum(count for _, count in self._away))
 

@@ -30,8 +30,8 @@ if TYPE_CHECKING:
     from nodedb.kv.locks.table import LockRequest
     from nodedb.kv.recent_writes import Range, ReadSet
     from nodedb.txn.counts import CountKey
-    from nodedb.txn.participants import Part
-    from nodedb.txn.preconditions import PresumedKeys
+    from nodedb.txn.participants import Participants
+    from nodedb.txn.preconditions import Preconditions
     from sql.catalog.descriptor import Index
     from sql.catalog.snapshot import CatalogSnapshot
     from sql.errors import UniqueViolation
@@ -65,11 +65,11 @@ class UniqueCheck(NamedTuple):
     table_id: int
     constraint: "Index"
     violation: "Callable[[], UniqueViolation]"
-    is_presumed: bool = False
+    is_optimistic: bool = False
     """Nobody has seen a second row: the key's group would have had to be asked."""
 
 
-class Mark(NamedTuple):
+class UndoMark(NamedTuple):
     """A point to roll back to."""
 
     undo: int
@@ -131,6 +131,7 @@ class Transaction:
         "encoded",
         "encoded_counts",
         "encoded_spans",
+        "epoch",
         "has_chunks",
         "has_lost_locks",
         "has_other_effects",
@@ -143,13 +144,12 @@ class Transaction:
         "is_snapshot",
         "is_unknown",
         "is_validated",
-        "life",
         "lock_timeout_ms",
         "log_waits_ms",
         "moves",
         "number",
-        "part",
-        "presumed",
+        "participants",
+        "preconditions",
         "process_id",
         "reads",
         "snapshot",
@@ -177,7 +177,7 @@ class Transaction:
         self.log_waits_ms = 0
         """Waits for locks of so many milliseconds are logged; 0: none is."""
         self.id = transaction_id
-        self.life = 0
+        self.epoch = 0
         """The life of its process that it began in: locks and reads hold in that one only."""
         self.number = 0
         """What SQL knows it by, once that was asked for (``nodedb.txn.numbering``)."""
@@ -198,9 +198,9 @@ class Transaction:
         self.encoded_counts: list[int] = []
         self.encoded_spans: dict[bytes, Range] = {}
         """The first and last key of each index that is in ``encoded``, by the index's prefix."""
-        self.part: Part | None = None
+        self.participants: Participants | None = None
         """Its locks and reads in the data groups, where there are several."""
-        self.presumed: PresumedKeys | None = None
+        self.preconditions: Preconditions | None = None
         """In place of that, if it takes no locks of rows."""
         self.cleared: list[bytes] = []
         self.unchecked: dict[bytes, UniqueCheck] = {}
@@ -396,13 +396,13 @@ class Transaction:
         counts = self.counts
         counts[key] = counts.get(key, 0) + count
 
-    def mark(self) -> Mark:
+    def mark(self) -> UndoMark:
         """Return the present point."""
         unchecked = self.unchecked.copy() if self.unchecked else None
         deferred = self.deferred.copy() if self.deferred else None
-        return Mark(len(self.undo), len(self.held), len(self.cleared), unchecked, deferred)
+        return UndoMark(len(self.undo), len(self.held), len(self.cleared), unchecked, deferred)
 
-    def undo_to(self, mark: Mark) -> list[KeyBatch]:
+    def undo_to(self, mark: UndoMark) -> list[KeyBatch]:
         """Restore the write buffer as it was at the mark; locks are the caller's.
 
         Returns the runs that went as a whole, for the caller to free.

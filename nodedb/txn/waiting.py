@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     from nodedb.kv.locks.table import LockNames, LockOwner, LockRequest, LockTable
     from nodedb.runtime.clock import Clock
-    from nodedb.runtime.schedule import Schedule, Timer
+    from nodedb.runtime.timers import Timer, Timers
     from nodedb.runtime.waiter import Waiter
     from nodedb.txn.transaction import Transaction
 
@@ -55,9 +55,9 @@ class ClusterWaits(Protocol):
 class LockWaits:
     """Waits for the locks of one table."""
 
-    def __init__(self, locks: LockTable, schedule: Schedule, clock: Clock) -> None:
+    def __init__(self, locks: LockTable, timers: Timers, clock: Clock) -> None:
         self.locks = locks
-        self.schedule = schedule
+        self.timers = timers
         self.clock = clock
         self.cluster: ClusterWaits | None = None
         self.tables: list[Callable[[], Iterable[LockTable]]] = [lambda: (locks,)]
@@ -162,7 +162,7 @@ class LockWaits:
         if isinstance(resource, bytes | tuple):
             send_notices()  # Not for a table: DDL that has waited is run again, with its notices.
         timers: list[Timer] = []
-        later = self.schedule.later
+        later = self.timers.later
         if running.lock_timeout_ms:
             timers.append(later(running.lock_timeout_ms / 1000, partial(_expire, waiter)))
         log_ms = running.log_waits_ms

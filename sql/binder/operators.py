@@ -30,7 +30,7 @@ from sql.errors import (
     SqlError,
     UndefinedFunction,
 )
-from sql.functions.long_calls import gives_up
+from sql.functions.long_calls import falls_back
 from sql.functions.registry import Function, Operator
 from sql.types.catalog import RECORD, TID, UNKNOWN
 
@@ -241,7 +241,7 @@ def polymorphic_signature(
     return deduction.arguments(declared, actual), deduction.concrete(result)
 
 
-@gives_up()
+@falls_back()
 def _fold(function: Function, args: tuple[BoundExpr, ...], result: SqlType) -> Const | None:
     """Compute an operator over constants now, unless it may fail: then execution reports it."""
     if (

@@ -491,7 +491,7 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     """The composite type of CREATE TABLE ... OF."""
     parent_ids: tuple[int, ...] = ()
     """The tables that it inherits from, in order, or the one that it is a partition of."""
-    heir_ids: tuple[int, ...] = ()
+    inheritor_ids: tuple[int, ...] = ()
     """The tables that name it in INHERITS."""
     is_partition: bool = False
     partitioning: Partitioning | None = None
@@ -529,7 +529,7 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     def child_ids(self) -> tuple[int, ...]:
         """Its partitions, or its heirs. Their columns match its own by name, not by position."""
         if self.partitioning is None:
-            return self.heir_ids
+            return self.inheritor_ids
         return tuple(each.table_id for each in self.partitioning.partitions)
 
     @cached_property

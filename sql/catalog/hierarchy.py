@@ -56,7 +56,7 @@ def ancestor_ids(snapshot: CatalogSnapshot, table: Table) -> list[int]:
 
 def has_members(table: Table) -> bool:
     """Tell whether a table's name may stand for other rows than its own."""
-    return table.partitioning is not None or bool(table.heir_ids)
+    return table.partitioning is not None or bool(table.inheritor_ids)
 
 
 def members(snapshot: CatalogSnapshot, table: Table) -> tuple[Table, ...]:

@@ -61,11 +61,11 @@ def partitions_of(snapshot: CatalogSnapshot, table: Table) -> list[Table]:
     return list(filter(None, map(snapshot.table, table.child_ids))) if table.partitioning else []
 
 
-def family_of(snapshot: CatalogSnapshot, table: Table) -> Iterator[Table]:
+def partition_tree_of(snapshot: CatalogSnapshot, table: Table) -> Iterator[Table]:
     """Yield a table and its partitions at any depth."""
     yield table
     for partition in partitions_of(snapshot, table):
-        yield from family_of(snapshot, partition)
+        yield from partition_tree_of(snapshot, partition)
 
 
 def attached_index(partition: Table, parent_oid: int) -> Index | None:

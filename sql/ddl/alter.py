@@ -67,7 +67,7 @@ from sql.ddl.foreign_options import alter_foreign_options
 from sql.ddl.foreign_tables import require_possible, suits_table, unsuitable
 from sql.ddl.index_classes import index_options
 from sql.ddl.inheritance import inherited_check, whole_row_error
-from sql.ddl.inheritance_tree import Family
+from sql.ddl.inheritance_tree import InheritanceTree
 from sql.ddl.objects import find_any, kind_of, require_owner, require_table
 from sql.ddl.options import DISTRIBUTE_BY, WRITER_NODE, check_options
 from sql.ddl.parents import set_parent
@@ -205,7 +205,7 @@ async def alter_table(env: DdlEnvironment, statement: AlterTable) -> str:
     await env.lock_table(table.id, mode)
     env.require_unused(table, "ALTER TABLE")
     _refuse_pending_detach(env, table)
-    await _Alteration(Family(env, table, mode, only=statement.only)).run(statement.actions)
+    await _Alteration(InheritanceTree(env, table, mode, only=statement.only)).run(statement.actions)
     return tag
 
 
@@ -252,17 +252,17 @@ def _lock_mode(action: AlterTableAction) -> str:
 class _Alteration:
     """One ALTER TABLE."""
 
-    def __init__(self, family: Family) -> None:
-        self.env = family.env
-        self.family = family
+    def __init__(self, tree: InheritanceTree) -> None:
+        self.env = tree.env
+        self.tree = tree
         self._waiting: list[AlterTableAction] = []
-        self._handed_on = family.root.table
+        self._handed_on = tree.root.table
         """The named table when its partitions last followed its keys."""
 
     @property
     def editor(self) -> TableEditor:
         """The editor of the table that the statement names."""
-        return self.family.root
+        return self.tree.root
 
     async def run(self, actions: tuple[AlterTableAction, ...]) -> None:
         """Run the actions pass by pass.
@@ -290,35 +290,35 @@ class _Alteration:
 
     async def _hand_on(self) -> None:
         old = self._handed_on
-        await self.family.store()
-        await spread_keys(self.env, old.id, old, only=self.family.only)
+        await self.tree.store()
+        await spread_keys(self.env, old.id, old, only=self.tree.only)
         self._handed_on = self.editor.table
 
     async def _edit(self, action: AlterTableAction) -> None:
-        family = self.family
+        tree = self.tree
         if not _is_inherited(action):
-            await family.store_children()
+            await tree.store_children()
         editor = self.editor
         match action:
             case AddColumn():
-                self._waiting += map(AddConstraint, await alter_columns.add(family, action))
+                self._waiting += map(AddConstraint, await alter_columns.add(tree, action))
             case DropColumn():
-                await drop_column(family, action)
+                await drop_column(tree, action)
             case DropConstraint():
-                await drop_constraint(family, action)
+                await drop_constraint(tree, action)
             case SetFiring():
                 editor.table = set_firing(self.env, editor.table, action)
-                if not family.only:
+                if not tree.only:
                     await set_firing_below(self.env, editor.table, action)
             case AlterColumnType():
-                await alter_columns.set_type(family, action)
+                await alter_columns.set_type(tree, action)
             case AlterColumnDefault():
-                for each in await family.reached():
+                for each in await tree.reached():
                     alter_columns.set_default(each, action)
             case AlterColumnNotNull(not_null=True):
-                await alter_columns.set_not_null(family, action.name)
+                await alter_columns.set_not_null(tree, action.name)
             case AlterColumnNotNull():
-                await alter_columns.drop_not_null(family, action.name)
+                await alter_columns.drop_not_null(tree, action.name)
             case AlterColumnAddIdentity():
                 await alter_columns.make_identity(editor, action)
             case AlterColumnSetIdentity():
@@ -326,12 +326,12 @@ class _Alteration:
             case AlterColumnDropIdentity():
                 await alter_columns.drop_identity(editor, action)
             case AlterColumnDropExpression():
-                await alter_columns.drop_expression(family, action)
+                await alter_columns.drop_expression(tree, action)
             case SetColumnStatistics():
-                for each in await family.reached():
+                for each in await tree.reached():
                     table_settings.set_statistics(each, action)
             case AlterColumnOptions():
-                for each in await family.reached() if action.option == "storage" else (editor,):
+                for each in await tree.reached() if action.option == "storage" else (editor,):
                     table_settings.set_column_option(each, action)
             case AddConstraint():
                 await self._add_constraint(action)
@@ -346,7 +346,7 @@ class _Alteration:
                     options=tuple(o for o in editor.table.options if o[0] not in action.names)
                 )
             case OwnerTo():
-                await family.store()
+                await tree.store()
                 await owner.change_owner(self.env, editor.table, action.role)
             case ReplicaIdentity():
                 table_settings.set_replica_identity(editor, action)
@@ -370,8 +370,8 @@ class _Alteration:
             and self.editor.table.child_ids
         ):
             for name in constraint.columns:
-                await alter_columns.set_not_null(self.family, name)
-            await self.family.store_children()
+                await alter_columns.set_not_null(self.tree, name)
+            await self.tree.store_children()
         match constraint:
             case CheckConstraint():
                 await self._add_check(constraint)
@@ -389,9 +389,9 @@ class _Alteration:
             check = add_check(self.editor, constraint, is_new=False)
         if check is None or check.no_inherit:
             return
-        self.family.require_whole("constraint must be added to child tables too")
+        self.tree.require_whole("constraint must be added to child tables too")
         name = self.editor.table.name
-        waiting = (await self.family.children(self.editor))[::-1]
+        waiting = (await self.tree.children(self.editor))[::-1]
         while waiting:
             child = waiting.pop()
             if has_whole_row(check.expression):
@@ -399,12 +399,12 @@ class _Alteration:
                     f'Constraint "{check.name}" contains a whole-row reference to table "{name}".'
                 )
             if merge_check(child, inherited_check(self.env, check)):
-                waiting += reversed(await self.family.children(child))
+                waiting += reversed(await self.tree.children(child))
 
     async def _validate_check(self, check: Check) -> None:
         if not check.no_inherit:
-            self.family.require_whole("constraint must be validated on child tables too")
-        below = () if check.no_inherit else await self.family.descendants()
+            self.tree.require_whole("constraint must be validated on child tables too")
+        below = () if check.no_inherit else await self.tree.descendants()
         for editor in (*below, self.editor):
             for own in editor.table.checks:
                 if own.name == check.name and not own.validated:

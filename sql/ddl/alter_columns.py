@@ -55,12 +55,12 @@ if TYPE_CHECKING:
     from sql.catalog.user_types import Domain
     from sql.ddl.editor import TableEditor
     from sql.ddl.environment import DdlEnvironment
-    from sql.ddl.inheritance_tree import Family
+    from sql.ddl.inheritance_tree import InheritanceTree
 
 
-async def add(family: Family, action: AddColumn) -> list[TableConstraint]:
+async def add(tree: InheritanceTree, action: AddColumn) -> list[TableConstraint]:
     """ADD COLUMN; returns the constraints of its definition, which are still to be added."""
-    editor, name = family.root, action.definition.name
+    editor, name = tree.root, action.definition.name
     table = editor.table
     if table.is_partition:
         raise WrongObjectType("cannot add column to a partition")
@@ -68,10 +68,10 @@ async def add(family: Family, action: AddColumn) -> list[TableConstraint]:
         what = f'column "{name}" of relation "{table.name}" already exists'
         if not action.if_not_exists:
             raise DuplicateColumn(what)
-        family.env.notice("NOTICE", "42701", f"{what}, skipping")
+        tree.env.notice("NOTICE", "42701", f"{what}, skipping")
         return []
-    definition = analyze_definition(family.env, action.definition, table.name)
-    family.require_whole("column must be added to child tables too")
+    definition = analyze_definition(tree.env, action.definition, table.name)
+    tree.require_whole("column must be added to child tables too")
     if definition.identity is not None and table.child_ids:
         raise InvalidTableDefinition(
             "cannot recursively add identity column to table that has child tables"
@@ -82,14 +82,14 @@ async def add(family: Family, action: AddColumn) -> list[TableConstraint]:
         if definition.generated is not None:
             set_generated(editor, column.position, definition.generated)
         column = editor.table.columns[column.position]
-        missing = await _missing_value(family.env, column)
+        missing = await _missing_value(tree.env, column)
     _fill(editor, column, missing)
-    waiting = (await family.children(editor))[::-1]
+    waiting = (await tree.children(editor))[::-1]
     while waiting:
         child = waiting.pop()
         if not _merge(child, column):
             _fill(child, append_column(child, inherited_column(column, child.table)), missing)
-            waiting += reversed(await family.children(child))
+            waiting += reversed(await tree.children(child))
     return definition.table_constraints
 
 
@@ -153,9 +153,9 @@ def require_outside_key(table: Table, column: Column, verb: str) -> None:
             )
 
 
-async def set_type(family: Family, action: AlterColumnType) -> None:
+async def set_type(tree: InheritanceTree, action: AlterColumnType) -> None:
     """ALTER COLUMN ... TYPE."""
-    root, name = family.root, action.name
+    root, name = tree.root, action.name
     column = root.column(name)
     if column.inherited:
         raise InvalidTableDefinition(f'cannot alter inherited column "{name}"')
@@ -164,8 +164,8 @@ async def set_type(family: Family, action: AlterColumnType) -> None:
         raise FeatureNotSupported(f'cannot alter type of column "{name}" twice')
     require_outside_key(root.table, column, "alter")
     await alter_type(root, action)
-    family.require_whole(f'type of inherited column "{name}" must be changed in child tables too')
-    for child, parent_count in (await family.descendants()).items():
+    tree.require_whole(f'type of inherited column "{name}" must be changed in child tables too')
+    for child, parent_count in (await tree.descendants()).items():
         own = child.column(name)
         if own.inherited > parent_count:
             raise InvalidTableDefinition(
@@ -211,12 +211,12 @@ def _shown(editor: TableEditor, column: Column) -> str:
     return f'column "{column.name}" of relation "{editor.table.name}"'
 
 
-async def set_not_null(family: Family, name: str) -> None:
+async def set_not_null(tree: InheritanceTree, name: str) -> None:
     """SET NOT NULL."""
-    for editor in await family.reached():
+    for editor in await tree.reached():
         editor.set_not_null(editor.column(name).position)
-    if family.only and family.root.table.partitioning is not None:
-        for child in await family.descendants():
+    if tree.only and tree.root.table.partitioning is not None:
+        for child in await tree.descendants():
             if not child.column(name).not_null:
                 raise InvalidTableDefinition(
                     "constraint must be added to child tables too",
@@ -226,10 +226,10 @@ async def set_not_null(family: Family, name: str) -> None:
                 )
 
 
-async def drop_not_null(family: Family, name: str) -> None:
+async def drop_not_null(tree: InheritanceTree, name: str) -> None:
     """DROP NOT NULL."""
-    family.require_all_partitions("remove constraint")
-    for editor in await family.reached():
+    tree.require_all_partitions("remove constraint")
+    for editor in await tree.reached():
         table, column = editor.table, editor.column(name)
         if column.identity:
             raise SqlSyntaxError(f"{_shown(editor, column)} is an identity column")
@@ -244,10 +244,10 @@ async def drop_not_null(family: Family, name: str) -> None:
                     f'column "{name}" is in index used as replica identity'
                 )
         editor.change_column(column.position, not_null=False)
-    table = family.root.table
+    table = tree.root.table
     if table.is_partition:
-        await family.env.lock_table(table.parent_ids[0], "access share")
-        parent = family.env.overlay.snapshot.table(table.parent_ids[0])
+        await tree.env.lock_table(table.parent_ids[0], "access share")
+        parent = tree.env.overlay.snapshot.table(table.parent_ids[0])
         above = None if parent is None else parent.column_by_name.get(name)
         if above is not None and above.not_null:
             raise InvalidTableDefinition(f'column "{name}" is marked NOT NULL in parent table')
@@ -306,15 +306,15 @@ async def drop_identity(editor: TableEditor, action: AlterColumnDropIdentity) ->
     editor.change_column(column.position, identity="", sequence_id=0)
 
 
-async def drop_expression(family: Family, action: AlterColumnDropExpression) -> None:
+async def drop_expression(tree: InheritanceTree, action: AlterColumnDropExpression) -> None:
     """DROP EXPRESSION."""
-    if family.only and family.root.table.child_ids:
+    if tree.only and tree.root.table.child_ids:
         raise FeatureNotSupported(
             "ALTER TABLE / DROP EXPRESSION must be applied to child tables too"
         )
-    if family.root.column(action.name).inherited:
+    if tree.root.column(action.name).inherited:
         raise InvalidTableDefinition("cannot drop generation expression from inherited column")
-    for editor in await family.reached():
+    for editor in await tree.reached():
         column = editor.column(action.name)
         if column.generated is None:
             _is_not(editor, column, "a stored generated", if_exists=action.if_exists)

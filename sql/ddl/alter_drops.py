@@ -28,13 +28,13 @@ if TYPE_CHECKING:
 
     from sql.ast.ddl import DropColumn, DropConstraint
     from sql.catalog.descriptor import Check, Column, Table
-    from sql.ddl.inheritance_tree import Family
+    from sql.ddl.inheritance_tree import InheritanceTree
 
 
-async def drop_column(family: Family, action: DropColumn) -> None:
+async def drop_column(tree: InheritanceTree, action: DropColumn) -> None:
     """DROP COLUMN."""
-    await family.store()
-    table, name = family.root.table, action.name
+    await tree.store()
+    table, name = tree.root.table, action.name
     column = table.column_by_name.get(name)
     if column is None and name in SYSTEM_COLUMNS:
         raise FeatureNotSupported(f'cannot drop system column "{name}"')
@@ -42,35 +42,35 @@ async def drop_column(family: Family, action: DropColumn) -> None:
         what = f'column "{name}" of relation "{table.name}"'
         if not action.if_exists:
             raise UndefinedColumn(f"{what} does not exist")
-        skip_missing(family.env, what)
+        skip_missing(tree.env, what)
         return
     if column.inherited:
         raise InvalidTableDefinition(f'cannot drop inherited column "{name}"')
     require_outside_key(table, column, "drop")
-    family.require_all_partitions("drop column")
+    tree.require_all_partitions("drop column")
     addresses = []
-    for loser in reversed(await _losers(family, lambda each: each.column_by_name[name])):
+    for loser in reversed(await _losers(tree, lambda each: each.column_by_name[name])):
         own = loser.column_by_name[name]
         require_outside_key(loser, own, "drop")
         addresses.append(ObjectAddress("column", loser.id, own.position))
-    if family.only:
-        for child in await family.children(family.root):
+    if tree.only:
+        for child in await tree.children(tree.root):
             child.change_column(child.column(name).position, is_local=True)
-    await _drop(family, addresses, cascade=action.behavior == "cascade", is_inherited=True)
+    await _drop(tree, addresses, cascade=action.behavior == "cascade", is_inherited=True)
 
 
-async def drop_constraint(family: Family, action: DropConstraint) -> None:
+async def drop_constraint(tree: InheritanceTree, action: DropConstraint) -> None:
     """DROP CONSTRAINT."""
-    await family.store()
-    table, name, cascade = family.root.table, action.name, action.behavior == "cascade"
+    await tree.store()
+    table, name, cascade = tree.root.table, action.name, action.behavior == "cascade"
     if any(check.name == name and not check.no_inherit for check in table.checks):
-        await _drop_check(family, name, cascade=cascade)
-    elif address := _constraint_address(family, action):
-        await _drop(family, [address], cascade=cascade, is_inherited=False)
+        await _drop_check(tree, name, cascade=cascade)
+    elif address := _constraint_address(tree, action):
+        await _drop(tree, [address], cascade=cascade, is_inherited=False)
 
 
-def _constraint_address(family: Family, action: DropConstraint) -> ObjectAddress | None:
-    env, table = family.env, family.root.table
+def _constraint_address(tree: InheritanceTree, action: DropConstraint) -> ObjectAddress | None:
+    env, table = tree.env, tree.root.table
     for trigger in table.triggers:
         if trigger.constraint_id and trigger.name == action.name:
             return ObjectAddress("trigger", table.id, trigger.id)
@@ -85,31 +85,33 @@ def _constraint_address(family: Family, action: DropConstraint) -> ObjectAddress
     return ObjectAddress("constraint", table.id, found)
 
 
-async def _drop_check(family: Family, name: str, *, cascade: bool) -> None:
+async def _drop_check(tree: InheritanceTree, name: str, *, cascade: bool) -> None:
     def check_of(table: Table) -> Check:
         return next(check for check in table.checks if check.name == name)
 
-    table = family.root.table
+    table = tree.root.table
     if check_of(table).inherited:
         raise InvalidTableDefinition(
             f'cannot drop inherited constraint "{name}" of relation "{table.name}"'
         )
-    family.require_all_partitions("remove constraint")
-    losers = await _losers(family, check_of)
+    tree.require_all_partitions("remove constraint")
+    losers = await _losers(tree, check_of)
     addresses = [ObjectAddress("constraint", each.id, check_of(each).id) for each in losers]
-    if family.only:
-        for child in await family.children(family.root):
+    if tree.only:
+        for child in await tree.children(tree.root):
             child.change_check(check_of(child.table), is_local=True)
-    await _drop(family, addresses, cascade=cascade, is_inherited=True)
+    await _drop(tree, addresses, cascade=cascade, is_inherited=True)
 
 
-async def _losers(family: Family, part_of: Callable[[Table], Column | Check]) -> list[Table]:
+async def _losers(
+    tree: InheritanceTree, participants_of: Callable[[Table], Column | Check]
+) -> list[Table]:
     """Return the named table, and those below that have a part only from others that lose it."""
-    losers = [family.root]
+    losers = [tree.root]
     lost: Counter[int] = Counter()
-    for parent in () if family.only else losers:
-        for child in await family.children(parent):
-            part = part_of(child.table)
+    for parent in () if tree.only else losers:
+        for child in await tree.children(parent):
+            part = participants_of(child.table)
             lost[child.table.id] += 1
             if lost[child.table.id] == part.inherited and not part.is_local:
                 losers.append(child)
@@ -117,11 +119,11 @@ async def _losers(family: Family, part_of: Callable[[Table], Column | Check]) ->
 
 
 async def _drop(
-    family: Family, addresses: list[ObjectAddress], *, cascade: bool, is_inherited: bool
+    tree: InheritanceTree, addresses: list[ObjectAddress], *, cascade: bool, is_inherited: bool
 ) -> None:
-    await family.store()
-    await drop_objects(family.env, addresses, cascade=cascade)
+    await tree.store()
+    await drop_objects(tree.env, addresses, cascade=cascade)
     if is_inherited:
-        for child in await family.descendants():
+        for child in await tree.descendants():
             recount(child)
-        await family.store()
+        await tree.store()

@@ -109,7 +109,7 @@ def _require_attachable(parent: Table, below: Hierarchy) -> None:
         raise WrongObjectType(f'"{table.name}" is already a partition')
     if table.of_type:
         raise WrongObjectType("cannot attach a typed table as partition")
-    if table.parent_ids or table.heir_ids:
+    if table.parent_ids or table.inheritor_ids:
         kind = "child" if table.parent_ids else "parent"
         raise WrongObjectType(f"cannot attach inheritance {kind} as partition")
     if parent.id in below.tables:

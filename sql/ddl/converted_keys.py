@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sql.catalog.derived_keys import all_derived, declared_key
-from sql.ddl.derived_keys import lock_family
+from sql.ddl.derived_keys import lock_partition_tree
 from sql.ddl.partition_links import current
 
 if TYPE_CHECKING:
@@ -28,7 +28,7 @@ async def validate_converted(env: DdlEnvironment, converted: Mapping[int, Collec
         if not key.validated:
             continue
         for table_id in (holder.id, key.referenced_table_id):
-            await lock_family(env, table_id, "share row exclusive")
+            await lock_partition_tree(env, table_id, "share row exclusive")
         for table, each in ((holder, key), *all_derived(snapshot, holder, key)):
             if table.partitioning is None and not each.only_acts:
                 await env.validate_foreign_key(table, each)

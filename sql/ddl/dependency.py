@@ -37,7 +37,7 @@ from sql.catalog.partitioned_indexes import all_indexes, attached_index, partiti
 from sql.catalog.routines import UserCast, UserOperator
 from sql.catalog.user_types import Composite, Domain, Multirange, Range
 from sql.ddl.address import DroppedObject, ObjectAddress
-from sql.ddl.inheritance import require_parents_columns, unlink_heir
+from sql.ddl.inheritance import require_parents_columns, unlink_child
 from sql.ddl.newer import PINS_VERSION
 from sql.ddl.objects import describe, programs_of, qualified, required_by, shown_name
 from sql.ddl.older_casts import pin_older_casts
@@ -513,7 +513,9 @@ class DropPlan:
             await _unlink(self.env, found, msgspec.structs.replace(found, foreign_keys=()))
             await self.env.clear_storage(found.storage_id)
             for parent_id in set(found.parent_ids) - gone:
-                (leave_parent if found.is_partition else unlink_heir)(self.env, parent_id, found.id)
+                (leave_parent if found.is_partition else unlink_child)(
+                    self.env, parent_id, found.id
+                )
         elif isinstance(found, Sequence):
             await self.env.clear_sequence(found.storage_id)
         elif isinstance(found, UserOperator):

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from sql.catalog.derived_keys import all_derived, same_columns
-from sql.catalog.partitioned_indexes import all_indexes, attached_index, family_of
+from sql.catalog.partitioned_indexes import all_indexes, attached_index, partition_tree_of
 from sql.catalog.snapshot import constraint_names
 from sql.ddl.editor import TableEditor
 from sql.ddl.names import choose_name, join_column_names
@@ -25,9 +25,9 @@ if TYPE_CHECKING:
     from sql.ddl.environment import DdlEnvironment
 
 
-async def lock_family(env: DdlEnvironment, table_id: int, mode: str) -> None:
+async def lock_partition_tree(env: DdlEnvironment, table_id: int, mode: str) -> None:
     """Lock a table and its partitions at any depth."""
-    for member in list(family_of(env.overlay.snapshot, current(env, table_id))):
+    for member in list(partition_tree_of(env.overlay.snapshot, current(env, table_id))):
         await env.lock_table(member.id, mode)
 
 
@@ -122,8 +122,8 @@ def _is_alike(own: ForeignKey, wanted: ForeignKey) -> bool:
 
 async def _adopt(env: DdlEnvironment, partition: Table, own: ForeignKey, key: ForeignKey) -> None:
     """Put a partition's key under its parent's, which acts for it from now on."""
-    await lock_family(env, own.referenced_table_id, "share row exclusive")
-    for member in family_of(env.overlay.snapshot, current(env, own.referenced_table_id)):
+    await lock_partition_tree(env, own.referenced_table_id, "share row exclusive")
+    for member in partition_tree_of(env.overlay.snapshot, current(env, own.referenced_table_id)):
         env.require_unused(member, "ALTER TABLE")
     derived = all_derived(env.overlay.snapshot, partition, own)
     await remove_keys(env, partition.id, {each.id for _, each in derived if each.only_acts})
@@ -132,7 +132,7 @@ async def _adopt(env: DdlEnvironment, partition: Table, own: ForeignKey, key: Fo
 
 def refuse_referenced(env: DdlEnvironment, parent: Table, partition: Table) -> None:
     """Refuse (0A000) to attach a table that a key of its parent refers to, or to a part of it."""
-    members = {each.id for each in family_of(env.overlay.snapshot, partition)}
+    members = {each.id for each in partition_tree_of(env.overlay.snapshot, partition)}
     for key in parent.foreign_keys:
         if not key.only_acts and key.referenced_table_id in members:
             raise FeatureNotSupported(

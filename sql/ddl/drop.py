@@ -13,7 +13,7 @@ from sql.ast.deparse_names import quote_identifier
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Sequence, Table, View, is_plain_table
 from sql.catalog.hierarchy import Hierarchy
-from sql.catalog.partitioned_indexes import family_of, find_index
+from sql.catalog.partitioned_indexes import find_index, partition_tree_of
 from sql.catalog.replacements import Truncated
 from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES, IndexPlace
 from sql.ddl.address import ObjectAddress
@@ -258,7 +258,7 @@ def _follow_references(env: DdlEnvironment, tables: dict[int, Table], *, cascade
     while pending:
         table = pending.pop(0)
         holders = filter(None, map(snapshot.table, table.referenced_by))
-        for other in (each for holder in holders for each in family_of(snapshot, holder)):
+        for other in (each for holder in holders for each in partition_tree_of(snapshot, holder)):
             if other.id in tables:
                 continue
             if not cascade:

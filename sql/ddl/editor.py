@@ -13,7 +13,7 @@ import msgspec
 
 from sql.ast.query import StringLiteral
 from sql.ast.walk import walk
-from sql.catalog.partitioned_indexes import family_of
+from sql.catalog.partitioned_indexes import partition_tree_of
 from sql.catalog.snapshot import constraint_names
 from sql.ddl.key_collations import ordered_index, with_unicode_version
 from sql.ddl.names import choose_name
@@ -224,7 +224,7 @@ class TableEditor:
         for key in self.table.foreign_keys:
             snapshot = self.env.overlay.snapshot
             referenced = None if key.id in known else snapshot.table(key.referenced_table_id)
-            for each in () if referenced is None else family_of(snapshot, referenced):
+            for each in () if referenced is None else partition_tree_of(snapshot, referenced):
                 if each.id != self.table.id:
                     await self.env.lock_table(each.id, "share row exclusive")
 

@@ -85,15 +85,15 @@ def inherited_twice(parent: Table) -> DuplicateTable:
     return DuplicateTable(f'relation "{parent.name}" would be inherited from more than once')
 
 
-def require_inheritable(parent: Table, heir: Table) -> None:
+def require_inheritable(parent: Table, child: Table) -> None:
     """Raise WrongObjectType (42809) for a table that cannot be this one's parent."""
     if parent.partitioning is not None:
         raise WrongObjectType(f'cannot inherit from partitioned table "{parent.name}"')
     if parent.is_partition:
         raise WrongObjectType(f'cannot inherit from partition "{parent.name}"')
-    if parent.temporary_session and not heir.temporary_session:
+    if parent.temporary_session and not child.temporary_session:
         raise WrongObjectType(f'cannot inherit from temporary relation "{parent.name}"')
-    if parent.temporary_session not in (0, heir.temporary_session):
+    if parent.temporary_session not in (0, child.temporary_session):
         raise WrongObjectType("cannot inherit from temporary relation of another session")
 
 
@@ -111,18 +111,20 @@ def require_parents_columns(env: DdlEnvironment, dropped: Collection[ObjectAddre
                 raise InvalidTableDefinition(f'cannot drop inherited column "{name}"')
 
 
-def unlink_heir(env: DdlEnvironment, parent_id: int, heir_id: int) -> None:
+def unlink_child(env: DdlEnvironment, parent_id: int, child_id: int) -> None:
     """Have a parent, if it is still there, forget an heir."""
     parent = env.overlay.snapshot.table(parent_id)
-    if parent is not None and heir_id in parent.heir_ids:
-        env.overlay.put(replace(parent, heir_ids=tuple(i for i in parent.heir_ids if i != heir_id)))
+    if parent is not None and child_id in parent.inheritor_ids:
+        env.overlay.put(
+            replace(parent, inheritor_ids=tuple(i for i in parent.inheritor_ids if i != child_id))
+        )
 
 
-def link_heir(env: DdlEnvironment, parent_id: int, heir_id: int) -> None:
+def link_child(env: DdlEnvironment, parent_id: int, child_id: int) -> None:
     """Tell a parent of a new heir. Heirs are read oldest first."""
     parent = env.overlay.snapshot.table(parent_id)
     assert parent is not None, parent_id
-    env.overlay.put(replace(parent, heir_ids=tuple(sorted((*parent.heir_ids, heir_id)))))
+    env.overlay.put(replace(parent, inheritor_ids=tuple(sorted((*parent.inheritor_ids, child_id)))))
 
 
 class Heritage:
@@ -300,13 +302,13 @@ def _collations(env: DdlEnvironment, first: Column, second: Column) -> str:
     return " versus ".join(f'"{name}"' for name in names)
 
 
-def inherited_column(column: Column, heir: Table) -> Column:
+def inherited_column(column: Column, child: Table) -> Column:
     """Return a parent's column as the next one of a table. Identity is not inherited."""
     return Column(
         name=column.name,
         type_oid=column.type_oid,
-        position=len(heir.columns),
-        number=sum(not each.hidden for each in heir.columns) + 1,
+        position=len(child.columns),
+        number=sum(not each.hidden for each in child.columns) + 1,
         typmod=column.typmod,
         not_null=column.not_null,
         default=column.default,

@@ -34,7 +34,7 @@ def descendant_ids(snapshot: CatalogSnapshot, table: Table) -> dict[int, int]:
     return found
 
 
-class Family:
+class InheritanceTree:
     """An editor for each table that is changed. Children are locked when first asked for."""
 
     def __init__(self, env: DdlEnvironment, table: Table, mode: str, *, only: bool) -> None:

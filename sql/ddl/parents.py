@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING
 from sql.catalog.descriptor import Table
 from sql.ddl.inheritance import (
     inherited_twice,
-    link_heir,
+    link_child,
     require_inheritable,
     require_same_type,
-    unlink_heir,
+    unlink_child,
 )
 from sql.ddl.inheritance_tree import descendant_ids
 from sql.ddl.objects import find_any, require_table, undefined
@@ -70,7 +70,7 @@ async def _inherit(editor: TableEditor, action: SetParent) -> None:
     if parent.id in table.parent_ids:
         raise inherited_twice(parent)
     adopt(editor, parent)
-    link_heir(env, parent.id, table.id)
+    link_child(env, parent.id, table.id)
 
 
 async def _disinherit(editor: TableEditor, action: SetParent) -> None:
@@ -85,7 +85,7 @@ async def _disinherit(editor: TableEditor, action: SetParent) -> None:
     await env.lock_table(parent.id, "access share")
     await env.lock_object(parent.id)
     disown(editor, parent)
-    unlink_heir(env, parent.id, table.id)
+    unlink_child(env, parent.id, table.id)
 
 
 def adopt(editor: TableEditor, parent: Table) -> None:
@@ -93,17 +93,17 @@ def adopt(editor: TableEditor, parent: Table) -> None:
 
     The parent is not told.
     """
-    is_heir = parent.partitioning is None
+    is_child = parent.partitioning is None
     for wanted in parent.visible_columns:
         own = _matching_column(editor, wanted)
         editor.change_column(
-            own.position, inherited=own.inherited + 1, is_local=own.is_local and is_heir
+            own.position, inherited=own.inherited + 1, is_local=own.is_local and is_child
         )
     for asked in sorted(parent.checks, key=lambda each: each.name):
         if not asked.no_inherit:
             check = _matching_check(editor.table, asked)
             editor.change_check(
-                check, inherited=check.inherited + 1, is_local=check.is_local and is_heir
+                check, inherited=check.inherited + 1, is_local=check.is_local and is_child
             )
     editor.change(parent_ids=(*editor.table.parent_ids, parent.id))
 

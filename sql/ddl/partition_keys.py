@@ -8,12 +8,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sql.catalog.derived_keys import all_derived, declared_key
-from sql.catalog.partitioned_indexes import all_indexes, family_of
+from sql.catalog.partitioned_indexes import all_indexes, partition_tree_of
 from sql.ddl.derived_keys import (
     change_key,
     derive_for_referenced,
     derive_for_referencing,
-    lock_family,
+    lock_partition_tree,
     ordered_partitions,
     refuse_referenced,
     remove_keys,
@@ -59,7 +59,7 @@ async def lock_key_ends(env: DdlEnvironment, parent: Table, *, stops_readers: bo
     if holders and (stops_readers or bounds_of(env.catalog, parent).default_id):
         ends.append(parent.id)
     for table_id in dict.fromkeys((*ends, *holders)):
-        await lock_family(env, table_id, "share row exclusive")
+        await lock_partition_tree(env, table_id, "share row exclusive")
 
 
 async def partition_attached(env: DdlEnvironment, partition_id: int, *, is_new: bool) -> None:
@@ -104,9 +104,9 @@ def _keys_acting_for(snapshot: CatalogSnapshot, table: Table) -> list[tuple[int,
 
 async def _release_referenced(env: DdlEnvironment, holder_id: int, key: ForeignKey) -> None:
     """End a key for a referenced partition, if no row refers to it and none is about to."""
-    await lock_family(env, holder_id, "share row exclusive")
+    await lock_partition_tree(env, holder_id, "share row exclusive")
     holder = current(env, holder_id)
-    for member in family_of(env.overlay.snapshot, current(env, key.referenced_table_id)):
+    for member in partition_tree_of(env.overlay.snapshot, current(env, key.referenced_table_id)):
         env.require_unused(member, "ALTER TABLE")
     await env.validate_unreferenced(holder, key)
     derived = all_derived(env.overlay.snapshot, holder, key)
@@ -115,8 +115,8 @@ async def _release_referenced(env: DdlEnvironment, holder_id: int, key: ForeignK
 
 async def _make_independent(env: DdlEnvironment, partition_id: int, key: ForeignKey) -> None:
     """Have a key that has only checked a partition's rows act for them too."""
-    await lock_family(env, key.referenced_table_id, "share row exclusive")
-    for member in family_of(env.overlay.snapshot, current(env, key.referenced_table_id)):
+    await lock_partition_tree(env, key.referenced_table_id, "share row exclusive")
+    for member in partition_tree_of(env.overlay.snapshot, current(env, key.referenced_table_id)):
         env.require_unused(member, "ALTER TABLE")
     change_key(env, partition_id, key.id, parent_key_id=0)
     await _derive_for_all_referenced(env, partition_id, key, leaving=partition_id)
@@ -200,7 +200,7 @@ def require_droppable(env: DdlEnvironment, table: Table, name: str) -> None:
     for key in table.foreign_keys:
         if key.name == name:
             for end in (current(env, key.referenced_table_id), table):
-                for member in family_of(snapshot, end):
+                for member in partition_tree_of(snapshot, end):
                     env.require_unused(member, "ALTER TABLE")
 
 

@@ -17,7 +17,7 @@ from sql.catalog.snapshot import IndexPlace
 from sql.ddl.constraints import constraint_id
 from sql.ddl.databases import require_unused
 from sql.ddl.enums import refuse_type_name
-from sql.ddl.inheritance_tree import Family
+from sql.ddl.inheritance_tree import InheritanceTree
 from sql.ddl.objects import (
     find_any,
     is_relation_name_taken,
@@ -204,32 +204,32 @@ async def _rename_part(env: DdlEnvironment, statement: Rename) -> None:
         )
     require_owner(env, found)
     await env.lock_table(found.id, "access exclusive")
-    family = Family(env, found, "access exclusive", only=statement.only)
+    tree = InheritanceTree(env, found, "access exclusive", only=statement.only)
     change = _rename_table_column if statement.kind == "column" else _rename_constraint
-    for table_id in await _holders(family, statement):
+    for table_id in await _holders(tree, statement):
         # Following a name may have changed the next table's rules.
         table = env.overlay.snapshot.table(table_id)
         assert table is not None, table_id
         change(env, table, statement)
 
 
-async def _holders(family: Family, statement: Rename) -> list[int]:
+async def _holders(tree: InheritanceTree, statement: Rename) -> list[int]:
     """Return the tables in which a column or constraint is renamed, the named one last."""
-    kind, name, root = statement.kind, statement.sub_name, family.root.table
+    kind, name, root = statement.kind, statement.sub_name, tree.root.table
 
-    def part_of(table: Table) -> Column | Check | None:
+    def participants_of(table: Table) -> Column | Check | None:
         if kind == "column":
             return table.column_by_name.get(name)
         return next((c for c in table.checks if c.name == name and not c.no_inherit), None)
 
     if kind == "column" and name in SYSTEM_COLUMNS:
         raise FeatureNotSupported(f'cannot rename system column "{name}"')
-    if part_of(root) is None:
+    if participants_of(root) is None:
         return [root.id]
-    family.require_whole(f'inherited {kind} "{name}" must be renamed in child tables too')
-    counts = {**await family.descendants(), family.root: 0}
+    tree.require_whole(f'inherited {kind} "{name}" must be renamed in child tables too')
+    counts = {**await tree.descendants(), tree.root: 0}
     for editor, parent_count in counts.items():
-        part = part_of(editor.table)
+        part = participants_of(editor.table)
         if part is not None and part.inherited > parent_count:
             raise InvalidTableDefinition(f'cannot rename inherited {kind} "{name}"')
     return [editor.table.id for editor in counts]

@@ -276,8 +276,8 @@ async def _check_convertible(env: DdlEnvironment, table: Table) -> None:
     if table.has_row_security or table.policies:
         what = "enabled" if table.has_row_security else "policies"
         raise ObjectNotInPrerequisiteState(f"{refused} has row security {what}")
-    if table.heir_ids or table.parent_ids:
-        kind = "child" if table.heir_ids else "parent"
+    if table.inheritor_ids or table.parent_ids:
+        kind = "child" if table.inheritor_ids else "parent"
         raise ObjectNotInPrerequisiteState(f"{refused} has {kind} tables")
     if any(column.sequence_id for column in table.columns):
         raise ObjectNotInPrerequisiteState(f"{refused} owns a sequence")

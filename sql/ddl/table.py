@@ -44,7 +44,7 @@ from sql.ddl.enums import refuse_type_name
 from sql.ddl.exclusion import add_exclusion
 from sql.ddl.foreign_options import set_column_options
 from sql.ddl.foreign_tables import require_possible
-from sql.ddl.inheritance import Heritage, link_heir, named_parents
+from sql.ddl.inheritance import Heritage, link_child, named_parents
 from sql.ddl.names import index_column_names, join_column_names
 from sql.ddl.objects import (
     creation_schema,
@@ -272,7 +272,7 @@ class _Builder:
             if isinstance(constraint, ForeignKeyConstraint):
                 add_foreign_key(self.editor, constraint)
         for parent in parents:
-            link_heir(self.env, parent.id, self.editor.table.id)
+            link_child(self.env, parent.id, self.editor.table.id)
         await finish_new(self.editor)
         await spread_keys(self.env, self.editor.table.id, None)
         if partition is not None:

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from sql.catalog.keys import key_positions
 from sql.executor.join import LoopCode
-from sql.executor.members import HierarchyNotes, MemberCode, MemberNotes, Members
+from sql.executor.members import HierarchyNotes, TreeMemberCode, TreeMemberNotes, TreeMembers
 from sql.executor.merge import MergeNode
 from sql.executor.modify import ChangeNode, DeleteNode, ModifyNode, UpdateNode
 from sql.executor.routed_insert import RoutedInsertNode
@@ -41,7 +41,9 @@ class HierarchyChange(ModifyNode):
     RETURNING sees what ``named`` gives it, followed by ``tableoid``.
     """
 
-    def __init__(self, named: ChangeNode | MergeNode, members: Members, origin: RowOrigin) -> None:
+    def __init__(
+        self, named: ChangeNode | MergeNode, members: TreeMembers, origin: RowOrigin
+    ) -> None:
         super().__init__(named.layout, named.children[0], named.target, named.returning)
         self.verb, self.alias, self.operations = named.verb, named.alias, named.operations
         self._named = named
@@ -92,7 +94,7 @@ class HierarchyChange(ModifyNode):
             node.forget_rows(context)
         return node
 
-    def _made(self, member: MemberCode) -> ChangeNode | MergeNode:
+    def _made(self, member: TreeMemberCode) -> ChangeNode | MergeNode:
         named = self._named
         if isinstance(named, ChangeNode):
             return self._change(named, member)
@@ -106,26 +108,26 @@ class HierarchyChange(ModifyNode):
         places = _own_places(self.children[0], member)
         return MergeNode(self.children[0], member.target, named.match, places, actions)
 
-    def _change(self, named: ChangeNode, member: MemberCode) -> ChangeNode:
+    def _change(self, named: ChangeNode, member: TreeMemberCode) -> ChangeNode:
         node: ChangeNode
         if isinstance(named, UpdateNode):
-            node = MemberUpdateNode(named, member, self._members)
+            node = TreeMemberUpdateNode(named, member, self._members)
         else:
-            node = MemberDeleteNode(named, member)
+            node = TreeMemberDeleteNode(named, member)
         node.set_operations(member.operations(self.operations))
         node.runs_programs = self.runs_programs
         node.adopt_checks(named, member.on_named)
         return node
 
 
-def _own_places(child: PlanNode, member: MemberCode) -> range:
+def _own_places(child: PlanNode, member: TreeMemberCode) -> range:
     return range(len(child.layout), len(child.layout) + len(member.target.table.columns))
 
 
-class MemberChangeNode(ChangeNode):
+class TreeMemberChangeNode(ChangeNode):
     """What a member's UPDATE and DELETE share."""
 
-    def __init__(self, named: ChangeNode, member: MemberCode) -> None:
+    def __init__(self, named: ChangeNode, member: TreeMemberCode) -> None:
         child = named.children[0]
         super().__init__(
             (),
@@ -149,12 +151,12 @@ class MemberChangeNode(ChangeNode):
         """Put another version of the member's row into a joined row."""
         return self._named.renewed(joined[: self._width], self._member.to_named(current)) + current
 
-    def _notes(self, changes: ChangeNotes | None) -> MemberNotes:
+    def _notes(self, changes: ChangeNotes | None) -> TreeMemberNotes:
         assert isinstance(changes, HierarchyNotes)
         return changes.of(self._member)
 
 
-class MemberDeleteNode(MemberChangeNode, DeleteNode):
+class TreeMemberDeleteNode(TreeMemberChangeNode, DeleteNode):
     """DELETE from one member."""
 
     async def write(
@@ -171,10 +173,10 @@ class MemberDeleteNode(MemberChangeNode, DeleteNode):
         return [(*row[: self._width], self.target.table.id) for row in done]
 
 
-class MemberUpdateNode(MemberChangeNode, UpdateNode):
+class TreeMemberUpdateNode(TreeMemberChangeNode, UpdateNode):
     """UPDATE of one member, whose rows may leave it."""
 
-    def __init__(self, named: UpdateNode, member: MemberCode, members: Members) -> None:
+    def __init__(self, named: UpdateNode, member: TreeMemberCode, members: TreeMembers) -> None:
         super().__init__(named, member)
         table, changed = member.target.table, member.changed(named.changed)
         self.set_assignments(_own_assignment(named.assign, member, self._width), changed)
@@ -244,7 +246,7 @@ class MemberUpdateNode(MemberChangeNode, UpdateNode):
         ]
 
 
-def _own_assignment(assign: LoopCode, member: MemberCode, width: int) -> LoopCode:
+def _own_assignment(assign: LoopCode, member: TreeMemberCode, width: int) -> LoopCode:
     call, replaced = assign.call, member.replaced
 
     async def awaiting(row: Row, context: ExecutionContext) -> Row:
@@ -255,7 +257,7 @@ def _own_assignment(assign: LoopCode, member: MemberCode, width: int) -> LoopCod
     return LoopCode(lambda row, context: replaced(call(row, context), row[width:]), is_async=False)
 
 
-def arrivals(named: ModifyNode, members: Members) -> RoutedInsertNode:
+def arrivals(named: ModifyNode, members: TreeMembers) -> RoutedInsertNode:
     """Make what inserts the rows that an UPDATE moves."""
     node = RoutedInsertNode((), named.children[0], named.target, None, None, members=members)
     node.adopt_checks(named, lambda code: code)
@@ -264,7 +266,7 @@ def arrivals(named: ModifyNode, members: Members) -> RoutedInsertNode:
 
 async def move_rows(
     goal: RoutedInsertNode,
-    source: MemberNotes,
+    source: TreeMemberNotes,
     olds: Sequence[Row],
     news: Sequence[Row],
     context: ExecutionContext,

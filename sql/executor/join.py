@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any, Final
 from sql.executor.node import (
     BATCH_ROWS,
     INSTRUMENTATION,
-    PLAIN_CALLS_MAX,
     SLOTS,
+    SYNCHRONOUS_CALLS_MAX,
     Batches,
     PlanNode,
     RowMeter,
@@ -188,9 +188,9 @@ class DependentJoinNode(JoinNode):
                     if found is None:
                         found = await read_all(right, context, meter)
                     else:
-                        context.plain_calls += 1
-                        if context.plain_calls > PLAIN_CALLS_MAX:
-                            context.plain_calls = 0
+                        context.synchronous_calls += 1
+                        if context.synchronous_calls > SYNCHRONOUS_CALLS_MAX:
+                            context.synchronous_calls = 0
                             await context.checkpoint()
                     matches.append(found)
                     pairs += len(found)

@@ -32,7 +32,7 @@ _ROW_OPERATIONS: Final = {"INSERT": NO_COLUMNS, "DELETE": NO_COLUMNS}
 
 
 @dataclass(frozen=True, slots=True)
-class MemberCode:
+class TreeMemberCode:
     """One table with rows; ``target`` has its row triggers only.
 
     ``changed`` gives its columns that change with some of the named table's, ``index_of`` its
@@ -60,7 +60,7 @@ class MemberCode:
         )
 
 
-class Members(Protocol):
+class TreeMembers(Protocol):
     """The members below one named table, each compiled when a row first comes to it."""
 
     @property
@@ -71,7 +71,7 @@ class Members(Protocol):
     def can_tell_order(self) -> bool:
         """Whether a trigger may notice in which order rows of different members are written."""
 
-    def of(self, table_id: int) -> MemberCode:
+    def of(self, table_id: int) -> TreeMemberCode:
         """Return one of them."""
 
 
@@ -89,7 +89,7 @@ class HierarchyNotes:
         """Begin the statement, with its BEFORE triggers."""
         self._operations = operations
         self._context = context
-        self._by_member: dict[int, MemberNotes] = {}
+        self._by_member: dict[int, TreeMemberNotes] = {}
         self.is_moving = False
         """While set, rows that go and come are those of an UPDATE, which is noted apart."""
         self._events = None
@@ -97,7 +97,7 @@ class HierarchyNotes:
             self._events = TableEvents(named.table, named.triggers, None, operations, context)
             self._events.begin()
 
-    def of(self, member: MemberCode) -> MemberNotes:
+    def of(self, member: TreeMemberCode) -> TreeMemberNotes:
         """Return the notes of a member."""
         target = member.target
         found = self._by_member.get(target.table.id)
@@ -105,7 +105,7 @@ class HierarchyNotes:
             own = target.begin(member.operations(self._operations), self._context)
             if isinstance(own, TableEvents):
                 own.captures = False
-            found = self._by_member[target.table.id] = MemberNotes(self, member, own)
+            found = self._by_member[target.table.id] = TreeMemberNotes(self, member, own)
         return found
 
     @property
@@ -146,11 +146,11 @@ class HierarchyNotes:
 
 
 @dataclass(frozen=True, slots=True)
-class MemberNotes:
+class TreeMemberNotes:
     """Implements ``sql.executor.target.ChangeNotes``."""
 
     whole: HierarchyNotes
-    member: MemberCode
+    member: TreeMemberCode
     own: ChangeNotes | None
 
     def inserted(self, rows: Sequence[Row]) -> None:

@@ -25,7 +25,7 @@ _FREED_AT_ONCE_BYTES: Final = 4 << 20
 BATCH_ROWS: Final = 1024
 FEW_ROWS: Final = 64
 """So many rows are read in one plain call (``PlanNode.few_rows``)."""
-PLAIN_CALLS_MAX: Final = 64
+SYNCHRONOUS_CALLS_MAX: Final = 64
 """So many of these calls come between two checkpoints."""
 SLOTS: Final = "executor.slots"
 INSTRUMENTATION: Final = "executor.instrumentation"

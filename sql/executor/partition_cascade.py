@@ -13,7 +13,7 @@ from sql.executor.routed_insert import RoutedInsertNode
 
 if TYPE_CHECKING:
     from sql.executor.foreign_keys import RowFinder
-    from sql.executor.members import MemberNotes
+    from sql.executor.members import TreeMemberNotes
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
 
@@ -55,7 +55,7 @@ class PartitionCascade:
         await notes.end(context)
 
     async def _move(
-        self, source: MemberNotes, olds: list[Row], news: list[Row], context: ExecutionContext
+        self, source: TreeMemberNotes, olds: list[Row], news: list[Row], context: ExecutionContext
     ) -> None:
         step = 1 if self.goal.members.can_tell_order else len(olds)
         for at in range(0, len(olds), step):

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from sql.catalog.keys import key_positions
 from sql.executor.join import LoopCode, run_code
-from sql.executor.members import HierarchyNotes, MemberCode, Members
+from sql.executor.members import HierarchyNotes, TreeMemberCode, TreeMembers
 from sql.executor.modify import ConflictCode, InsertNode
 from sql.executor.node import BATCH_ROWS, PlanNode
 from sql.executor.wrappers import MOVED_INTO
@@ -35,11 +35,11 @@ class RoutedInsertNode(InsertNode):
         returning: LoopCode | None,
         conflict: ConflictCode | None,
         *,
-        members: Members,
+        members: TreeMembers,
     ) -> None:
         super().__init__(layout, child, target, returning, conflict)
         self.members = members
-        self._nodes: dict[int, tuple[MemberCode, InsertNode]] = {}
+        self._nodes: dict[int, tuple[TreeMemberCode, InsertNode]] = {}
 
     def begin(self, context: ExecutionContext) -> HierarchyNotes:
         """Begin an execution."""
@@ -95,7 +95,7 @@ class RoutedInsertNode(InsertNode):
             await context.checkpoint()
         return done
 
-    def _node(self, table_id: int) -> tuple[MemberCode, InsertNode]:
+    def _node(self, table_id: int) -> tuple[TreeMemberCode, InsertNode]:
         found = self._nodes.get(table_id)
         if found is None:
             member = self.members.of(table_id)
@@ -113,7 +113,7 @@ def _batches(groups: dict[int, list[int]]) -> Iterator[tuple[int, list[int]]]:
             yield table_id, places[start : start + BATCH_ROWS]
 
 
-def _own_conflict(conflict: ConflictCode, member: MemberCode) -> ConflictCode:
+def _own_conflict(conflict: ConflictCode, member: TreeMemberCode) -> ConflictCode:
     """Return ON CONFLICT over a partition's own rows and indexes."""
     table, to_named = member.target.table, member.to_named
     width = len(table.columns)

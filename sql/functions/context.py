@@ -381,12 +381,12 @@ class ExecutionContext(ByReference):
         "may_wait",
         "memory",
         "parameters",
-        "plain_calls",
         "random",
         "relations",
         "session",
         "statement_timestamp",
         "store",
+        "synchronous_calls",
         "transaction_timestamp",
     )
 
@@ -421,7 +421,7 @@ class ExecutionContext(ByReference):
         """False for a point statement: what it has read must hold until it has written."""
         self.relations: tuple[int, ...] = ()
         """What the statement uses: a program that it calls may not alter or drop them."""
-        self.plain_calls = 0
+        self.synchronous_calls = 0
         """Repeated plans that were run since the last checkpoint (``sql.executor.node``)."""
 
     async def cluster_rows(self, view: str) -> SequenceOf[Row]:

@@ -22,7 +22,7 @@ FunctionT = TypeVar("FunctionT", bound=Callable[..., Any])
 _Arguments = ParamSpec("_Arguments")
 _Result = TypeVar("_Result")
 
-GIVING_UP: Final[dict[CodeType, int]] = {}
+FALLING_BACK: Final[dict[CodeType, int]] = {}
 """Functions that handle ``TakesLong``, and after how many ticks they want it."""
 SUSPENDABLE: Final[set[CodeType]] = set()
 """Plain functions of the node in which a value may be computed bit by bit."""
@@ -79,7 +79,7 @@ def offer_pause() -> None:
         on_tick(0, sys._getframe(1))  # noqa: SLF001  no other way is quick
 
 
-def computed_apart(module: str, function: str, *arguments: bytes) -> bytes:
+def computed_out_of_process(module: str, function: str, *arguments: bytes) -> bytes:
     """Call C code that takes long and looks for no signals; the statement waits if it may."""
     for elsewhere in ON_LIBRARY_CALL:
         result = elsewhere(LibraryCall(module, function, arguments), sys._getframe(1))  # noqa: SLF001  as above
@@ -89,11 +89,11 @@ def computed_apart(module: str, function: str, *arguments: bytes) -> bytes:
     return here
 
 
-def gives_up(ticks: int = 2) -> Callable[[FunctionT], FunctionT]:
+def falls_back(ticks: int = 2) -> Callable[[FunctionT], FunctionT]:
     """Mark a function whose computations may be ended by ``TakesLong`` after so many ticks."""
 
     def mark(function: FunctionT) -> FunctionT:
-        GIVING_UP[function.__code__] = ticks
+        FALLING_BACK[function.__code__] = ticks
         return function
 
     return mark

@@ -21,7 +21,7 @@ from sql.binder import bound as b
 from sql.planner import runtime
 from sql.planner.draws import drawn_sequences
 from sql.planner.parameter_lists import ParameterList, parameter_list
-from sql.planner.parts import AllTrue, Apart, TupleOf, regrouped
+from sql.planner.parts import AllTrue, Outlined, TupleOf, regrouped
 from sql.planner.walk import (
     called_functions,
     free_columns,
@@ -598,7 +598,7 @@ _HANDLERS: Final[dict[type, Callable[[Writer, Any], Value]]] = {
     b.ParameterRef: _parameter,
     b.ColumnVar: _column,
     LocalExpr: _local,
-    Apart: lambda writer, part: writer.emit_apart(part.expression),
+    Outlined: lambda writer, part: writer.emit_outlined(part.expression),
     TupleOf: lambda writer, items: writer.assign(
         writer.emit_tuple(items.expressions), nullable=False
     ),

@@ -9,7 +9,7 @@ from sql.ast.walk import walk as walk_tree
 from sql.binder import bound as b
 from sql.catalog.catalog import Catalog
 from sql.catalog.descriptor import Table
-from sql.catalog.partitioned_indexes import family_of
+from sql.catalog.partitioned_indexes import partition_tree_of
 from sql.catalog.routines import Routine
 from sql.planner.walk import walk
 
@@ -47,7 +47,9 @@ def is_currval_watched(catalog: Catalog, tables: Iterable[Table]) -> bool:
     will call, so it is enough that any routine of the database names ``currval`` or ``lastval``.
     """
     snapshot = catalog.snapshot
-    return any(each.triggers for table in tables for each in family_of(snapshot, table)) and any(
+    return any(
+        each.triggers for table in tables for each in partition_tree_of(snapshot, table)
+    ) and any(
         _names_currval(routine.source) or _calls_currval(routine)
         for routine in snapshot.all(Routine)
     )

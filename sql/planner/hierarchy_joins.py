@@ -22,7 +22,7 @@ _START_COST: Final = 0.2
 
 
 @dataclass(frozen=True, slots=True)
-class MemberLookup:
+class TreeMemberLookup:
     """What it costs to find a hierarchy's rows for one key."""
 
     cost_of_key: float
@@ -34,7 +34,7 @@ class MemberLookup:
 
 def find_member_lookup(
     planner: Planner, logical: Any, node: PlanNode, keys: Sequence[JoinKey]
-) -> MemberLookup | None:
+) -> TreeMemberLookup | None:
     """Return how a planned hierarchy is looked up, if the keys fix an index or a partition."""
     facts, planned, applied = planner.hierarchies.get(id(logical), (None, None, None))
     if facts is None or planned is not node or applied != planner.applied_to(node):
@@ -45,8 +45,8 @@ def find_member_lookup(
     prunes = bool(facts.keys) and facts.keys <= fixed
     lookup = find_lookup(facts.sample, keys, planner.origins)
     if lookup is not None:
-        return MemberLookup((lookup.cost(1) + _START_COST) * (1 if prunes else facts.members))
-    return MemberLookup(node.total_cost / facts.members + _START_COST) if prunes else None
+        return TreeMemberLookup((lookup.cost(1) + _START_COST) * (1 if prunes else facts.members))
+    return TreeMemberLookup(node.total_cost / facts.members + _START_COST) if prunes else None
 
 
 def plan_looked_up(

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from sql.binder import bound as b
 from sql.executor.node import PlanNode
 from sql.planner import estimate as est
-from sql.planner.hierarchy_joins import MemberLookup, find_member_lookup
+from sql.planner.hierarchy_joins import TreeMemberLookup, find_member_lookup
 from sql.planner.join_keys import (
     Lookup,
     VirtualLookup,
@@ -268,7 +268,7 @@ class _Search:
                     self._keys[asked] = equality_sides(condition, others, relation.columns)
                 if (key := self._keys[asked]) is not None:
                     keys.append(key)
-            lookup: Lookup | VirtualLookup | MemberLookup | None = None
+            lookup: Lookup | VirtualLookup | TreeMemberLookup | None = None
             if keys and self._looks_up[number]:
                 lookup = find_lookup(relation.logical, keys, self._origins)
             elif keys and id(relation.logical) in self._planner.hierarchies:

@@ -19,7 +19,7 @@ from sql.planner.walk import used_columns
 if TYPE_CHECKING:
     from sql.executor.join import LoopCode
     from sql.executor.node import PlanNode
-    from sql.planner.written_members import MemberCodes
+    from sql.planner.written_members import TreeMemberCodes
 
 
 def plan_merge(
@@ -92,7 +92,7 @@ def _action(
     clause: b.MergeClause,
     codes: TargetCodes,
     child: PlanNode,
-    members: MemberCodes | None,
+    members: TreeMemberCodes | None,
 ) -> MergeAction:
     condition = None if clause.condition is None else _test(planner, clause.condition, child)
     change = clause.change

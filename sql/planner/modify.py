@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 from sql.binder import bound as b
 from sql.binder.view_target import stands_for_view
 from sql.catalog.keys import key_positions
-from sql.catalog.partitioned_indexes import family_of
+from sql.catalog.partitioned_indexes import partition_tree_of
 from sql.catalog.publishing import check_identity
 from sql.catalog.routines import Routine, UserOperator
 from sql.catalog.user_types import Domain
@@ -56,7 +56,7 @@ from sql.planner.tables import bind_defaults, bind_target, target_access
 from sql.planner.triggers import plan_triggers
 from sql.planner.walk import used_columns
 from sql.planner.writer import Compiled, seal
-from sql.planner.written_members import MemberCodes, changed_columns, row_faults
+from sql.planner.written_members import TreeMemberCodes, changed_columns, row_faults
 
 if TYPE_CHECKING:
     from sql.catalog.catalog import Catalog
@@ -88,7 +88,7 @@ class TargetCodes:
             self._known[target.table.id] = known
         return known
 
-    def members(self, named: b.TargetTable, *actions: str) -> MemberCodes:
+    def members(self, named: b.TargetTable, *actions: str) -> TreeMemberCodes:
         """Return the code of the tables that have the rows of a hierarchy.
 
         ``actions``: whether it is to "update" and "delete" rows.
@@ -99,7 +99,7 @@ class TargetCodes:
                 check_identity(self._catalog, target.table, action)
             return self._compiled(target, faults, is_routed=True)
 
-        return MemberCodes(named, self._catalog, self._routers, compile_member)
+        return TreeMemberCodes(named, self._catalog, self._routers, compile_member)
 
     def of_table(self, table: Table) -> CascadeTarget:
         """Return the code of a table that a cascade writes."""
@@ -107,16 +107,16 @@ class TargetCodes:
         if known is None:
             # Not the statement's own: that of a DELETE verifies nothing.
             target = bind_target(table, catalog, table.owner)
-            family = list(family_of(catalog.snapshot, table))
+            tree = list(partition_tree_of(catalog.snapshot, table))
             known = own = replace(
                 self._compiled(target, row_faults(target, catalog), is_update=True),
-                has_routines=any(_has_routines(each, catalog) for each in family),
+                has_routines=any(_has_routines(each, catalog) for each in tree),
                 with_generated=partial(changed_columns, target),
             )
             if table.partitioning is not None:
                 members = self.members(target)
                 goal = RoutedInsertNode((), EmptyNode(()), own, None, None, members=members)
-                has_triggers = any(each.triggers for each in family)
+                has_triggers = any(each.triggers for each in tree)
                 known = PartitionCascade(goal, own.has_routines or has_triggers)
             self._cascaded[table.id] = known
         return known
@@ -393,7 +393,7 @@ def scanned_ids(scan: b.Scan) -> set[int]:
 
 
 def hierarchy_node(
-    planner: Planner, named: ChangeNode | MergeNode, scan: b.HierarchyScan, members: MemberCodes
+    planner: Planner, named: ChangeNode | MergeNode, scan: b.HierarchyScan, members: TreeMemberCodes
 ) -> HierarchyChange:
     """Make the node that does to all members of a hierarchy what one does to its root."""
     child = named.children[0]

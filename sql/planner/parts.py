@@ -17,7 +17,7 @@ LIST_ITEMS_MAX: Final = 2 * PART_ITEMS
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Apart:
+class Outlined:
     """An expression to be computed in a function of its own; inside generated code only."""
 
     expression: Any
@@ -32,7 +32,7 @@ class TupleOf:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class AllTrue:
-    """Whether all conditions are true; none is looked at behind one that is not. Only ``Apart``."""
+    """Whether all conditions are true, up to the first that is not. Only within ``Outlined``."""
 
     conditions: Sequence[Any]
 
@@ -46,14 +46,14 @@ def regrouped(expression: Any) -> Any:
     """Return an AND, OR, CASE or COALESCE with a list that is short enough, and the same value."""
     match expression:
         case b.BoolExpr(operands=operands) if len(operands) > LIST_ITEMS_MAX:
-            parts: Any = [Apart(replace(expression, operands=each)) for each in groups(operands)]
+            parts: Any = [Outlined(replace(expression, operands=each)) for each in groups(operands)]
             return regrouped(replace(expression, operands=tuple(parts)))
         case b.CaseExpr(whens=whens) if len(whens) > LIST_ITEMS_MAX:
             # Without an operand of its own the rest sees that of the whole.
-            rest: Any = Apart(replace(expression, operand=None, whens=whens[PART_ITEMS:]))
+            rest: Any = Outlined(replace(expression, operand=None, whens=whens[PART_ITEMS:]))
             return replace(expression, whens=whens[:PART_ITEMS], default=rest)
         case b.CoalesceExpr(args=args) if len(args) > LIST_ITEMS_MAX:
-            parts = [Apart(replace(expression, args=each)) for each in groups(args)]
+            parts = [Outlined(replace(expression, args=each)) for each in groups(args)]
             return regrouped(replace(expression, args=tuple(parts)))
         case _:
             return expression

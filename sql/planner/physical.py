@@ -32,8 +32,8 @@ if TYPE_CHECKING:
 PointKind = Literal["get", "insert", "update", "delete"]
 
 
-class PointEdit(NamedTuple):
-    """An UPDATE that needs no look at its row (``sql.planner.point_edit``).
+class PointModification(NamedTuple):
+    """An UPDATE that needs no look at its row (``sql.planner.point_modification``).
 
     ``changes``: each column's position, and 0 if it is set, else the bits of the integer that is
     added to. ``make_operands(context)`` has what is set or added at those positions; it is None
@@ -57,8 +57,8 @@ class PointPlan:
     the verified new row (NOT NULL 23502 and CHECK 23514 raised inside). ``changes_key``: the
     clustering key itself may change. ``key_columns`` are the assigned columns of unique keys, and
     ``make_keys(old, context)`` their new values where these can be told before the row is locked.
-    ``changed_positions``: columns that an update assigns. ``make_edit()`` compiles it as an edit.
-    ``needs_foreign_keys``: the statement touches foreign keys; the general plan does them.
+    ``changed_positions``: columns that an update assigns. ``make_modification()`` compiles it as an
+    edit. ``needs_foreign_keys``: the statement touches foreign keys; the general plan does them.
     """
 
     __slots__ = (
@@ -68,9 +68,9 @@ class PointPlan:
         "condition",
         "key_columns",
         "kind",
-        "make_edit",
         "make_key",
         "make_keys",
+        "make_modification",
         "make_row",
         "make_row_async",
         "needs_foreign_keys",
@@ -93,7 +93,7 @@ class PointPlan:
         key_columns: tuple[int, ...] = (),
         make_keys: Callable[[Row, ExecutionContext], Row] | None = None,
         changed_positions: frozenset[int] = frozenset(),
-        make_edit: Callable[[], PointEdit | None] | None = None,
+        make_modification: Callable[[], PointModification | None] | None = None,
     ) -> None:
         self.kind = kind
         self.access = access
@@ -108,7 +108,7 @@ class PointPlan:
         self.key_columns = key_columns
         self.make_keys = make_keys
         self.changed_positions = changed_positions
-        self.make_edit = make_edit
+        self.make_modification = make_modification
 
 
 class PointRoute:

@@ -25,7 +25,7 @@ from sql.planner.codegen import Writer, condition_function, positions, row_funct
 from sql.planner.members import member_plan
 from sql.planner.modify import assigned_keys, new_row, verify_function
 from sql.planner.physical import PointPlan, PointRoute
-from sql.planner.point_edit import point_edit
+from sql.planner.point_modification import point_modification
 from sql.planner.point_route import partition_finder
 from sql.planner.routing import Routers
 from sql.planner.spans import INT_BOUNDS
@@ -258,7 +258,7 @@ def _change(plan: Any, catalog: Catalog) -> PointPlan | None:
             return None
         project = _project(plan.returning, new_ids)
     keys, made = assigned_keys(table, changed, assignments, positions(layout, "row"))
-    make_edit = partial(point_edit, plan.target, scan.columns, assignments)
+    make_modification = partial(point_modification, plan.target, scan.columns, assignments)
     referenced = bool(table.referenced_by)
     refers = any(changed.intersection(key.columns) for key in table.foreign_keys)
     return PointPlan(
@@ -271,7 +271,7 @@ def _change(plan: Any, catalog: Catalog) -> PointPlan | None:
         key_columns=keys,
         make_keys=None if made is None else made.call,
         changed_positions=changed,
-        make_edit=None if rest or plan.columns else cache(make_edit),
+        make_modification=None if rest or plan.columns else cache(make_modification),
         **common,
     )
 

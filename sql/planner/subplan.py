@@ -14,7 +14,7 @@ from sql.errors import CardinalityViolation
 from sql.executor.node import (
     HASH_ENTRY_BYTES,
     INSTRUMENTATION,
-    PLAIN_CALLS_MAX,
+    SYNCHRONOUS_CALLS_MAX,
     RowMeter,
     read_all,
     row_bytes,
@@ -151,8 +151,8 @@ class SubPlan:
         That takes one plain call. MISSING: it has to be awaited, by ``evaluate``; also every now
         and then, for others to have their turn.
         """
-        context.plain_calls += 1
-        if context.plain_calls > PLAIN_CALLS_MAX or INSTRUMENTATION in context.cache:
+        context.synchronous_calls += 1
+        if context.synchronous_calls > SYNCHRONOUS_CALLS_MAX or INSTRUMENTATION in context.cache:
             return MISSING
         kind = self.kind
         rows = self.node.few_rows(context, _WANTED.get(kind))
@@ -171,8 +171,8 @@ class SubPlan:
     async def evaluate(self, context: ExecutionContext) -> Any:
         """Return the value for the current slots."""
         if self.correlated:
-            if self.few and context.plain_calls > PLAIN_CALLS_MAX:
-                context.plain_calls = 0
+            if self.few and context.synchronous_calls > SYNCHRONOUS_CALLS_MAX:
+                context.synchronous_calls = 0
                 await context.checkpoint()
                 value = self.value_now(context)
                 if value is not MISSING:

@@ -12,7 +12,7 @@ from sql.executor.node import SLOTS
 from sql.functions.inline import INLINE_GLOBALS
 from sql.functions.prepared import PREPARED
 from sql.planner.compiling import SAFE_BUILTINS, define, function_source, globals_of, unbound_names
-from sql.planner.parts import LIST_ITEMS_MAX, AllTrue, Apart, TupleOf, groups
+from sql.planner.parts import LIST_ITEMS_MAX, AllTrue, Outlined, TupleOf, groups
 from sql.planner.subplan import SubPlan
 from sql.planner.walk import is_volatile, walk
 from sql.types.base import NO_TYPMOD, SqlType
@@ -144,13 +144,13 @@ class SourceWriter:
         if self.is_fixed(expression):
             return self._emit_once(expression)
         if self.indent > INDENT_MAX and type(expression) not in _LEAVES:
-            return self.emit_apart(expression)
+            return self.emit_outlined(expression)
         return self._emit_by_class(expression)
 
     def _emit_by_class(self, expression: Any) -> Value:
         raise NotImplementedError
 
-    def emit_apart(self, expression: Any) -> Value:
+    def emit_outlined(self, expression: Any) -> Value:
         """Compute an expression in a function of its own, whose arguments are the names it uses."""
         outer = self.lines, self.indent, self._loaded, self.is_async, self._loops
         self.lines, self.indent, self._loaded, self.is_async = [], 1, dict(self._loaded), False
@@ -201,7 +201,7 @@ class SourceWriter:
         elif all(type(item) is b.Const for item in items):
             return self.constant(tuple([item.value for item in items]))
         else:
-            codes = [f"*{self.emit_apart(TupleOf(each)).code}" for each in groups(items)]
+            codes = [f"*{self.emit_outlined(TupleOf(each)).code}" for each in groups(items)]
         return "()" if not codes else f"({', '.join(codes)},)"
 
     def column(self, column: b.ColumnVar) -> Value:
@@ -219,7 +219,7 @@ class SourceWriter:
     def guard_all(self, conditions: Sequence[Any], otherwise: str) -> None:
         """Write ``otherwise`` for when one of the conditions is not true."""
         while len(conditions) > LIST_ITEMS_MAX:
-            conditions = [Apart(AllTrue(each)) for each in groups(conditions)]
+            conditions = [Outlined(AllTrue(each)) for each in groups(conditions)]
         for condition in conditions:
             self.guard(condition, otherwise)
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from sql.catalog.hierarchy import members
 from sql.catalog.partitioned_indexes import all_indexes, attached_index
-from sql.executor.members import MemberCode
+from sql.executor.members import TreeMemberCode
 from sql.executor.routing import RowRouter, conversion, replacement
 from sql.executor.violations import RowFaults
 from sql.functions.partition_constraints import partition_ancestors
@@ -25,8 +25,8 @@ if TYPE_CHECKING:
     from sql.planner.routing import Routers
 
 
-class MemberCodes:
-    """Implements ``sql.executor.members.Members``; ``compile_target`` makes a member's own code."""
+class TreeMemberCodes:
+    """Implements ``executor.members.TreeMembers``; ``compile_target`` makes a member's own code."""
 
     def __init__(
         self,
@@ -39,7 +39,7 @@ class MemberCodes:
         self._catalog = catalog
         self._routers = routers
         self._compile = compile_target
-        self._known: dict[int, MemberCode] = {}
+        self._known: dict[int, TreeMemberCode] = {}
 
     @cached_property
     def router(self) -> RowRouter:
@@ -55,7 +55,7 @@ class MemberCodes:
             for member in members(self._catalog.snapshot, table)
         )
 
-    def of(self, table_id: int) -> MemberCode:
+    def of(self, table_id: int) -> TreeMemberCode:
         """Return the code of a member."""
         known = self._known.get(table_id)
         if known is None:
@@ -64,13 +64,13 @@ class MemberCodes:
             known = self._known[table_id] = self._compiled(table)
         return known
 
-    def _compiled(self, table: Table) -> MemberCode:
+    def _compiled(self, table: Table) -> TreeMemberCode:
         named, catalog = self._named.table, self._catalog
         bound = bind_member(self._named, table, catalog)
         target = self._compile(bound, row_faults(bound, catalog))
         if target.triggers is not None:
             target = replace(target, triggers=target.triggers.for_each_row())
-        return MemberCode(
+        return TreeMemberCode(
             target,
             conversion(table, named),
             conversion(named, table),

@@ -14,7 +14,7 @@ from sql.access.acl import column_acls
 from sql.catalog.base import Descriptor
 from sql.catalog.descriptor import LargeObject, Relation, Sequence, Table, View
 from sql.catalog.extensions import Extension
-from sql.catalog.partitioned_indexes import family_of
+from sql.catalog.partitioned_indexes import partition_tree_of
 from sql.catalog.routines import ProceduralLanguage, Routine
 from sql.catalog.system_oids import MADE_UP_OID_MIN
 from sql.types.catalog import ROW_ARRAY_OFFSET
@@ -144,7 +144,7 @@ def _targets(view: CatalogView, subject: Descriptor) -> tuple[int, ...]:
         found += [key.referenced_table_id for key in subject.foreign_keys]
         # An index is valid by its parts, and a part shows the constraint of the whole.
         found += subject.parent_ids if subject.is_partition else ()
-        found += [each.id for each in family_of(view.snapshot, subject)][1:]
+        found += [each.id for each in partition_tree_of(view.snapshot, subject)][1:]
     return tuple(dict.fromkeys(found))
 
 

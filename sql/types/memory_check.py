@@ -1,7 +1,8 @@
 """Room for a value that is parsed: as objects, a text can take thirty times its own size.
 
-Input functions have no execution context, so whoever runs statements sets ``ROOM_CHECK``. A parser
-asks before it begins, with a guess from the separators that it counts. Only long texts are counted.
+Input functions have no execution context, so whoever runs statements sets ``MEMORY_CHECK``. A
+parser asks before it begins, with a guess from the separators that it counts. Only long texts are
+counted.
 """
 
 from collections.abc import Callable, Iterable
@@ -9,7 +10,9 @@ from contextvars import ContextVar
 from itertools import islice
 from typing import Final, TypeVar
 
-ROOM_CHECK: Final[ContextVar[Callable[[int], None] | None]] = ContextVar("room_check", default=None)
+MEMORY_CHECK: Final[ContextVar[Callable[[int], None] | None]] = ContextVar(
+    "room_check", default=None
+)
 """Raises OutOfMemory (53200) unless the running statement may take so many bytes."""
 UNCOUNTED_CHARACTERS_MAX: Final = 256 * 1024
 PART_BYTES: Final = 48
@@ -20,7 +23,7 @@ _Part = TypeVar("_Part")
 
 def ask_for(byte_count: int) -> None:
     """Raise OutOfMemory (53200) unless the running statement may take so many bytes."""
-    check = ROOM_CHECK.get()
+    check = MEMORY_CHECK.get()
     if check is not None:
         check(byte_count)
 

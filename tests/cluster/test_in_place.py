@@ -140,7 +140,7 @@ def attempt(path: Path) -> None:
     """
     store = StoreDirectory(str(path))
     file = MembershipFile(store)
-    file.save_identity(Identity(store.manifest.cluster_id, 1, is_founder=True))
+    file.save_identity(Identity(store.manifest.cluster_id, 1, is_bootstrap_node=True))
     file.save_topology(Topology(0, ()))
     file.save_routing(RoutingSnapshot(0, (1,) * 1024, ()))
     store.close()

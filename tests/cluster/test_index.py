@@ -72,11 +72,11 @@ def make_rows(node: NodeProcess) -> None:
     query(node, f"INSERT INTO t SELECT i, i % 1000 FROM generate_series(1, {ROWS}) i")
 
 
-def check_resumed(node: NodeProcess, build: Statement, heirs: list[NodeProcess]) -> None:
+def check_resumed(node: NodeProcess, build: Statement, children: list[NodeProcess]) -> None:
     """Check that one of some nodes has ended a build of which its client heard nothing."""
     assert isinstance(build.end(), psycopg.errors.StatementCompletionUnknown)
     check_built(node)
-    assert any("resuming CREATE INDEX" in heir.log() for heir in heirs)
+    assert any("resuming CREATE INDEX" in child.log() for child in children)
 
 
 def check_built(node: NodeProcess) -> None:

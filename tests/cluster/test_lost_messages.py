@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import pytest
 from psycopg import errors
 
-from tests.cluster.test_book import SECONDS, Client, silent
+from tests.cluster.test_global_locks import SECONDS, Client, silent
 from tests.lib.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
 from tests.lib.node_process import running
 

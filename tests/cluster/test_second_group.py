@@ -78,7 +78,7 @@ def check_accounts(cluster: ClusterProcess, moved_count: int) -> None:
             query(node, "INSERT INTO account VALUES (1000, 0, 'a7')")
 
 
-def test_a_node_by_itself_keeps_one_group(tmp_path: Path) -> None:
+def test_a_standalone_node_keeps_one_group(tmp_path: Path) -> None:
     with (
         running(tmp_path / "node", groups="") as node,
         pytest.raises(psycopg.errors.ObjectNotInPrerequisiteState, match="a node by itself"),

@@ -107,7 +107,7 @@ class Doctor:
         """Wait until a check says nothing."""
         self._until(check, "", is_found=False, seconds=WAIT_SECONDS)
 
-    def mends(self, finding: Finding, **variables: object) -> None:
+    def remedies(self, finding: Finding, **variables: object) -> None:
         """Run the finding's command, and see it go."""
         shell(finding["command"], **variables)
         self.misses(finding["check"])

@@ -26,7 +26,7 @@ def test_a_repository_that_cannot_be_written(store: Path, tmp_path: Path, doctor
         assert doctor.checks() == {"insecure"}, "there is nothing to lose yet"
         query(node, "CREATE TABLE t AS SELECT 1 AS a")
         place.parent.write_text("no folder")
-        doctor.mends(doctor.names("no-backup"), BACKUP_LOCATION=place)
+        doctor.remedies(doctor.names("no-backup"), BACKUP_LOCATION=place)
         assert "failed" in shell(doctor.names("backup-fails", "Not a directory")["command"])
         place.parent.unlink()
         doctor.misses("backup-fails")
@@ -48,4 +48,4 @@ def test_a_restore_that_was_left(store: Path, tmp_path: Path, doctor: Doctor) ->
         restore.begin()
         assert "restore-interrupted" not in doctor.at("--url", url(node)).checks()
         restore.close()
-        doctor.mends(doctor.names("restore-interrupted"))
+        doctor.remedies(doctor.names("restore-interrupted"))

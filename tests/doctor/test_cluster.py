@@ -149,7 +149,7 @@ def test_a_wrong_clock_is_told_from_the_right_ones(
 def test_an_even_number_of_voters_or_one(cluster: ClusterProcess, doctor: Doctor) -> None:
     for factor, saying in ((4, "no more losses than with 3"), (1, "on one node only")):
         query(cluster.nodes[0], f"ALTER CLUSTER SET replication_factor = {factor}")
-        doctor.mends(doctor.names("replication-factor", saying))
+        doctor.remedies(doctor.names("replication-factor", saying))
 
 
 @causes("settings-differ")
@@ -182,7 +182,7 @@ def test_a_node_behind_a_slow_line(cluster: ClusterProcess, doctor: Doctor) -> N
         doctor.names("replica-behind", f"node {node_id} is")
     finally:
         query(first, "SELECT pg_terminate_backend(%s)", load.info.backend_pid)
-    doctor.mends(finding)
+    doctor.remedies(finding)
     doctor.misses("replica-behind")
 
 
@@ -233,4 +233,4 @@ def test_amid_an_upgrade_and_after_it(tmp_path: Path, doctor: Doctor) -> None:
                 assert "version-not-raised" not in doctor.checks()
                 assert "restart" in shell(finding["command"])
         doctor.misses("mixed-releases")
-        doctor.mends(doctor.names("version-not-raised", f"all nodes know version {VERSION}"))
+        doctor.remedies(doctor.names("version-not-raised", f"all nodes know version {VERSION}"))

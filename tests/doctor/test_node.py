@@ -87,7 +87,7 @@ def test_a_session_that_holds_others_up(node: NodeProcess, doctor: Doctor) -> No
     finding = doctor.names("blocker", "has held up 2 more")
     assert f"session {holder.info.backend_pid} (nodedb, forgetful" in finding["summary"]
     assert doctor.checks() == {"blocker", *FOR_DEVELOPMENT}, "one cause, one finding"
-    doctor.mends(finding)
+    doctor.remedies(finding)
     for waiter in waiters:
         waiter.join()
     doctor.misses("long-transaction")
@@ -107,7 +107,7 @@ def test_too_many_clients(node: NodeProcess, doctor: Doctor) -> None:
     assert doctor.at("--store", node.store).names("connections-near-limit")["weight"] == "critical"
     last.close()
     doctor.at("--url", url(node)).misses("no-connection-left")
-    doctor.mends(finding)
+    doctor.remedies(finding)
 
 
 @causes("index-invalid")
@@ -123,7 +123,7 @@ def test_an_index_whose_build_has_failed(node: NodeProcess, doctor: Doctor) -> N
     finding = doctor.names("index-invalid", ODD)
     commands = [line for line in run_doctor("--url", url(node))[1].splitlines() if "$ é" in line]
     assert not [line for line in commands if line.startswith("    $ é")], "a name is no command"
-    doctor.mends(finding)
+    doctor.remedies(finding)
 
 
 @causes("index-outdated")
@@ -168,10 +168,10 @@ def test_sequences_near_their_end(node: NodeProcess, doctor: Doctor) -> None:
         connection.execute("SELECT nextval('round'), nextval('down')")
         finding = doctor.names("sequence-runs-out", "public.down (smallint)")
         assert finding["weight"] == "critical"
-        doctor.mends(finding)
+        doctor.remedies(finding)
         connection.execute("CREATE TABLE counted (id serial)")
         connection.execute("SELECT setval('counted_id_seq', 1900000000)")
-    doctor.mends(doctor.names("sequence-runs-out", "88% of its values"))
+    doctor.remedies(doctor.names("sequence-runs-out", "88% of its values"))
 
 
 @causes("slot-forgotten")
@@ -179,16 +179,16 @@ def test_a_slot_that_nobody_reads(node: NodeProcess, doctor: Doctor) -> None:
     query(node, "SELECT pg_create_logical_replication_slot('gone', 'test_decoding')")
     assert doctor.checks() == FOR_DEVELOPMENT, "it is young"
     doctor.at("--url", url(node), "--threshold", "slot_seconds=0.1")
-    doctor.mends(doctor.names("slot-forgotten", "slot gone"))
+    doctor.remedies(doctor.names("slot-forgotten", "slot gone"))
 
 
 @causes("read-only")
 @pytest.mark.slow
 def test_read_only(node: NodeProcess, doctor: Doctor) -> None:
     query(node, "ALTER CLUSTER SET read_only = on")
-    doctor.mends(doctor.names("read-only", "the cluster"))
+    doctor.remedies(doctor.names("read-only", "the cluster"))
     query(node, "ALTER NODE 1 SET read_only = on")
-    doctor.mends(doctor.names("read-only", "node 1"))
+    doctor.remedies(doctor.names("read-only", "node 1"))
 
 
 @causes("schedule-fails")
@@ -209,7 +209,7 @@ def test_a_slot_that_is_lost(store: Path, doctor: Doctor) -> None:
             node,
             "CREATE TABLE t AS SELECT repeat(md5(g::text), 30) FROM generate_series(1, 5000) g",
         )
-        doctor.mends(doctor.at("--url", url(node)).names("slot-lost", "slot slow"))
+        doctor.remedies(doctor.at("--url", url(node)).names("slot-lost", "slot slow"))
 
 
 @causes("flags-for-tests", "autovacuum-off", "no-tls", "insecure", "initial-password")
@@ -229,7 +229,7 @@ def test_dangerous_settings(store: Path, doctor: Doctor, processes: int) -> None
             restart_as_printed(node, finding)
             assert check not in doctor.checks()
         assert "--set 'search_path=a, b'" in finding["command"]
-        doctor.mends(doctor.names("initial-password"))
+        doctor.remedies(doctor.names("initial-password"))
         assert doctor.checks() == {"no-tls"}
 
 
@@ -341,7 +341,7 @@ def test_certificates_of_a_running_node(store: Path, tmp_path: Path, doctor: Doc
         finding = doctor.at("--url", url(node)).names("certificate-expires", "node.crt of node 1")
         assert finding["weight"] == "critical"
         assert "certificate-file-expires" not in doctor.at(*flags_of(node)).checks(), "said once"
-        doctor.mends(finding, CA_DIR=tmp_path / "authority")
+        doctor.remedies(finding, CA_DIR=tmp_path / "authority")
         (tmp_path / "certs/node.crt").write_text("cut off")
         doctor.names("certificate-refused", "not a certificate and its key")
         where = ["--certs-dir", tmp_path / "certs", "--ca-dir", tmp_path / "authority"]
@@ -372,4 +372,4 @@ def test_a_cluster_that_has_lost_its_secret(store: Path, tmp_path: Path, doctor:
         assert node.stop() == 0
         del node.flags[:2]
         node.start()
-        doctor.mends(doctor.names("join-token-without-secret"))
+        doctor.remedies(doctor.names("join-token-without-secret"))

@@ -143,7 +143,7 @@ def test_damage(node: NodeProcess, doctor: Doctor, part: str, tries: bool) -> No
         name = "manifest.json" if part == "manifest" else "membership/topology.json"
         (node.store / name).write_text("{")
     refuses(node, "ended with 1", tries=tries)
-    doctor.mends(doctor.names("store-damaged", part))
+    doctor.remedies(doctor.names("store-damaged", part))
     assert node.store.with_suffix(".old").is_dir()
     is_well(node, doctor, tries=tries)
 
@@ -151,7 +151,7 @@ def test_damage(node: NodeProcess, doctor: Doctor, part: str, tries: bool) -> No
 @causes("store-exposed")
 def test_a_store_that_all_may_read(node: NodeProcess, doctor: Doctor) -> None:
     subprocess.run(["chmod", "-R", "o+rX", node.store], check=True)
-    doctor.mends(doctor.names("store-exposed"))
+    doctor.remedies(doctor.names("store-exposed"))
 
 
 @causes("store-permissions")
@@ -163,7 +163,7 @@ def test_files_that_root_has_left(
     assert doctor.checks() == ONLY_STOPPED
     os.chown(node.store / "data/data.mdb", 0, 0)
     refuses(node, "Permission denied", tries=tries)
-    doctor.mends(doctor.names("store-permissions", "data.mdb is not of the store's owner"))
+    doctor.remedies(doctor.names("store-permissions", "data.mdb is not of the store's owner"))
     is_well(node, doctor, tries=tries)
 
 
@@ -184,13 +184,13 @@ def test_a_store_that_its_account_cannot_make(store: Path) -> None:
 def test_a_frozen_node_holds_the_store(node: NodeProcess, doctor: Doctor) -> None:
     node.start().signal(signal.SIGSTOP)
     refuses(member_in(node.store.parent, node.flags[1]), "is locked", tries=True)
-    doctor.mends(doctor.names("store-locked", f"process {node.process_id} holds"))
+    doctor.remedies(doctor.names("store-locked", f"process {node.process_id} holds"))
     node.kill()
     is_well(node, doctor, tries=True)
 
 
 @causes("no-room-to-start")
-def test_less_room_than_the_reserve(node: NodeProcess, doctor: Doctor) -> None:
+def test_less_space_than_the_reserve(node: NodeProcess, doctor: Doctor) -> None:
     reserve = 2 * shutil.disk_usage(node.store).total
     doctor.at(*flags_of(node), "--disk-reserve-bytes", reserve).names("no-room-to-start")
 
@@ -233,7 +233,7 @@ def test_a_key_that_all_may_read(
     (base / file).chmod(0o644)
     refuses(node, "0600", tries=tries)
     assert doctor.checks() == {"key-exposed", *ONLY_STOPPED}
-    doctor.mends(doctor.names("key-exposed", file))
+    doctor.remedies(doctor.names("key-exposed", file))
     is_well(node, doctor, tries=tries)
 
 
@@ -243,7 +243,7 @@ def test_no_secret(node: NodeProcess, base: Path, doctor: Doctor, tries: bool) -
     doctor.names("secret-unusable", "at least 16 bytes")
     (base / "secret").unlink()
     refuses(node, "No such file", tries=tries)
-    doctor.mends(doctor.names("secret-unusable", "No such file"))
+    doctor.remedies(doctor.names("secret-unusable", "No such file"))
     is_well(node, doctor, tries=tries)
 
 
@@ -256,7 +256,7 @@ def test_a_certificate_of_another_key(
     doctor.names("certificate-unusable", "not a certificate and its key")
     shutil.copy(base / "other/node.crt", base / "certs")
     refuses(node, "is not the key of", tries=tries)
-    doctor.mends(
+    doctor.remedies(
         doctor.names("certificate-unusable", "is not the key of"), CA_DIR=base / "authority"
     )
     is_well(node, doctor, tries=tries)
@@ -275,7 +275,7 @@ def test_an_expired_certificate(node: NodeProcess, base: Path, doctor: Doctor) -
         finding = doctor.names("certificate-file-expires", saying)
         assert finding["weight"] == weight
         assert doctor.checks() == {"certificate-file-expires", *ONLY_STOPPED}
-    doctor.mends(finding, CA_DIR=base / "authority")
+    doctor.remedies(finding, CA_DIR=base / "authority")
     is_well(node, doctor, tries=False)
 
 
@@ -283,7 +283,7 @@ def test_an_expired_certificate(node: NodeProcess, base: Path, doctor: Doctor) -
 def test_a_certificate_for_another_host(node: NodeProcess, base: Path, doctor: Doctor) -> None:
     where = ["--certs-dir", base / "certs", "--ca-dir", base / "authority"]
     cert("create-node", *where, "--overwrite", "db1.example")
-    doctor.mends(doctor.names("certificate-lacks-name", "127.0.0.1"), CA_DIR=base / "authority")
+    doctor.remedies(doctor.names("certificate-lacks-name", "127.0.0.1"), CA_DIR=base / "authority")
     is_well(node, doctor, tries=False)
     assert "db1.example, 127.0.0.1" in shell('nodedb cert list --certs-dir "$D"', D=base / "certs")
 
@@ -293,7 +293,7 @@ def test_a_certificate_of_another_authority(node: NodeProcess, base: Path, docto
     cert("create-ca", "--certs-dir", base / "foreign")
     cert("renew", "--certs-dir", base / "certs", "--ca-dir", base / "foreign")
     shutil.copy(base / "authority/ca.crt", base / "certs")
-    doctor.mends(doctor.names("certificate-untrusted", "issuer"), CA_DIR=base / "authority")
+    doctor.remedies(doctor.names("certificate-untrusted", "issuer"), CA_DIR=base / "authority")
     is_well(node, doctor, tries=False)
 
 
@@ -309,7 +309,7 @@ def test_a_new_key_while_the_node_is_down(base: Path, doctor: Doctor) -> None:
 @pytest.mark.usefixtures("node")
 def test_the_authority_s_key_on_a_member(base: Path, doctor: Doctor) -> None:
     shutil.move(base / "authority/ca.key", base / "certs")
-    doctor.mends(doctor.names("authority-key-on-node"), CA_DIR=base / "authority")
+    doctor.remedies(doctor.names("authority-key-on-node"), CA_DIR=base / "authority")
     assert (base / "authority/ca.key").exists()
 
 
@@ -355,4 +355,4 @@ def test_a_node_that_was_decommissioned(tmp_path: Path, doctor: Doctor) -> None:
         shell(f"nodedb node decommission {node_id} --wait --url {url(staying)}")
         assert going.wait() == 0
         refuses(going, "was decommissioned", tries=True)
-        doctor.mends(doctor.at(*flags_of(going)).names("store-decommissioned"))
+        doctor.remedies(doctor.at(*flags_of(going)).names("store-decommissioned"))

@@ -285,7 +285,7 @@ def test_a_backup_amid_a_restore_into_the_cluster_is_passed_over(archived: Archi
         with contextlib.closing(Restore(source, {"nodedb": "again"}, url)) as restore:
             restore.begin()
             for table in source.manifest.tables:
-                for piece in source.pieces(table.id):
+                for piece in source.chunks(table.id):
                     restore.send_rows(table.id, piece)
             amid = archived.back_up()
             restore.run()

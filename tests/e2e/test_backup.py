@@ -277,7 +277,7 @@ def test_an_interrupted_restore_goes_on(
     heap = next(table for table in reader.manifest.tables if table.name == "heap")
     first = Restore(reader, {"shop": "copy"}, url_of(node))
     first.begin()
-    rows = next(reader.pieces(heap.id))
+    rows = next(reader.chunks(heap.id))
     first.send_rows(heap.id, rows[: list(row_ends(rows))[999]])
     first.close()
     assert query(node, "SELECT 1 FROM pg_database WHERE datname = 'copy'") == []

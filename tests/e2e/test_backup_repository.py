@@ -175,7 +175,7 @@ def test_any_node_of_a_cluster_goes_on_with_the_series(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_a_node_that_founds_a_cluster_keeps_its_repository(tmp_path: Path) -> None:
+def test_a_node_that_bootstraps_a_cluster_keeps_its_repository(tmp_path: Path) -> None:
     cluster = ClusterProcess(tmp_path, 1)
     (member,) = cluster.nodes
     where = ("--repository", str(tmp_path / "r"))

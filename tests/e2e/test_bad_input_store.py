@@ -128,7 +128,7 @@ def test_a_torn_tail_is_dropped(store: Path) -> None:
         connection.execute("INSERT INTO kept VALUES (6000, 'goes on')")
 
 
-def test_no_room_below_the_disk_reserve(store: Path) -> None:
+def test_no_space_below_the_disk_reserve(store: Path) -> None:
     """Writes are refused with 53100 before anything is logged; reads and deletes go on."""
     with running(store) as node:
         fill(node)

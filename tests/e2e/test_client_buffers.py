@@ -106,7 +106,7 @@ def test_unread_answers_have_a_limit(
     assert "E" not in dict(refused.read_to_ready())
 
 
-def test_rows_in_pieces_have_no_limit(clients: list[RawClient]) -> None:
+def test_rows_in_chunks_have_no_limit(clients: list[RawClient]) -> None:
     rows = clients[0].simple("SELECT repeat('x', 100000) FROM generate_series(1, 400)")
     assert sum(tag == "D" for tag, _ in rows) == 400
 

@@ -73,7 +73,7 @@ def test_a_bucket_at_its_quota(
 
 
 @pytest.mark.parametrize("needed", [1, 2, 3, 99])
-def test_on_a_full_disk_a_pruner_takes_its_lease_once_it_has_made_room(
+def test_on_a_full_disk_a_pruner_takes_its_lease_once_it_has_made_space(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, needed: int
 ) -> None:
     repository, (first, second, third) = filled(str(tmp_path))

@@ -35,7 +35,7 @@ def ask(
         return response.status, json.loads(text) if is_json else text
 
 
-def test_a_node_by_itself_is_ready_and_says_so(node: NodeProcess) -> None:
+def test_a_standalone_node_is_ready_and_says_so(node: NodeProcess) -> None:
     assert ask(node, "/healthz") == (200, {"status": "ok", "phase": "gateway_enable"})
     assert ask(node, "/health/live") == (200, {"status": "alive"})
     status, ready = ask(node, "/health/ready")

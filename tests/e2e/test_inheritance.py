@@ -35,7 +35,7 @@ EXPECTED = [("car", "cab", 4), ("duck", "amphibian", 4)]
 
 
 @needs_pg_dump
-def test_a_hierarchy_is_restored_without_its_temporary_heirs(tmp_path: Path) -> None:
+def test_a_hierarchy_is_restored_without_its_temporary_children(tmp_path: Path) -> None:
     with running(tmp_path / "store") as node:
         with node.connect() as connection:
             connection.execute("CREATE DATABASE fleet")
@@ -54,7 +54,7 @@ def test_a_hierarchy_is_restored_without_its_temporary_heirs(tmp_path: Path) -> 
         assert connection.execute(ROWS).fetchall() == EXPECTED
 
 
-def test_a_column_reaches_an_heir_that_is_made_meanwhile(node: NodeProcess) -> None:
+def test_a_column_reaches_a_child_that_is_made_meanwhile(node: NodeProcess) -> None:
     async def script(stage: Stage) -> None:
         maker, alterer = await stage.cast(2, begin="")
         await maker.run("CREATE TABLE top (a int); CREATE TABLE middle () INHERITS (top)")
@@ -86,7 +86,7 @@ def test_two_sessions_cannot_close_a_circle(node: NodeProcess) -> None:
     play(node, script)
 
 
-def test_a_prepared_query_follows_the_heirs(connection: psycopg.Connection) -> None:
+def test_a_prepared_query_follows_the_children(connection: psycopg.Connection) -> None:
     def count() -> object:
         return connection.execute("SELECT count(*) FROM top WHERE a = 1", prepare=True).fetchone()
 

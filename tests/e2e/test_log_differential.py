@@ -47,7 +47,7 @@ def seed() -> int:
     return chosen
 
 
-def test_each_moment_of_a_node_by_itself_is_what_a_backup_had(tmp_path: Path, seed: int) -> None:
+def test_each_moment_of_a_standalone_node_is_what_a_backup_had(tmp_path: Path, seed: int) -> None:
     random = Random(seed)
     with running(tmp_path / "store") as node:
         set_up(node.connect())

@@ -144,7 +144,7 @@ async def claim(
     connection: asyncpg.Connection, chance: random.Random, name: int, owner: int
 ) -> str:
     """Try to own a name: returns "won", "lost", or "gave up" where the client rolled back."""
-    gives_up = chance.random() < 0.2
+    falls_back = chance.random() < 0.2
     conflict = " ON CONFLICT DO NOTHING" if chance.random() < 0.3 else ""
     try:
         await connection.execute("BEGIN")
@@ -153,7 +153,7 @@ async def claim(
             f"INSERT INTO claims (name, owner) VALUES ({name}, {owner}){conflict}"
         )
         await dawdle(connection, chance)
-        if gives_up:
+        if falls_back:
             await connection.execute("ROLLBACK")
             return "gave up"
         await connection.execute("COMMIT")

@@ -27,7 +27,7 @@ from nodedb.storage.wal import Wal
 from nodedb.txn.sequences import sequence_key
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Sequence, Table
 from tests.lib.node_process import NodeProcess
-from tests.unit.nodedb.txn.simulation import SimulatedSchedule
+from tests.unit.nodedb.txn.simulation import SimulatedTimers
 
 WRITERS = 8
 STOP_SECONDS = 30
@@ -208,7 +208,7 @@ def recovered(path: Path) -> Iterator[tuple[MetadataState, DataGroup]]:
     wal = Wal(store.log_directory(), segment_bytes=SEGMENT_BYTES)
     failures: list[Exception] = []
     try:
-        replicator = Replicator(wal, engine, SimulatedSchedule(), failures.append)
+        replicator = Replicator(wal, engine, SimulatedTimers(), failures.append)
         metadata, group = MetadataState(engine), DataGroup(FIRST_DATA_GROUP, engine)
         replicator.start_group(METADATA_GROUP, metadata)
         replicator.start_group(FIRST_DATA_GROUP, group)

@@ -143,8 +143,8 @@ class Bank(Workload):
         consistency = "eventual" if is_stale else "strong"
         await client.alone(f"SET nodedb.read_consistency = '{consistency}'", writes=False)
         found = await client.alone(statement, writes=False)
-        is_founded = found.answer is not None and found.answer[0][0] is not None
-        if found.answer is not None and (is_founded or not is_stale):
+        is_bootstrapped = found.answer is not None and found.answer[0][0] is not None
+        if found.answer is not None and (is_bootstrapped or not is_stale):
             self.events.append(Audit(f"one {consistency} statement", found.answer[0][0]))
         if is_stale:
             await client.alone("SET nodedb.read_consistency = 'strong'", writes=False)

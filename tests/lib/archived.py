@@ -79,7 +79,7 @@ class Archived:
         """Return a table's stored rows at a moment, None if there is no such table."""
         with ClusterAsOf(self.repository, when) as moment:
             ids = [table.id for table in moment.outline.manifest.tables if table.name == name]
-            pieces = moment.read(ids).pieces(ids[0]) if ids else None
+            pieces = moment.read(ids).chunks(ids[0]) if ids else None
             return pieces and [decode_stored(row) for each in pieces for row in split_rows(each)]
 
 
@@ -92,7 +92,7 @@ def assert_same(made: BackupSource, taken: BackupSource) -> None:
     entries = {table.id: table for table in made.manifest.tables}
     assert entries.keys() == {table.id for table in taken.manifest.tables}
     for table in taken.manifest.tables:
-        data = b"".join(made.pieces(table.id))
+        data = b"".join(made.chunks(table.id))
         entry = entries[table.id]
         claimed = entry.rows, entry.bytes, entry.sha256
         assert claimed == (len(split_rows(data)), len(data), hashlib.sha256(data).hexdigest())
@@ -101,7 +101,7 @@ def assert_same(made: BackupSource, taken: BackupSource) -> None:
             described = theirs.snapshot.get(table.id)
             assert isinstance(described, Table)
             assert any(column.dropped for column in described.columns), (entry, table)
-            expected = _shown(described, b"".join(taken.pieces(table.id)))
+            expected = _shown(described, b"".join(taken.chunks(table.id)))
             assert _shown(described, data) == expected, table
 
 
@@ -119,7 +119,7 @@ def assert_sequences_ahead(made: BackupSource) -> None:
     for table in saved.snapshot.all(Table):
         for column in table.visible_columns:
             if column.sequence_id:
-                pieces = made.pieces(table.id)
+                pieces = made.chunks(table.id)
                 used = [
                     decode_stored(row)[column.position] for p in pieces for row in split_rows(p)
                 ]

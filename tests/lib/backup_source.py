@@ -75,6 +75,6 @@ def rows_in(repository: Repository, summary: BackupSummary) -> Tables:
     backup = StoredBackup(repository, summary)
     assert backup.catalog() == b"the catalog"
     return {
-        table.id: [row for piece in backup.pieces(table.id) for row in split_rows(piece)]
+        table.id: [row for piece in backup.chunks(table.id) for row in split_rows(piece)]
         for table in backup.manifest.tables
     }

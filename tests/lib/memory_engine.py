@@ -314,7 +314,7 @@ class MemoryEngine:
         self.commit()
         self._durable = self._committed
 
-    def ensure_room(self, byte_count: int) -> int:
+    def ensure_free_space(self, byte_count: int) -> int:
         """Raise MapFull when that much more data does not fit; return what does."""
         used = sum(
             len(key) + len(value)

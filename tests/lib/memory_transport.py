@@ -94,7 +94,7 @@ class MemoryNetwork:
     def cut(self, source: str, target: str, *, both: bool = False) -> None:
         """Lose everything from now on; noticed as lost peers after ``SILENCE_SECONDS``."""
         self._change(source, target, both=both, is_cut=True)
-        self.later(SILENCE_SECONDS, lambda: self._notice_cut(source, target))
+        self.later(SILENCE_SECONDS, lambda: self._notice_cutover(source, target))
 
     def delay(self, source: str, target: str, seconds: float, *, both: bool = False) -> None:
         """Hold everything back by so much more."""
@@ -156,7 +156,7 @@ class MemoryNetwork:
         for key in ((source, target), (target, source))[: 1 + both]:
             self._faults[key] = self._faults.get(key, NO_FAULT)._replace(**changes)
 
-    def _notice_cut(self, source: str, target: str) -> None:
+    def _notice_cutover(self, source: str, target: str) -> None:
         if not (self.fault(source, target).is_cut or self.fault(target, source).is_cut):
             return
         for here, there in ((source, target), (target, source)):

@@ -79,7 +79,7 @@ class Member(SimulatedMember):
             replicator=self.replicator,
             oracle=TimestampOracle(pack_timestamp(1)),
             clock=self.clock,
-            schedule=self,
+            timers=self,
             outcome_of=self.metadata.refusal,
         )
         self.leadership = DataLeadership(
@@ -93,15 +93,15 @@ class Member(SimulatedMember):
         target = self.leadership.followed_leader()
         if target and self.follows:
             self.replicator.transfer_leadership(METADATA_GROUP, target)
-        heir = self.leadership.better_leader()
-        if heir and self.follows:
-            self.replicator.transfer_leadership(FIRST_DATA_GROUP, heir)
+        successor = self.leadership.better_leader()
+        if successor and self.follows:
+            self.replicator.transfer_leadership(FIRST_DATA_GROUP, successor)
         self.later(0.1, self._follow)
 
-    def on_turn(self) -> None:
-        super().on_turn()
+    def on_cycle(self) -> None:
+        super().on_cycle()
         if self.leadership is not None:
-            self.leadership.on_turn()
+            self.leadership.on_cycle()
 
     def run(self, callback: Callable[[], None]) -> Callable[[], None]:
         guarded = super().run(callback)
@@ -154,12 +154,12 @@ class SmallCluster(World):
         kept_entries: int = 10_000,
         segment_bytes: int = SEGMENT_BYTES,
         has_spare: bool = False,
-        founding: Configuration | None = None,
+        initial: Configuration | None = None,
     ) -> None:
         self._segment_bytes = segment_bytes
         self._kept_entries = kept_entries
         super().__init__(1, size)
-        self.founding = founding or Configuration(self.founders, ())
+        self.initial = initial or Configuration(self.initial_voters, ())
         self.config = config or RaftConfig()
         if not has_spare:
             del self.nodes[size + 1]
@@ -192,8 +192,8 @@ class SmallCluster(World):
             seed=node.node_id,
             outside=node,
         )
-        replicator.log_room.kept_entries = self._kept_entries
-        replicator.log_room.busy_bytes = 0
+        replicator.retention.kept_entries = self._kept_entries
+        replicator.retention.busy_bytes = 0
         return replicator
 
     # Driving

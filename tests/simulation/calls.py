@@ -44,8 +44,8 @@ class Calls:
         number = self._next_number
         waiter: Waiter[bytes] = Waiter()
         self._waiting[number] = waiter
-        life = node.world.nodes[target].incarnation
-        content = msgspec.msgpack.encode((number, node.incarnation, life, payload))
+        epoch = node.world.nodes[target].incarnation
+        content = msgspec.msgpack.encode((number, node.incarnation, epoch, payload))
         late = node.random.uniform(1, 9) if node.random.random() < STRAY_SHARE else 0.0
         node.world.time.later(late, lambda: self._send(target, kind, content))
         timer = node.later(CALL_SECONDS, lambda: waiter.set_error(CallUnanswered("no answer")))
@@ -70,9 +70,9 @@ class Calls:
     def take(self, sender: int, kind: str, payload: bytes) -> None:
         """Take over a message."""
         if kind == ANSWER:
-            number, life, answer, refusal = msgspec.msgpack.decode(payload)
+            number, epoch, answer, refusal = msgspec.msgpack.decode(payload)
             waiter = self._waiting.get(number)
-            if waiter is None or life != self._node.incarnation:
+            if waiter is None or epoch != self._node.incarnation:
                 return
             if refusal is None:
                 waiter.set_result(answer)
@@ -82,9 +82,9 @@ class Calls:
             Runner(self._answer(sender, kind, payload), raise_bugs).step()
 
     async def _answer(self, sender: int, kind: str, content: bytes) -> None:
-        number, sender_life, life, payload = msgspec.msgpack.decode(content)
-        call = (sender, sender_life, number)
-        if life != self._node.incarnation or call in self._taken:
+        number, sender_boot, epoch, payload = msgspec.msgpack.decode(content)
+        call = (sender, sender_boot, number)
+        if epoch != self._node.incarnation or call in self._taken:
             return
         self._taken.add(call)
         answer, refusal = b"", None
@@ -92,7 +92,7 @@ class Calls:
             answer = await self.handlers[kind](sender, payload)
         except RemoteError as error:
             refusal = error.message
-        self._send(sender, ANSWER, msgspec.msgpack.encode((number, sender_life, answer, refusal)))
+        self._send(sender, ANSWER, msgspec.msgpack.encode((number, sender_boot, answer, refusal)))
 
 
 def raise_bugs(error: BaseException | None) -> None:
@@ -101,9 +101,9 @@ def raise_bugs(error: BaseException | None) -> None:
         raise error
 
 
-async def answer_plainly(leader: Leaseholder, request: r.Request, life: int) -> r.Answer:
+async def answer_plainly(leader: Leaseholder, request: r.Request, epoch: int) -> r.Answer:
     """Have a leader answer without a coroutine where it can, as a node does."""
     answer: Waiter[Any] = Waiter()
     at_once = leader.at_once.get(type(request))
-    is_taken = at_once is not None and at_once(request, life, answer.set_result)
+    is_taken = at_once is not None and at_once(request, epoch, answer.set_result)
     return await (answer if is_taken else leader.answer(request))

@@ -48,7 +48,7 @@ class CronMember(Member):
             transactions=self.manager,
             metadata=self.metadata,
             virtual_tables=virtual_tables(),
-            schedule=self,
+            timers=self,
             clock=self.clock,
             make_scram_secret=str,
             collect_garbage=_nothing,
@@ -57,7 +57,7 @@ class CronMember(Member):
             rpc_address=f"node-{self.node_id}",
             connections_max=20,
         )
-        self.sessions.leadership = self.sessions.executor_leadership = self.leadership
+        self.sessions.leadership = self.sessions.forwarded_leadership = self.leadership
         self.scheduler = Scheduler(self.sessions)
         self.leadership.on_begin.append(self.scheduler.resume)
         self.leadership.on_end.append(self.scheduler.stop)

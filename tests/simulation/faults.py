@@ -116,7 +116,7 @@ class Faults:
         def campaign() -> None:
             for group_id in self._world.groups:
                 node.replicator.raft.touch(group_id).campaign(node.now())
-            node.replicator._take_turn()
+            node.replicator._run_cycle()
 
         if node.is_running:
             node.run(campaign)()
@@ -167,14 +167,14 @@ class Faults:
         """Have a leader hand over; sometimes it does not hear from its heir any more."""
         chance, network = self._chance, self._world.network
         voters = leader.core(group_id).configuration.voters
-        heirs = [voter for voter in voters if voter != leader.node_id]
-        if not heirs:
+        successors = [voter for voter in voters if voter != leader.node_id]
+        if not successors:
             return
-        heir = chance.choice(heirs)
+        successor = chance.choice(successors)
         with contextlib.suppress(ClusterError):
-            leader.replicator.transfer_leadership(group_id, heir)
+            leader.replicator.transfer_leadership(group_id, successor)
         if chance.random() < 0.5:
-            unheard = {(heir, leader.node_id)}
+            unheard = {(successor, leader.node_id)}
             network.cut |= unheard
             self._world.time.later(
                 chance.uniform(1, 3), lambda: network.cut.difference_update(unheard)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 from unittest.mock import patch
 
-from cluster.metadata.data import LIVES_VERSION
+from cluster.metadata.data import DISTRIBUTED_VERSION
 from nodedb.kv.hidden_vshards import HiddenVshards
 from nodedb.kv.keys import TIMESTAMP_MAX
 from nodedb.kv.leader.local_leader import LocalLeader
@@ -17,12 +17,12 @@ from nodedb.kv.leader.moving_group import MovingGroup
 from nodedb.kv.vshard_fences import CopyNotes
 from nodedb.txn import participants, relocation
 from nodedb.txn.before_v9.gateway_transactions import GatewayTransactions
-from nodedb.txn.local_groups import NotAtHand
+from nodedb.txn.local_groups import NotLocal
 from nodedb.txn.relocation import Relocation
 from nodedb.txn.router import Router
 from nodedb.txn.routing import Routing
 from nodedb.txn.rows.store import StatementStore
-from tests.simulation.living import LivingWorld
+from tests.simulation.distributed import DistributedWorld
 from tests.simulation.moves import MOVES, OLD_VERSION, MovingWorld
 from tests.simulation.transactions import DATA_GROUPS
 
@@ -85,14 +85,14 @@ class Forgetful(Routing):
 class Unbarred(GatewayTransactions):
     """Lets gateway transactions go on while vshards move: what they write then is lost."""
 
-    async def bar(self, reason: Hashable) -> None:
+    async def block(self, reason: Hashable) -> None:
         """Keep nobody out."""
 
 
 class Hospitable(GatewayTransactions):
     """Lets nobody in any more, and does not wait for those that are in."""
 
-    async def bar(self, reason: Hashable) -> None:
+    async def block(self, reason: Hashable) -> None:
         """Ask no group."""
         self._reasons.add(reason)
 
@@ -144,7 +144,7 @@ def _replacing(owner: Any, name: str, mistake: Any, kind: Any = MovingWorld) -> 
 def _newest_past_marks(router: Router, key: bytes, vshard: int) -> bytes | None:
     group = router.local.showing(router.routing.group_at(vshard), ())
     if group is None:
-        raise NotAtHand
+        raise NotLocal
     return group.newest(key)
 
 
@@ -159,7 +159,7 @@ CANARIES: dict[str, type[MovingWorld]] = {
     "a gateway transaction ignores a plain lock": _replacing(
         LocalLeader, "_is_locked_plainly", lambda *_: False
     ),
-    "one-step commit without marks": _replacing(LocalLeader, "mark", lambda *_: None),
+    "one-step commit without marks": _replacing(LocalLeader, "add_pending", lambda *_: None),
     "newest read ignores marks": _replacing(Router, "newest", _newest_past_marks),
     "the leader's notes are not used": _replacing(MovingGroup, "_noted", lambda *_: []),
     "children looked for before the lock": _replacing(
@@ -172,11 +172,11 @@ CANARIES: dict[str, type[MovingWorld]] = {
 }
 
 
-class RestlessWorld(LivingWorld):
+class RestlessWorld(DistributedWorld):
     """Every process coordinates; vshards move all the time, in batches of three rows."""
 
     name = " WORLD=restless"
-    cluster_version = LIVES_VERSION
+    cluster_version = DISTRIBUTED_VERSION
     node_count = 0
     change_count = 0
 

@@ -23,21 +23,21 @@ from typing import TYPE_CHECKING, Any
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP, VSHARD_COUNT
 from cluster.metadata.command import WantVshards
-from cluster.metadata.data import LIVES_VERSION
+from cluster.metadata.data import DISTRIBUTED_VERSION
 from cluster.metadata.oracle import TimestampOracle, pack_timestamp
 from cluster.raft.message import Configuration
 from nodedb.kv import request as r
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, TIMESTAMP_MAX, vshard_of
 from nodedb.kv.locks.table import ROW_UPDATE
-from nodedb.kv.log_commands import RowsPiece, RowWrites
+from nodedb.kv.log_commands import RowsChunk, RowWrites
 from nodedb.runtime.waiter import Interrupts
 from nodedb.server.member.data_groups import DataGroups
 from nodedb.server.member.leadership import DataLeadership
-from nodedb.server.member.serving import Serving, lives_of
+from nodedb.server.member.serving import Serving, make_liveness
 from nodedb.txn.distributed import Level
-from nodedb.txn.local_groups import NotAtHand
+from nodedb.txn.local_groups import NotLocal
 from nodedb.txn.manager import TransactionManager
-from nodedb.txn.mvcc_gc import Collection, Horizon, LeaderVersions
+from nodedb.txn.mvcc_gc import GarbageCollector, Horizon, LeaderVersions
 from nodedb.txn.timestamps import leader_has_changed
 from sql.errors import SerializationFailure
 from tests.lib.raft_checks import Violation
@@ -109,7 +109,7 @@ class MovingMember(PlacementMember):
         )
         self.router = self.groups.router
         if self.world.is_staging:
-            self.router.coordinator.long_keys, self.router.coordinator.piece_keys = 1, 2
+            self.router.coordinator.long_keys, self.router.coordinator.chunk_keys_max = 1, 2
         self.world.prepare(self.router)
         self._allocate = self.manager.allocate_timestamp
         self.manager.allocate_timestamp = self._allocate_noted  # type: ignore[method-assign]
@@ -123,18 +123,18 @@ class MovingMember(PlacementMember):
             replicator=self.replicator,
             oracle=TimestampOracle(pack_timestamp(1)),
             clock=self,
-            schedule=self,
+            timers=self,
             outcome_of=self.metadata.refusal,
         )
         leadership = DataLeadership(self.replicator, self.manager, self.metadata, str)
         self.transport: Any = SimulatedTransport(self)
-        self.supervisor = self.schedule = self
-        self.lives = lives_of(
+        self.tasks = self.timers = self
+        self.liveness = make_liveness(
             self.manager, self.metadata, leadership, self.transport, str, self.incarnation
         )
-        self.serving = Serving(leadership, self.lives, self.manager)
+        self.serving = Serving(leadership, self.liveness, self.manager)
         self.horizon = Horizon()
-        self.horizon.lives = self.lives
+        self.horizon.liveness = self.liveness
         self.leadership = leadership
         return leadership
 
@@ -145,7 +145,7 @@ class MovingMember(PlacementMember):
 
     async def _ask(self, group_id: int, request: r.Request) -> r.Answer:
         """Ask a group, in the name of a transaction of this very node."""
-        if isinstance(request, (r.Lock, r.Prepare, r.Commit)) and not self.manager.has_lives:
+        if isinstance(request, (r.Lock, r.Prepare, r.Commit)) and not self.manager.is_distributed:
             name = request.transaction_id
             if self.world.given.get(name) != self.node_id:
                 raise Violation(f"node {self.node_id} was not given the name {name}, and uses it")
@@ -160,13 +160,13 @@ class MovingMember(PlacementMember):
             self._open_collection(versions)
 
     def _open_collection(self, versions: Any) -> None:
-        Collection(versions, self, self, KEPT_SECONDS, horizon=self.horizon).schedule_rounds()
+        GarbageCollector(versions, self, self, KEPT_SECONDS, horizon=self.horizon).schedule_rounds()
 
-    def on_turn(self) -> None:
-        super().on_turn()
+    def on_cycle(self) -> None:
+        super().on_cycle()
         if self.leadership is not None:
-            self.leadership.on_turn()
-            self.lives.on_turn()
+            self.leadership.on_cycle()
+            self.liveness.on_cycle()
 
     def crash(self, *, power_loss: bool) -> None:
         super().crash(power_loss=power_loss)
@@ -246,7 +246,7 @@ class KeyedTransaction:
         self._transaction.is_gateway = is_gateway
         self._transaction.is_snapshot = level is not Level.READ_COMMITTED
         self._transaction.is_validated = level is Level.SERIALIZABLE
-        self.id = self._node.router.part_of(self._transaction).id
+        self.id = self._node.router.participants_of(self._transaction).id
         self._store = self._manager.statement_store(self._transaction)
         self._writes: dict[int, dict[bytes, tuple[int, bytes, bytes]]] = {}
 
@@ -260,7 +260,7 @@ class KeyedTransaction:
 
     async def begin_statement(self) -> None:
         self._check_server()
-        self._manager.check_life(self._transaction)
+        self._manager.check_epoch(self._transaction)
         self._transaction.interrupts.check()
         self._transaction.command += 1
         if not self._is_placed:  # Or it is its only statement.
@@ -272,7 +272,7 @@ class KeyedTransaction:
             len(places) == 1 and key > FIRST_TABLE_STORAGE_ID and key not in transaction.writes
         )
         if is_point and not self._is_placed:
-            with contextlib.suppress(NotAtHand):
+            with contextlib.suppress(NotLocal):
                 if transaction.is_snapshot:
                     return [self._store._routed.read_now(key, place_of(key))]
                 payload = self._node.router.newest(key, place_of(key))
@@ -301,7 +301,7 @@ class KeyedTransaction:
         placed = _placed(places)
         while left := await self._store._routed.lock_keys(placed, mode):
             await self._store.acquire(left[0][0], mode)
-        part = self._node.router.part_of(self._transaction)
+        part = self._node.router.participants_of(self._transaction)
         self._node.world.paths["plain lock"] += bool(part.terms)
         versions = [part.known[key] for key, _ in placed]
         if self._transaction.is_snapshot and max(versions)[0] > self.snapshot:
@@ -415,7 +415,7 @@ class MovingWorld(PlacementWorld, TransactionWorld):
     clients_type = MovingClients
     name = " WORLD=moves"
     safety_seconds = 20.0
-    cluster_version = LIVES_VERSION - 1
+    cluster_version = DISTRIBUTED_VERSION - 1
     node_count = 5
     change_count = 5
 
@@ -449,7 +449,7 @@ class MovingWorld(PlacementWorld, TransactionWorld):
         """Rule 83; with several groups that release does not know what pieces belong to."""
         super().check_entry(value)
         self.paths["one-step commit"] += isinstance(value, RowWrites) and value.transaction_id > 0
-        is_new = value.__struct_config__.tag not in OLD_ENTRY_TAGS or isinstance(value, RowsPiece)
+        is_new = value.__struct_config__.tag not in OLD_ENTRY_TAGS or isinstance(value, RowsChunk)
         if is_new and self.cluster_version == OLD_VERSION:
             raise Violation(f"an older node cannot take over {type(value).__name__}")
 
@@ -518,7 +518,7 @@ class MovingWorld(PlacementWorld, TransactionWorld):
         return ""
 
 
-class LoneWorld(MovingWorld):
+class StandaloneWorld(MovingWorld):
     """One node has all groups to itself, so one batch of its log commits in several of them."""
 
     name = " WORLD=lone"
@@ -526,8 +526,8 @@ class LoneWorld(MovingWorld):
 
     def __init__(self, seed: int, size: int = 0) -> None:
         super().__init__(seed, size)
-        self.founders = (1,)
-        self.founding = Configuration(self.founders, ())
+        self.initial_voters = (1,)
+        self.initial = Configuration(self.initial_voters, ())
         self.clients.gateway_share = 0.0
         self._first_keys: dict[int, bytes] = {}
 

@@ -79,7 +79,7 @@ class Machine:
 
 
 class SimulatedMember:
-    """A node of the world; implements ``Outside``, ``Schedule`` and ``Errands``."""
+    """A node of the world; implements ``Outside``, ``Timers`` and ``Errands``."""
 
     def __init__(self, world: World, node_id: int) -> None:
         self.world = world
@@ -116,7 +116,7 @@ class SimulatedMember:
         self.machines = {}
         for group_id in self.world.groups:
             machine = self.machines[group_id] = self.make_machine(group_id)
-            self.replicator.start_group(group_id, machine, self.world.founding)
+            self.replicator.start_group(group_id, machine, self.world.initial)
         self.cores = [(g, replica.core) for g, replica in self.replicator.replicas.items()]
         self._tick()
 
@@ -204,8 +204,8 @@ class SimulatedMember:
     def send_snapshot(self, group_id: int, node_id: int) -> None:
         self.world.snapshots.start(self, group_id, node_id)
 
-    def on_turn(self) -> None:
-        self.world.on_turn(self)
+    def on_cycle(self) -> None:
+        self.world.on_cycle(self)
 
     def _on_message(self, sender: int, kind: str, payload: bytes) -> None:
         if not self.is_running:
@@ -251,6 +251,6 @@ def make_replicator(node: SimulatedMember, kind: type[Replicator] = Replicator) 
         outside=node,
     )
     replicator.job_bytes = JOB_BYTES
-    replicator.log_room.kept_entries = KEPT_ENTRIES
-    replicator.log_room.busy_bytes = 0  # As under load: runs are short.
+    replicator.retention.kept_entries = KEPT_ENTRIES
+    replicator.retention.busy_bytes = 0  # As under load: runs are short.
     return replicator

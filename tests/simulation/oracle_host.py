@@ -22,19 +22,19 @@ if TYPE_CHECKING:
 
     from nodedb.kv.replication.replicator import Replicator
     from nodedb.runtime.clock import Clock
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
 
 
 class OracleHost:
     """One node's part in the oracle. ``window()`` is the end of the replicated window, packed."""
 
     def __init__(
-        self, replicator: Replicator, window: Callable[[], int], clock: Clock, schedule: Schedule
+        self, replicator: Replicator, window: Callable[[], int], clock: Clock, timers: Timers
     ) -> None:
         self._replicator = replicator
         self._window = window
         self._clock = clock
-        self._schedule = schedule
+        self._timers = timers
         self._term = 0
         self._timestamps: LocalTimestamps | None = None
 
@@ -61,8 +61,6 @@ class OracleHost:
         if self._timestamps is None or core.term != self._term:
             self._term = core.term
             oracle = TimestampOracle(max(self._window(), pack_timestamp(1)))
-            self._timestamps = LocalTimestamps(
-                oracle, self._replicator, self._clock, self._schedule
-            )
+            self._timestamps = LocalTimestamps(oracle, self._replicator, self._clock, self._timers)
             self._timestamps.is_replicated = True
         return self._timestamps

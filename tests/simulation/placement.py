@@ -28,7 +28,7 @@ from cluster.metadata.command import (
 from cluster.raft.message import ConfChange, Configuration
 from cluster.transport.config import WIRE_VERSION
 from nodedb.kv.metadata.state import MetadataState
-from nodedb.server.member.placing import Placing
+from nodedb.server.member.placing import ReplicaPlacer
 from tests.lib.raft_checks import Violation
 from tests.simulation.node import SimulatedMember
 from tests.simulation.world import PROGRESS_SECONDS, World
@@ -36,7 +36,7 @@ from tests.simulation.world import PROGRESS_SECONDS, World
 if TYPE_CHECKING:
     from cluster.metadata.command import Command
 
-FOUNDERS = 3
+INITIAL_VOTERS = 3
 NODES = 7
 STEP_SECONDS = 0.2
 CHANGES = 10
@@ -107,7 +107,7 @@ class PlacementWorld(World):
 
     member_type = PlacementMember
     name = " WORLD=placement"
-    placing_type: type[Placing] = Placing
+    placing_type: type[ReplicaPlacer] = ReplicaPlacer
     node_count = NODES
     cluster_version = WIRE_VERSION
     change_count = CHANGES
@@ -115,8 +115,8 @@ class PlacementWorld(World):
 
     def __init__(self, seed: int, size: int = 0) -> None:
         del size
-        super().__init__(seed, FOUNDERS)
-        self.founding = Configuration(self.founders, ())
+        super().__init__(seed, INITIAL_VOTERS)
+        self.initial = Configuration(self.initial_voters, ())
         for node_id in range(len(self.nodes) + 1, self.node_count + 1):
             self.nodes[node_id] = self.member_type(self, node_id)
         self.faults._change_members = lambda _: self.change_members()  # type: ignore[method-assign]
@@ -124,21 +124,21 @@ class PlacementWorld(World):
         """By group: (term, voters) of the newest leader that was seen."""
 
     def _plan(self) -> None:
-        self._found()
+        self._bootstrap()
         super()._plan()
         for _ in range(self.change_count):
             self.time.later(self.random.uniform(1, self.safety_seconds - 5), self.change_members)
 
     # The operator
 
-    def _found(self) -> None:
+    def _bootstrap(self) -> None:
         """Tell the metadata group who is there, as a founder does."""
-        joins = [_join(node_id) for node_id in self.founders]
-        promotions = [PromoteToActive(node_id) for node_id in self.founders]
-        groups = tuple(GroupReplicas(group_id, self.founders) for group_id in self.groups)
+        joins = [_join(node_id) for node_id in self.initial_voters]
+        promotions = [PromoteToActive(node_id) for node_id in self.initial_voters]
+        groups = tuple(GroupReplicas(group_id, self.initial_voters) for group_id in self.groups)
         version = ClusterVersionBump(1, self.cluster_version)
         if not self._order(Batch((*joins, *promotions, version, SetGroups(groups)))):
-            self.time.later(0.1, self._found)
+            self.time.later(0.1, self._bootstrap)
 
     def _order(self, command: Command) -> bool:
         """Have the metadata group's leader order a command; False if there is none."""
@@ -195,15 +195,15 @@ class PlacementWorld(World):
 
     # Watching
 
-    def on_turn(self, node: SimulatedMember) -> None:
-        super().on_turn(node)
+    def on_cycle(self, node: SimulatedMember) -> None:
+        super().on_cycle(node)
         for group_id, core in node.cores:
-            term, before = self._voters.get(group_id, (0, frozenset(self.founders)))
+            term, before = self._voters.get(group_id, (0, frozenset(self.initial_voters)))
             voters = frozenset(core.configuration.voters)
             if not core.is_leader or core.term < term or voters == before:
                 continue
             self._voters[group_id] = core.term, voters
-            if len(voters) < FOUNDERS:
+            if len(voters) < INITIAL_VOTERS:
                 raise Violation(f"group {group_id} has the voters {sorted(voters)} only")
             # A removal that was not committed leaves a voter as it was, however far behind.
             for added in voters - before - set(core.applied_configuration.voters):
@@ -252,7 +252,7 @@ def _join(node_id: int) -> NodeJoin:
 # Mistakes that the world has to notice
 
 
-class PromotesAnybody(Placing):
+class PromotesAnybody(ReplicaPlacer):
     """Takes every replica for one that has caught up."""
 
     def _view(self, group_id: int, replica: Any) -> Any:
@@ -260,7 +260,7 @@ class PromotesAnybody(Placing):
         return view._replace(match_indexes=dict.fromkeys(view.match_indexes, view.commit_index))
 
 
-class RemovesFirst(Placing):
+class RemovesFirst(ReplicaPlacer):
     """Takes away who leaves before somebody else votes in its place."""
 
     def _step_group(self, group_id: int, replica: Any, nodes: Any) -> None:

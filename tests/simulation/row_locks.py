@@ -28,7 +28,7 @@ from nodedb.txn.deadlocks import Deadlocks
 from nodedb.txn.distributed import Coordinator, Level
 from nodedb.txn.liveness.calls import in_background
 from nodedb.txn.local_groups import LocalGroups
-from nodedb.txn.participants import Part
+from nodedb.txn.participants import Participants
 from nodedb.txn.rows.leader_locks import LeaderLocks
 from nodedb.txn.transaction import Transaction
 from nodedb.txn.waiting import LockWaits
@@ -53,11 +53,11 @@ class LockingProcess:
     """One life of a process; stands for its router, schedule, clock and peers."""
 
     def __init__(self, world: LockingWorld, node_id: int) -> None:
-        self.world, self.node_id, self.life = world, node_id, next(world.numbers)
+        self.world, self.node_id, self.epoch = world, node_id, next(world.numbers)
         self.paused_until = 0.0
         self.transactions: list[Transaction] = []
         own: Any = self
-        core = SimpleNamespace(term=self.life, is_leader=True, is_quiescent=False, may_serve=bool)
+        core = SimpleNamespace(term=self.epoch, is_leader=True, is_quiescent=False, may_serve=bool)
         self.replicas = {node_id: SimpleNamespace(core=core, is_installing=False)}
         newest, group = NewestTimestamp(), DataGroup(node_id, MemoryEngine())
         self.leader = LockGrants(group, LeaderHost(own, own, newest, self._allocate, self._ask))
@@ -99,9 +99,11 @@ class LockingProcess:
 
     def _tick(self) -> None:
         self.leader.tick()
-        parts = [each.part for each in self.transactions if each.part]
+        parts = [each.participants for each in self.transactions if each.participants]
         for group_id in NODES:
-            if names := tuple(part.id for part in parts if group_id in part.lock_leases):
+            if names := tuple(
+                participants.id for participants in parts if group_id in participants.lock_leases
+            ):
                 self.coordinator.send(group_id, r.Touch(names), bool)
         self.later(0.5, self._tick)
 
@@ -110,8 +112,8 @@ class LockingProcess:
     async def _allocate(self) -> int:
         return next(self.world.numbers)
 
-    def living(self) -> dict[int, int]:
-        return {node_id: node.life for node_id, node in self.world.nodes.items()}
+    def live_epochs(self) -> dict[int, int]:
+        return {node_id: node.epoch for node_id, node in self.world.nodes.items()}
 
     def leader_id(self) -> int:
         return NODES[int(self.now() / 7) % len(NODES)]
@@ -156,28 +158,32 @@ class LockingProcess:
             await self.coordinator.pause(world.chance.uniform(0, 0.1))
             name = next(world.numbers)
             transaction = Transaction(name, process_id, Interrupts(), 1 << 20, self.now())
-            transaction.life = self.life
-            transaction.part = part = Part(self.coordinator, name, Level.READ_COMMITTED, self.local)
+            transaction.epoch = self.epoch
+            transaction.participants = participants = Participants(
+                self.coordinator, name, Level.READ_COMMITTED, self.local
+            )
             self.transactions.append(transaction)
             try:
                 for _ in range(6):
-                    await self._subtransaction(transaction, part)
+                    await self._subtransaction(transaction, participants)
                 world.outcomes["ok"] += 1
             except SqlError as error:
                 world.outcomes[error.sqlstate] += 1
             self.transactions.remove(transaction)
-            await part.rollback()
+            await participants.rollback()
 
-    async def _subtransaction(self, transaction: Transaction, part: Part) -> None:
+    async def _subtransaction(self, transaction: Transaction, participants: Participants) -> None:
         chance, mark = self.world.chance, len(transaction.held)
-        above = max(part.modes, default=b"") if self.world.is_orderly else b""
+        above = max(participants.modes, default=b"") if self.world.is_orderly else b""
         mode = chance.choice((*ROW_MODES, ROW_UPDATE, ROW_UPDATE))
-        keys = [key for key in KEYS if key > above and part.modes.get(key, 0) < mode]
+        keys = [key for key in KEYS if key > above and participants.modes.get(key, 0) < mode]
         transaction.lock_timeout_ms = chance.choice((0, 0, 0, 100))
         cancel = partial(transaction.interrupts.interrupt, QueryCanceled("canceled"))
         timer = self.later(chance.choice((0.01, 0.2, *[1e6] * 6)), cancel)
         try:
-            await self._lock(transaction, part, [k for k in keys if chance.random() < 0.4], mode)
+            await self._lock(
+                transaction, participants, [k for k in keys if chance.random() < 0.4], mode
+            )
             await self.coordinator.pause(chance.choice((*[0.01] * 30, 1.2)))
             is_undone = chance.random() < 0.6
         except (QueryCanceled, LockNotAvailable) as error:
@@ -186,17 +192,19 @@ class LockingProcess:
         timer.cancel()
         if is_undone:
             released, transaction.held = transaction.held[mark:], transaction.held[:mark]
-            part.give_back(released)
+            participants.give_back(released)
 
     async def _lock(
-        self, transaction: Transaction, part: Part, keys: list[bytes], mode: int
+        self, transaction: Transaction, participants: Participants, keys: list[bytes], mode: int
     ) -> None:
         router: Any = self
-        locks = LeaderLocks(router, transaction, part)
+        locks = LeaderLocks(router, transaction, participants)
         if len(keys) > 1:
             await locks.try_all({key: KEYS[key] for key in keys}, mode, in_order=True)
         for key in keys:
-            if part.modes.get(key, 0) < mode and (wait := locks.ask_for(key, KEYS[key], mode, "")):
+            if participants.modes.get(key, 0) < mode and (
+                wait := locks.ask_for(key, KEYS[key], mode, "")
+            ):
                 await locks.wait_for(wait)
 
 
@@ -241,7 +249,7 @@ class LockingWorld:
             if self.is_orderly and node.deadlocks._victim_count:
                 self.trouble = "a victim of a deadlock that never stood"
             for transaction in node.transactions:
-                self._check_held(transaction.part)
+                self._check_held(transaction.participants)
             for holder in node.leader._holders:
                 if holder.waiting is not None:
                     ticket, request = holder.waiting.ticket, (holder.lock_lease, holder.wait_number)
@@ -250,10 +258,10 @@ class LockingWorld:
         if self.trouble:
             raise Violation(f"LockingWorld({self.seed}): {self.trouble}")
 
-    def _check_held(self, part: Any) -> None:
-        for key, mode in part.modes.items():
+    def _check_held(self, participants: Any) -> None:
+        for key, mode in participants.modes.items():
             holders: Any = self.nodes[KEYS[key]].leader._holders
-            if holders.has_lock_lease(part.id, part.lock_leases[KEYS[key]]):
-                holder = holders.get(part.id)
+            if holders.has_lock_lease(participants.id, participants.lock_leases[KEYS[key]]):
+                holder = holders.get(participants.id)
                 if min(holders.locks.modes_of(holder, key), holder.all_modes().get(key, 0)) < mode:
-                    self.trouble = f"{part.id} relies on {key!r}, which it has not"
+                    self.trouble = f"{participants.id} relies on {key!r}, which it has not"

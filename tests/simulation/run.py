@@ -21,12 +21,12 @@ import traceback
 from functools import partial
 from typing import Final, NamedTuple
 
-from tests.simulation.living import LivingWorld
+from tests.simulation.distributed import DistributedWorld
+from tests.simulation.last_agent_commits import HastyLastAgentWorld, LastAgentWorld
 from tests.simulation.move_canaries import RestlessWorld
-from tests.simulation.moves import LoneWorld, MovingWorld
+from tests.simulation.moves import MovingWorld, StandaloneWorld
 from tests.simulation.placement import PlacementWorld
-from tests.simulation.row_edits import EditingWorld, HastyEditingWorld
-from tests.simulation.short_commits import HastyShortWorld, ShortWorld
+from tests.simulation.read_modify_write import EditingWorld, HastyEditingWorld
 from tests.simulation.spreading import SpreadingWorld
 from tests.simulation.transactions import HastyWorld, TransactionWorld
 from tests.simulation.world import World
@@ -37,15 +37,15 @@ WORLDS: Final[dict[str, type[World]]] = {
     "transactions": TransactionWorld,
     "hasty": HastyWorld,
     "placement": PlacementWorld,
-    "short": ShortWorld,
-    "hasty-short": HastyShortWorld,
+    "short": LastAgentWorld,
+    "hasty-short": HastyLastAgentWorld,
     "edits": EditingWorld,
     "hasty-edits": HastyEditingWorld,
-    "lives": LivingWorld,
+    "lives": DistributedWorld,
     "restless": RestlessWorld,
     "spreading": SpreadingWorld,
     "moves": MovingWorld,
-    "lone": LoneWorld,
+    "lone": StandaloneWorld,
 }
 
 

@@ -33,7 +33,7 @@ def serving_node(world: MovingWorld) -> MovingMember:
     for node in world.nodes.values():
         node.start()
     wait_for(world, lambda: bool(world.clients.servers()))
-    world._found()
+    world._bootstrap()
     (server,) = world.clients.servers()
     wait_for(world, lambda: bool(server.metadata.cluster.groups))
     return server  # type: ignore[no-any-return]
@@ -43,8 +43,8 @@ class Unplacing(MovingMember):
     """Leaves the leaders of all data groups but the first where they are put."""
 
     def _place(self) -> None:
-        if heir := self.leadership.followed_leader():
-            self.placing.transfer(0, heir)
+        if successor := self.leadership.followed_leader():
+            self.placing.transfer(0, successor)
         self.later(0.2, self._place)
 
 
@@ -62,7 +62,9 @@ class Scene(MovingWorld):
         """Requests of these kinds stay on their way."""
         self._met: set[type] = set()
         self.node = serving_node(self)
-        self.other, self.third = (self.nodes[n] for n in self.founders if n != self.node.node_id)
+        self.other, self.third = (
+            self.nodes[n] for n in self.initial_voters if n != self.node.node_id
+        )
         self.lead(2, self.other)
         self.move(X, 2)
 
@@ -93,11 +95,11 @@ class Scene(MovingWorld):
         assert self.end_of(task) == "ok", task.error
         return task.value
 
-    def lead(self, group_id: int, heir: MovingMember) -> None:
+    def lead(self, group_id: int, successor: MovingMember) -> None:
         wait_for(self, lambda: self.newest_leader(group_id) is not None)
-        if not heir.leads(group_id):
-            self.newest_leader(group_id).replicator.transfer_leadership(group_id, heir.node_id)
-        wait_for(self, lambda: heir.leads(group_id))
+        if not successor.leads(group_id):
+            self.newest_leader(group_id).replicator.transfer_leadership(group_id, successor.node_id)
+        wait_for(self, lambda: successor.leads(group_id))
         self.pass_time(0.4)
 
     def want(self, key: bytes, group_id: int) -> None:

@@ -21,7 +21,7 @@ from cluster.ids import METADATA_GROUP, VSHARD_COUNT
 from cluster.membership.spreading import copies_wanted
 from cluster.metadata.command import (
     Batch,
-    FoundGroup,
+    BootstrapGroup,
     ReassignVshards,
     Setting,
     StartDecommission,
@@ -58,7 +58,7 @@ class SpreadingMember(PlacementMember):
         self.groups: dict[int, Any] = {}
         self.statement_count = 0
         if self.world.keeps_logs:  # So that a replica which comes back reads all of its past.
-            self.replicator.log_room.compact = lambda _: None
+            self.replicator.retention.compact = lambda _: None
         nothing = SimpleNamespace(forget=lambda _: None)
         self.reads = self.world.reads_type(
             self.replicator,
@@ -74,7 +74,7 @@ class SpreadingMember(PlacementMember):
             directory=self.placing.directory,
             placing=self.placing,
             incarnation=self.incarnation,
-            schedule=self,
+            timers=self,
             transport=SimpleNamespace(on_call=self._on_call, call=self._call),
             address_of=str,
             follower_reads=self.reads,
@@ -124,10 +124,10 @@ class SpreadingMember(PlacementMember):
         return bool(self.wal.last_index(group_id) or self.engine.applied(group_id)[0])
 
     def open_group(self, group_id: int) -> Any:
-        founders = self.metadata.cluster.groups[group_id].founders
+        initial_voters = self.metadata.cluster.groups[group_id].initial_voters
         was_here = floor_of(self.engine, group_id) != NO_ENTRY
         self.world.counts["opened again"] += was_here
-        voters = founders if self.node_id in founders and not was_here else ()
+        voters = initial_voters if self.node_id in initial_voters and not was_here else ()
         machine = self.machines[group_id] = Machine(group_id, self.engine, self._on_apply)
         self.replicator.start_group(group_id, machine, Configuration(voters, ()))
         self.world.histories[group_id].on_restart(self.node_id)
@@ -202,11 +202,11 @@ class SpreadingWorld(PlacementWorld):
         return max((node.metadata.cluster for node in self.nodes.values()), key=_applied)
 
     def _found_groups(self) -> None:
-        if self._cluster().has_lives:
+        if self._cluster().is_distributed:
             return
         width = VSHARD_COUNT // len(SPREAD)
         ranges = tuple(VshardRange(n * width, (n + 1) * width, g) for n, g in enumerate(SPREAD))
-        self._order(Batch((*(FoundGroup(g, (1,)) for g in SPREAD), ReassignVshards(ranges))))
+        self._order(Batch((*(BootstrapGroup(g, (1,)) for g in SPREAD), ReassignVshards(ranges))))
         self.time.later(0.5, self._found_groups)
 
     def _operate(self) -> None:
@@ -220,7 +220,7 @@ class SpreadingWorld(PlacementWorld):
 
     def change_members(self) -> None:
         chance, cluster = self.random, self._cluster()
-        if not cluster.has_lives:
+        if not cluster.is_distributed:
             return
         node_id = chance.choice(list(self.nodes))
         self.busy = chance.choice((0, node_id))
@@ -242,7 +242,7 @@ class SpreadingWorld(PlacementWorld):
 
     # Watching
 
-    on_turn = World.on_turn
+    on_cycle = World.on_cycle
 
     def _check_server(self, node: Any, group_id: int, core: RaftCore) -> None:
         if core.may_serve(node.now()) and core.applied_index < self.acknowledged_max[group_id]:

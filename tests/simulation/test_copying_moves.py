@@ -20,7 +20,7 @@ from tests.lib.small_cluster import Task
 from tests.simulation.keyed_workloads import place_of
 from tests.simulation.move_canaries import RestlessWorld
 from tests.simulation.scene import X, Y, append, wait_for
-from tests.simulation.test_lives import Calm
+from tests.simulation.test_liveness import Calm
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 def test_no_checker_fires(seed: int) -> None:
     world = RestlessWorld(seed)
     world.run()
-    assert {"CutFence", "CopiedRows", "SweptRows"} <= (+world.paths).keys()
+    assert {"CutoverFence", "CopiedRows", "SweptRows"} <= (+world.paths).keys()
 
 
 class MoveScene(Calm):
@@ -169,7 +169,11 @@ MISTAKES: dict[Callable[[MoveScene], bool], tuple[type, str, Any]] = {
         "_check_reads",
         CopyingGroup._check_reads,
     ),
-    a_scan_waits_until_the_new_group_knows_of_the_cut: (MovingGroup, "_mark_cut", lambda *_: None),
+    a_scan_waits_until_the_new_group_knows_of_the_cut: (
+        MovingGroup,
+        "_add_pending_cutover",
+        lambda *_: None,
+    ),
     what_is_written_just_before_the_fence_moves_along: (CopyingGroup, "_read_notes", _no_notes),
 }
 

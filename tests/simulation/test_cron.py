@@ -29,7 +29,7 @@ def test_a_seed_repeats_itself() -> None:
 
 
 @pytest.mark.slow
-def test_canary_a_record_that_commits_after_the_effects(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_canary_a_record_that_commits_after_the_command(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ScheduledRun, "_record_with", lambda run, transaction: None)
     with pytest.raises(Violation, match="doubled"):
         CronWorld(1).run_for(15)

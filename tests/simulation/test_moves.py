@@ -12,7 +12,7 @@ from nodedb.txn.distributed import Level
 from tests.lib.raft_checks import Violation
 from tests.lib.small_cluster import Task
 from tests.simulation.move_canaries import CANARIES, Careless
-from tests.simulation.moves import OLD_VERSION, KeyedTransaction, LoneWorld, MovingWorld
+from tests.simulation.moves import OLD_VERSION, KeyedTransaction, MovingWorld, StandaloneWorld
 from tests.simulation.scene import serving_node, wait_for
 from tests.simulation.workloads import LISTS
 
@@ -50,14 +50,14 @@ def test_no_checker_fires(seed: int) -> None:
     taken = {"plain lock", "read without a timestamp", "one-step commit"}
     if world.cluster_version > OLD_VERSION:
         taken |= {"VshardFence", "unknown writer"}
-        taken |= {"RowsPiece", "LongIntent"} if world.is_staging else set()
+        taken |= {"RowsChunk", "LongIntent"} if world.is_staging else set()
     if seed == 1:
         taken |= {"late unlock", "children found"}
     assert taken <= (+world.paths).keys()
 
 
-def test_a_lone_node_commits_in_several_groups_by_one_step() -> None:
-    world = LoneWorld(1)
+def test_a_standalone_node_commits_in_several_groups_by_one_step() -> None:
+    world = StandaloneWorld(1)
     world.run()
     assert world.paths["one step in several groups"] > 10
 

@@ -11,11 +11,11 @@ from nodedb.kv.leader.holders import Holder, Holders
 from nodedb.kv.locks.table import ROW_MODES
 from nodedb.kv.request import Unlock
 from nodedb.txn.deadlocks import Deadlocks
-from nodedb.txn.participants import Part
+from nodedb.txn.participants import Participants
 from nodedb.txn.rows.store import StatementStore
 from nodedb.txn.wait_graph import WaitGraph
 from tests.lib.raft_checks import Violation
-from tests.simulation.living import LivingWorld
+from tests.simulation.distributed import DistributedWorld
 from tests.simulation.row_locks import LockingWorld
 from tests.simulation.virtual_time import VirtualTime
 
@@ -42,7 +42,12 @@ CANARIES = {
     "75 a late unlock frees what was locked since": (Holders, "unlock", _unlock_whatever, "relies"),
     "79 who asks again goes to the end": (Holders, "turn_of", _queue_anew, "its place"),
     "79 a cycle is not confirmed": (Deadlocks, "_confirmed", _unconfirmed, "never stood"),
-    "79 locks on their way back count": (Part, "_unlock", Part._tell, "never stood"),
+    "79 locks on their way back count": (
+        Participants,
+        "_unlock",
+        Participants._tell,
+        "never stood",
+    ),
     "79 nobody searches": (Deadlocks, "note_wait", lambda _: None, "left"),
 }
 
@@ -59,12 +64,12 @@ def test_no_checker_fires(seeds: Iterable[int]) -> None:
 @pytest.mark.slow
 def test_no_checker_fires_where_all_goes_in_batches(monkeypatch: pytest.MonkeyPatch) -> None:
     for name in (
-        "kv.lock_grants.BATCH_KEYS_MIN",
-        "kv.holders.BULK_KEYS",
-        "kv.locks.BULK_KEYS",
-        "txn.leader_locks.BATCH_KEYS_MIN",
-        "txn.leader_locks.BULK_KEYS",
-        "txn.part.RANGED_KEYS",
+        "kv.leader.lock_grants.BATCH_KEYS_MIN",
+        "kv.leader.holders.BULK_KEYS",
+        "kv.locks.table.BULK_KEYS",
+        "txn.rows.leader_locks.BATCH_KEYS_MIN",
+        "txn.rows.leader_locks.BULK_KEYS",
+        "txn.participants.RANGED_KEYS",
     ):
         monkeypatch.setattr(f"nodedb.{name}", 1)
     assert all(LockingWorld(seed).run().outcomes["ok"] for seed in range(8))
@@ -75,7 +80,7 @@ def test_no_checker_fires_where_all_goes_in_batches(monkeypatch: pytest.MonkeyPa
 def test_an_overtaken_unlock_leaves_only_what_was_asked_for_since(first: int, second: int) -> None:
     holders = Holders(1, VirtualTime(), float)
     holder = holders.add(7)
-    holder.life = 1
+    holder.epoch = 1
     for number, mode in enumerate((first, second), 1):
         holder.number = number
         assert holders.take_numbered(holder, b"key", mode)
@@ -101,4 +106,4 @@ def test_a_foreign_keys_check_needs_a_fresh_timestamp(monkeypatch: pytest.Monkey
 
     monkeypatch.setattr(StatementStore, "catch_up", stay_behind)
     with pytest.raises(Violation, match="children without their parent"):
-        all(LivingWorld(seed).run() for seed in range(1, 60))
+        all(DistributedWorld(seed).run() for seed in range(1, 60))

@@ -16,7 +16,7 @@ from nodedb.kv.leader.leaseholder import Leaseholder
 from nodedb.kv.leader.local_leader import LocalLeader
 from nodedb.kv.leader.moving_group import MovingGroup
 from nodedb.kv.locks.table import ROW_UPDATE
-from nodedb.kv.log_commands import FinishPrepared, encode_effects
+from nodedb.kv.log_commands import FinishPrepared, encode_log_command
 from nodedb.kv.vshard_fences import CopyNotes, VshardFences
 from nodedb.txn.distributed import Level
 from tests.lib.raft_checks import Violation
@@ -60,7 +60,7 @@ def late_unlock(scene: Scene) -> None:
 def leader_goes_and_returns(scene: Scene) -> None:
     scene.lead(2, scene.node)
     transaction = scene.appending(b"a", X)
-    assert transaction._transaction.part.terms.keys() == {2}
+    assert transaction._transaction.participants.terms.keys() == {2}
     scene.lead(2, scene.other)
     assert scene.append_at_gateway(X, b"g")
     scene.lead(2, scene.node)
@@ -87,7 +87,7 @@ def _expect_equal(scene: Scene) -> None:
 
 def _long_commit(scene: Scene, until: type) -> Task:
     coordinator = scene.node.router.coordinator
-    coordinator.long_keys = coordinator.piece_keys = 1
+    coordinator.long_keys = coordinator.chunk_keys_max = 1
     transaction = scene.appending(b"a", X, NEW, Y)
     return scene.hold(until, lambda: Task(transaction.commit()))
 
@@ -101,7 +101,7 @@ def long_commit_changes_leader(scene: Scene) -> None:
 
 def long_commit_loses_coordinator(scene: Scene) -> None:
     _long_commit(scene, r.Prepare)
-    assert scene.other.machines[2].pieces.counts
+    assert scene.other.machines[2].chunks.counts
     scene.crash(scene.node, power_loss=False, down_seconds=0.1)
     scene.pass_time(8)
     scene.expect_nothing_left()
@@ -196,7 +196,7 @@ def _adopt_any(leader: Any, name: int, _: int, *rest: Any, adopt: Any = LocalLea
 
 def _one_term(leader: Any, leader_term: int, term_for: Any = LocalLeader.term_for) -> int:
     """Know of one term only, and unmark in any."""
-    leader.unmark = lambda name, _: leader._end(name, leader._term)
+    leader.remove_pending = lambda name, _: leader._end(name, leader._term)
     return min(term_for(leader, leader_term), 1)
 
 
@@ -206,7 +206,7 @@ def _without_spans(leader: Any, intent: Any) -> Pending:
     return pending
 
 
-def _never_gone(fences: Any, name: int, _cut: int, end: Any = VshardFences.end) -> None:
+def _never_gone(fences: Any, name: int, _cut_over: int, end: Any = VshardFences.end) -> None:
     end(fences, name, 0)
 
 
@@ -354,13 +354,13 @@ def test_a_late_unlock_leaves_declared_locks_alone() -> None:
     assert not leader.is_free(Y, ROW_UPDATE)
 
 
-def test_nothing_is_prepared_whose_pieces_were_dropped() -> None:
+def test_nothing_is_prepared_whose_chunks_were_dropped() -> None:
     """As by a node that takes over again in the same term, while its own commit goes on."""
     scene = Scene()
     commit = _long_commit(scene, r.Prepare)
-    (name,) = scene.node.machines[1].pieces.counts
+    (name,) = scene.node.machines[1].chunks.counts
     dropped = FinishPrepared(name, 0)
-    scene.node.replicator.propose(1, encode_effects(dropped), dropped)
+    scene.node.replicator.propose(1, encode_log_command(dropped), dropped)
     scene.held.clear()
     assert scene.end_of(commit) == "40001"
     assert scene.read(X, Y) == [None, None]

@@ -22,8 +22,8 @@ from sql.catalog.descriptor import Sequence
 from sql.errors import SqlError
 from tests.lib.raft_checks import Violation
 from tests.simulation.calls import raise_bugs
-from tests.simulation.living import LivingMember
-from tests.simulation.test_lives import Calm
+from tests.simulation.distributed import DistributedMember
+from tests.simulation.test_liveness import Calm
 
 SEEDS = range(1, 5)
 COUNTER = Sequence(
@@ -38,7 +38,7 @@ COUNTER = Sequence(
 )
 
 
-class SharingMember(LivingMember):
+class SharingMember(DistributedMember):
     """Stands for the sessions of a process, and for its hub."""
 
     world: SharingWorld
@@ -50,16 +50,16 @@ class SharingMember(LivingMember):
         self.leadership.on_begin.append(self.sequences.forget_all)
         metadata = SimpleNamespace(catalog={COUNTER.id: COUNTER})
         SequenceCalls(
-            self.sequences, metadata, self.leadership, self.lives, self.groups.calls
+            self.sequences, metadata, self.leadership, self.liveness, self.groups.calls
         ).attach()
         NotifyCalls(
-            self, self.lives, lambda: self.leadership.leader_term, self, self._lose
+            self, self.liveness, lambda: self.leadership.leader_term, self, self._lose
         ).attach()
         for work in (self._draw, self._notify):
             self.repeat("client", 0.1, partial(self._begin, work))
 
     def _begin(self, work: Any) -> None:
-        if self.world.is_busy and self.manager.has_lives and self.lives.may_serve:
+        if self.world.is_busy and self.manager.is_distributed and self.liveness.may_serve:
             Runner(work(), raise_bugs).step()
 
     async def _draw(self) -> None:
@@ -72,11 +72,11 @@ class SharingMember(LivingMember):
             drawn.add(value)
 
     async def _notify(self) -> None:
-        world, life = self.world, self.lives.life
+        world, epoch = self.world, self.liveness.epoch
         if world.holder and world.holder not in world.ended_at:
-            self.lives.suspect(world.holder)
+            self.liveness.suspect(world.holder)
             return
-        world.holder, world.commit_count = life, world.commit_count + 1
+        world.holder, world.commit_count = epoch, world.commit_count + 1
         number = world.commit_count
         news = self.announcer.news_of(1, number, [("channel", str(n)) for n in range(150)])
         try:
@@ -85,13 +85,13 @@ class SharingMember(LivingMember):
             await news.call_off(may_have_committed=False)
         else:
             await self.manager.pause(world.commit_seconds)
-            await self._commit(news, life, number)
-        if self.lives.life == life == world.holder:
+            await self._commit(news, epoch, number)
+        if self.liveness.epoch == epoch == world.holder:
             world.holder = 0
 
-    async def _commit(self, news: Any, life: int, number: int) -> None:
+    async def _commit(self, news: Any, epoch: int, number: int) -> None:
         world = self.world
-        if life in world.ended_at:
+        if epoch in world.ended_at:
             return
         listening = world.listening()
         world.owed |= {(each, number) for each in listening}
@@ -100,20 +100,20 @@ class SharingMember(LivingMember):
             await news.call_off(may_have_committed=True)
             return
         await news.tell()
-        if life not in world.ended_at:
+        if epoch not in world.ended_at:
             for each in listening & world.listening():
                 if number not in world.heard[each]:
                     world.wrong.append(f"{number} is not heard")
 
     def _lose(self, _database_id: int, _channels: object) -> None:
-        self.world.owed.discard((self.lives.life, self.announcer._heard_last.process_id))
+        self.world.owed.discard((self.liveness.epoch, self.announcer._heard_last.process_id))
 
     def deliver(self, _database_id: int, number: int, notifications: list[Any]) -> None:
         if ("channel", "149") not in notifications:
             return
-        self.world.owed.discard((self.lives.life, number))
-        heard = self.world.heard[self.lives.life]
-        if self.lives.life and heard and number <= heard[-1]:
+        self.world.owed.discard((self.liveness.epoch, number))
+        heard = self.world.heard[self.liveness.epoch]
+        if self.liveness.epoch and heard and number <= heard[-1]:
             self.world.wrong.append(f"{number} is heard after {heard[-1]}")
         heard.append(number)
 
@@ -134,12 +134,12 @@ class SharingWorld(Calm):
         self.wrong: list[str] = []
 
     def listening(self) -> set[int]:
-        lives = {node.manager.life for node in self.nodes.values() if node.is_running}
-        return lives - {0, *self.ended_at}
+        epochs = {node.manager.epoch for node in self.nodes.values() if node.is_running}
+        return epochs - {0, *self.ended_at}
 
     def strike(self) -> None:
         self.is_busy = True
-        members = [self.nodes[node_id] for node_id in self.founders]
+        members = [self.nodes[node_id] for node_id in self.initial_voters]
         for _ in range(6):
             self.network.loss, self.network.duplication, self.network.delay_max = 0.02, 0.05, 0.02
             self.pass_time(self.random.uniform(2, 4))
@@ -164,16 +164,16 @@ class SharingWorld(Calm):
             raise Violation(f"lost in silence: {owed}")
 
 
-def test_a_life_that_begins_amid_a_commit_learns_of_its_loss() -> None:
+def test_an_epoch_that_begins_amid_a_commit_learns_of_its_loss() -> None:
     world = SharingWorld(1)
     world.commit_seconds = 4
     world.third.crash(power_loss=False)
-    world.do(world.leader.lives.all_applied(0))
+    world.do(world.leader.liveness.all_applied(0))
     Runner(world.other._notify(), raise_bugs).step()
     world.pass_time(0.5)
     world.third.start()
     world.pass_time(4)
-    assert (world.third.manager.life, 1) in world.owed
+    assert (world.third.manager.epoch, 1) in world.owed
     world.other.crash(power_loss=False)
     world.other.start()
     world.check_owed()

@@ -205,9 +205,9 @@ class DecisionForgotten(WatchedGroup):
 class OracleBelowWindow(OracleHost):
     """Starts at what the clock says, not at the end of the replicated window (rule 40)."""
 
-    def __init__(self, replicator: Any, window: Any, clock: Any, schedule: Any) -> None:
+    def __init__(self, replicator: Any, window: Any, clock: Any, timers: Any) -> None:
         del window
-        super().__init__(replicator, lambda: pack_timestamp(1), clock, schedule)
+        super().__init__(replicator, lambda: pack_timestamp(1), clock, timers)
 
 
 class DeposedOracle(OracleHost):

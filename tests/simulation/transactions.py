@@ -34,7 +34,7 @@ from nodedb.kv.log_commands import (
     OneGroupCommit,
     Outcome,
     RowWrites,
-    encode_effects,
+    encode_log_command,
 )
 from nodedb.kv.recent_writes import ReadSet
 from nodedb.kv.replica_digest import replica_digest
@@ -104,7 +104,7 @@ class WatchedGroup(DataGroup):
             intent = self.records.intents.get(transaction_id)
             writes = [] if intent is None else intent.writes
             if isinstance(intent, LongIntent):
-                writes = [write for piece in self.pieces.slices(transaction_id) for write in piece]
+                writes = [write for piece in self.chunks.slices(transaction_id) for write in piece]
         if not is_decided:
             self._world.ended.add((self.group_id, transaction_id))
             self._world.prepared_locks.pop((self.group_id, transaction_id), None)
@@ -166,8 +166,8 @@ class TransactionMember(SimulatedMember):
     def _collect(self, group_id: int) -> None:
         """Raise the watermark, as a leader; and remove what it allows."""
         if self.core(group_id).may_serve(self.now()):
-            effects = CollectGarbage(max(self.newest.value - VERSIONS_KEPT, 0))
-            self.replicator.propose(group_id, encode_effects(effects), effects)
+            command = CollectGarbage(max(self.newest.value - VERSIONS_KEPT, 0))
+            self.replicator.propose(group_id, encode_log_command(command), command)
         if not self.replicator.replicas[group_id].is_installing:
             _, removed = self.machines[group_id].collect(b"", 1000)
             self.replicator.note_local_change(removed)
@@ -284,7 +284,7 @@ class TransactionWorld(World):
 
     def make_coordinator(self, node: TransactionMember) -> Coordinator:
         coordinator = self.coordinator_type(node.ask, node.allocate, node.newest, node, node.now)
-        coordinator.piece_keys = 1
+        coordinator.chunk_keys_max = 1
         return coordinator
 
     # Run
@@ -363,10 +363,10 @@ class TransactionWorld(World):
         """Invariant 3: nobody is about to write what another transaction relies on."""
         everybody = list(leaseholder.pending)
         for holding in everybody:
-            if not holding.holds:
+            if not holding.read_locks:
                 continue
             for writer in everybody:
-                if writer is not holding and holding.holds.find(writer.keys) is not None:
+                if writer is not holding and holding.read_locks.find(writer.keys) is not None:
                     raise Violation(
                         f"group {group_id}: {writer.transaction_id} is about to write what "
                         f"{holding.transaction_id} relies on"
@@ -391,7 +391,7 @@ class TransactionWorld(World):
                 open_decisions = [t for t, d in records.decisions.items() if d.commit_timestamp]
                 if found := list(records.intents) or open_decisions:
                     return f"group {group_id}, node {node.node_id}: {found}"
-                if found := list(node.machines[group_id].pieces.counts):
+                if found := list(node.machines[group_id].chunks.counts):
                     return f"group {group_id}, node {node.node_id}: pieces of {found}"
                 if found := list(records.vshard_fences.standing):
                     return f"group {group_id}, node {node.node_id}: fences of {found}"
@@ -446,16 +446,16 @@ class HastyWorld(TransactionWorld):
     def _leader(self, group_id: int) -> SimulatedMember | None:
         return next((node for node in self.nodes.values() if node.leads(group_id)), None)
 
-    def change_leader(self, group_id: int, heir: int = 0) -> None:
+    def change_leader(self, group_id: int, successor: int = 0) -> None:
         """Have a group's leader hand over at once, and maybe take it back soon after."""
         leader = self._leader(group_id)
-        if leader is None or leader.node_id == heir:
+        if leader is None or leader.node_id == successor:
             return
         voters = leader.core(group_id).configuration.voters
-        target = heir or self.random.choice([n for n in voters if n != leader.node_id])
+        target = successor or self.random.choice([n for n in voters if n != leader.node_id])
         with contextlib.suppress(ClusterError):
             leader.replicator.transfer_leadership(group_id, target)
-        if not heir and self.random.random() < 0.5:
+        if not successor and self.random.random() < 0.5:
             seconds = self.random.uniform(0.05, 0.3)
             self.time.later(seconds, lambda: self.change_leader(group_id, leader.node_id))
 

@@ -72,10 +72,10 @@ class World:
         self.snapshots = Snapshots(self)
         self.groups = self.group_ids
         size = size or self.random.choice((3, 3, 3, 5))
-        self.founders = tuple(range(1, size + 1))
+        self.initial_voters = tuple(range(1, size + 1))
         self.spares = (size + 1,)
-        self.founding = Configuration(
-            self.founders, self.spares if self.random.random() < 0.4 else ()
+        self.initial = Configuration(
+            self.initial_voters, self.spares if self.random.random() < 0.4 else ()
         )
         self.config = self.random.choice((USUAL, USUAL, TIGHT))
         self.histories = {group_id: History() for group_id in self.groups}
@@ -91,7 +91,7 @@ class World:
         self._last_terms: dict[tuple[int, int], tuple[int, int, bool]] = {}
         self._touched: dict[int, SimulatedMember] = {}
         self._next_value = 0
-        self.nodes = {n: self.member_type(self, n) for n in (*self.founders, *self.spares)}
+        self.nodes = {n: self.member_type(self, n) for n in (*self.initial_voters, *self.spares)}
 
     # What canaries replace
 
@@ -231,7 +231,7 @@ class World:
     def on_fatal(self, node: SimulatedMember) -> None:
         raise Violation(f"node {node.node_id} stopped: {node.fatal}")
 
-    def on_turn(self, node: SimulatedMember) -> None:
+    def on_cycle(self, node: SimulatedMember) -> None:
         self._touched[node.node_id] = node
 
     def on_apply(

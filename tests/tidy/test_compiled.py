@@ -53,7 +53,7 @@ def test_nothing_depends_on_its_frames(file: str) -> None:
 @pytest.mark.parametrize(
     ("source", "fault"),
     [
-        ("from sql.functions.long_calls import gives_up", "sql.functions.long_calls.gives_up"),
+        ("from sql.functions.long_calls import falls_back", "sql.functions.long_calls.falls_back"),
         ("def late():\n    from sql import types", "sql.types"),
         ("from nodedb.runtime.fibers import own_fiber", "nodedb.runtime.fibers.own_fiber"),
         ("async def wait(): ...", "the coroutine wait"),
@@ -95,10 +95,10 @@ def test_no_struct_is_compiled() -> None:
 
 def test_subclasses_of_compiled_classes_are_compiled() -> None:
     """Another could be defined, but would raise TypeError when its first object is made."""
-    heirs = [
+    successors = [
         kind
         for kind in classes()
         if any(is_compiled(base) and not vars(base).get("_is_protocol") for base in kind.__bases__)
     ]
-    assert heirs
-    assert all(map(is_compiled, heirs)), heirs
+    assert successors
+    assert all(map(is_compiled, successors)), successors

@@ -98,9 +98,9 @@ def kept(snapshot: CatalogSnapshot) -> CatalogSnapshot:
     )
     # A table may have had temporary heirs.
     parents = [
-        msgspec.structs.replace(table, heir_ids=tuple(filter(rest.get, table.heir_ids)))
+        msgspec.structs.replace(table, inheritor_ids=tuple(filter(rest.get, table.inheritor_ids)))
         for table in rest.all(Table)
-        if table.heir_ids
+        if table.inheritor_ids
     ]
     return rest.with_changes(parents, (), schema_version=rest.schema_version, next_id=rest.next_id)
 

@@ -30,7 +30,7 @@ from nodedb.backup.log.segments import (
     start_of_part,
 )
 from nodedb.backup.log.starts import archived_starts, on_clock
-from nodedb.backup.log_stream import LogRows, LongPiece, decode_log, storages_in
+from nodedb.backup.log_stream import LogRows, LongValuePart, decode_log, storages_in
 from nodedb.backup.manifest import BackupManifest, FileEntry, TableEntry, moment_of
 from nodedb.backup.parallel import map_ahead
 from nodedb.backup.progress import SILENT, BackupProgress
@@ -55,12 +55,12 @@ class ComputedBackup:
         name: str,
         manifest: BackupManifest,
         catalog: bytes,
-        pieces: Callable[[int], Iterator[bytes]],
+        chunks: Callable[[int], Iterator[bytes]],
     ) -> None:
         self.name = name
         self.manifest = manifest
         self._catalog = catalog
-        self._pieces = pieces
+        self._chunks = chunks
 
     def faults(self) -> list[str]:
         """Return none: what it is made of was checked when it was made."""
@@ -70,9 +70,9 @@ class ComputedBackup:
         """Return the catalog."""
         return self._catalog
 
-    def pieces(self, table_id: int) -> Iterator[bytes]:
+    def chunks(self, table_id: int) -> Iterator[bytes]:
         """Yield a table's rows."""
-        return self._pieces(table_id)
+        return self._chunks(table_id)
 
 
 class ClusterAsOf:
@@ -212,14 +212,14 @@ class ClusterAsOf:
                 for data in messages:
                     if changed.wants_any(storages_in(data)):
                         message = decode_log(data)
-                        assert isinstance(message, LogRows | LongPiece)
+                        assert isinstance(message, LogRows | LongValuePart)
                         changed.take(message, start, self.timestamp)
             position = name.end
             self._progress.advance(name.size)
 
-    def _old_pieces(self, table: Table) -> Iterator[bytes]:
+    def _old_chunks(self, table: Table) -> Iterator[bytes]:
         old = self._in_backup.get(table.storage_id)
-        return iter(()) if old is None else self._backup.pieces(old.id)
+        return iter(()) if old is None else self._backup.chunks(old.id)
 
     def _digested(self, table: Table, changed: ChangedRows) -> TableEntry:
         entry, old = self._entry(table), self._in_backup.get(table.storage_id)
@@ -229,21 +229,21 @@ class ClusterAsOf:
                 replace(entry, rows=old.rows, bytes=old.bytes, sha256=old.sha256) if old else entry
             )
         digest, row_count, byte_count = hashlib.sha256(), 0, 0
-        for rows in merged.batches(self._old_pieces(table)):
+        for rows in merged.batches(self._old_chunks(table)):
             data = join_rows(rows)
             digest.update(data)
             row_count, byte_count = row_count + len(rows), byte_count + len(data)
             self._progress.advance(len(data))
         return replace(entry, rows=row_count, bytes=byte_count, sha256=digest.hexdigest())
 
-    def _pieces(self, changed: ChangedRows | None, table_id: int) -> Iterator[bytes]:
+    def _chunks(self, changed: ChangedRows | None, table_id: int) -> Iterator[bytes]:
         table = self._catalog.snapshot.table(table_id)
         assert table is not None and changed is not None, "an outline has no rows"  # noqa: PT018
-        merged, pieces = (
+        merged, chunks = (
             MergedTable(self._catalog.snapshot, table, changed),
-            self._old_pieces(table),
+            self._old_chunks(table),
         )
-        return map(join_rows, merged.batches(pieces)) if merged.is_changed else pieces
+        return map(join_rows, merged.batches(chunks)) if merged.is_changed else chunks
 
     def _entry(self, table: Table) -> TableEntry:
         catalog = self._catalog.snapshot
@@ -263,4 +263,4 @@ class ClusterAsOf:
             catalog=FileEntry(len(catalog), hashlib.sha256(catalog).hexdigest()),
             tables=tables,
         )
-        return ComputedBackup(self.name, manifest, catalog, partial(self._pieces, changed))
+        return ComputedBackup(self.name, manifest, catalog, partial(self._chunks, changed))

@@ -8,7 +8,7 @@ import tempfile
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.backup.errors import BackupFailed
-from nodedb.backup.log_stream import KEY_AT, LogRows, LongPiece
+from nodedb.backup.log_stream import KEY_AT, LogRows, LongValuePart
 from nodedb.kv.journal import INSERTED, TIMESTAMP_BYTES, first_key
 from nodedb.kv.keys import prefix_range, storage_prefix
 
@@ -70,9 +70,9 @@ class ChangedRows:
         """Tell whether one of some storages is among its own."""
         return not self._storage_ids.isdisjoint(storage_ids)
 
-    def take(self, message: LogRows | LongPiece, start: int, end: int) -> None:
+    def take(self, message: LogRows | LongValuePart, start: int, end: int) -> None:
         """Take what a message has of the commits in (start, end]; later ones come later."""
-        if isinstance(message, LongPiece):
+        if isinstance(message, LongValuePart):
             values = *message.storage_ids, message.name, message.number, message.data
             with self._spilling():
                 self._file.execute("INSERT OR REPLACE INTO long VALUES (?, ?, ?, ?)", values)

@@ -45,11 +45,11 @@ class MergedTable:
         self.is_changed = self._next is not None
         self._keyed: Table | None = None
 
-    def batches(self, pieces: Iterable[bytes]) -> Iterator[list[bytes]]:
+    def batches(self, chunks: Iterable[bytes]) -> Iterator[list[bytes]]:
         """Yield the rows, given the backup's pieces. Raises BackupFailed."""
         batch: list[bytes] = []
         byte_count = 0
-        for rows in self._stretches(pieces):
+        for rows in self._stretches(chunks):
             batch += rows
             byte_count += sum(map(len, rows))
             if byte_count >= BATCH_BYTES:
@@ -58,8 +58,8 @@ class MergedTable:
         if batch:
             yield batch
 
-    def _stretches(self, pieces: Iterable[bytes]) -> Iterator[Sequence[bytes]]:
-        for rows in map(split_rows, pieces):
+    def _stretches(self, chunks: Iterable[bytes]) -> Iterator[Sequence[bytes]]:
+        for rows in map(split_rows, chunks):
             if not rows or self._next is None or self._next.key > self._keys(rows[-1:])[0]:
                 yield rows
                 continue

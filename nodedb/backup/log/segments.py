@@ -37,7 +37,7 @@ _NAME: Final = re.compile(
 
 
 class SegmentPart(msgspec.Struct, frozen=True):
-    """An object with a list of ``LogRows`` and ``LongPiece``, of these storages."""
+    """An object with a list of ``LogRows`` and ``LongValuePart``, of these storages."""
 
     name: str
     storage_ids: list[int]

@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 MANIFEST: Final = "manifest.json"
 CATALOG: Final = "catalog"
 ROWS: Final = "rows"
-PIECE_BYTES: Final = 4 << 20
+CHUNK_BYTES: Final = 4 << 20
 """Rows are read and restored in pieces of this size, or of one row if that is longer."""
 _WRITE_BYTES: Final = 1 << 20
 
@@ -187,10 +187,10 @@ class BackupReader:
                 digest = hashlib.sha256(path.read_bytes())
             else:
                 digest = hashlib.sha256()
-                for piece in self.pieces(int(path.name)):
-                    digest.update(piece)
-                    self._progress.advance(len(piece))
-                    row_count -= sum(1 for _ in row_ends(piece))
+                for chunk in self.chunks(int(path.name)):
+                    digest.update(chunk)
+                    self._progress.advance(len(chunk))
+                    row_count -= sum(1 for _ in row_ends(chunk))
         except FileNotFoundError:
             return f"{name} is missing"
         except OSError as error:
@@ -205,12 +205,12 @@ class BackupReader:
         """Return the catalog."""
         return (self.directory / CATALOG).read_bytes()
 
-    def pieces(self, table_id: int) -> Iterator[bytes]:
+    def chunks(self, table_id: int) -> Iterator[bytes]:
         """Yield a table's rows, some at a time. ValueError when the file does not end with one."""
         path = self.directory / ROWS / str(table_id)
         with path.open("rb") as file:
             rest = b""
-            while chunk := file.read(max(PIECE_BYTES - len(rest), _missing(rest))):
+            while chunk := file.read(max(CHUNK_BYTES - len(rest), _missing(rest))):
                 data = rest + chunk
                 end = max(row_ends(data), default=0)
                 if end:

@@ -61,8 +61,8 @@ class StagedRestore:
         self._progress.begin("restore", self._total_bytes)
         try:
             for table in lacking:
-                for piece in source.pieces(table.id) if table.bytes else ():
-                    self.send_rows(table.id, piece)
+                for chunk in source.chunks(table.id) if table.bytes else ():
+                    self.send_rows(table.id, chunk)
         finally:
             self._progress.end()
         there = self._digests() if lacking else there

@@ -90,13 +90,13 @@ class OutOfDate(Exception):
 class TableCopy:
     """After an error of ``load`` or ``replace_stale`` the worker is of no more use."""
 
-    def __init__(self, table: Table, positions: Collection[int], last_cut: int) -> None:
+    def __init__(self, table: Table, positions: Collection[int], last_cutover: int) -> None:
         self.name = copy_name(table.storage_id)
         self.columns = {
             at: c for at in sorted(positions) if (c := copied_column(table.columns[at]))
         }
         self.byte_count = copy_bytes(table, positions)
-        self.last_cut = last_cut
+        self.last_cutover = last_cutover
         self.floor = 0
         self.unfit: set[int] = set()
         """Columns that have had a value which the engine cannot hold."""
@@ -121,7 +121,7 @@ class TableCopy:
         """Learn which keys have been written. Raises OutOfDate."""
         if (
             self._replaced_left <= 0
-            or self.last_cut != versions.last_cut
+            or self.last_cutover != versions.last_cutover
             or self._places.keys() != set(versions.groups)
         ):
             raise OutOfDate

@@ -28,7 +28,7 @@ class WorkerProcess(Protocol):
         """End it."""
 
 
-class WorkerDeclined(NotByColumns):
+class WorkerFallback(NotByColumns):
     """The worker has not done what it was asked."""
 
 
@@ -47,11 +47,11 @@ class WorkerLink:
         self._process.send(m.encode(request))
 
     async def answer(self, kind: type[_Answer]) -> _Answer:
-        """Return the answer to the last request. Raises WorkerDeclined."""
+        """Return the answer to the last request. Raises WorkerFallback."""
         answer = m.decode_answer(await self._process.receive(self._interrupts))
         self.is_waiting = False
         if isinstance(answer, m.Declined):
-            raise WorkerDeclined(answer.reason)
+            raise WorkerFallback(answer.reason)
         assert isinstance(answer, kind), answer
         return answer
 

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from nodedb.derived.columns.link import WorkerProcess
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
     from nodedb.runtime.waiter import Interrupts
     from sql.catalog.descriptor import Table
     from sql.executor.columnar import ColumnQuery
@@ -44,7 +44,7 @@ class ColumnWorkers:
 
     def __init__(
         self,
-        schedule: Schedule,
+        timers: Timers,
         *,
         count_max: int,
         node_memory_bytes: int,
@@ -56,7 +56,7 @@ class ColumnWorkers:
         self.computed_count = self.refused_count = self.loaded_count = 0
         memory_bytes = share // max(self.count_max, 1) - LIBRARY_BYTES
         self._settings = m.Configure(memory_bytes, KEY, WIDE)
-        self._schedule = schedule
+        self._timers = timers
         self._start = start
         self._waiting: list[Waiter[None]] = []
         self._looks = 0
@@ -88,7 +88,7 @@ class ColumnWorkers:
     def _check_failures(self, query: ColumnQuery) -> None:
         if not self._is_looking:
             self._is_looking = True
-            self._schedule.later(LOOK_SECONDS, self._look)
+            self._timers.later(LOOK_SECONDS, self._look)
         for storage_id in (ANY_STORAGE, *(table.storage_id for table, _ in query.tables)):
             if storage_id in self._failed:
                 raise NotByColumns(self._failed[storage_id][1])
@@ -115,7 +115,7 @@ class ColumnWorkers:
             is_late = True
             _wake(waiter)
 
-        timer = None if seconds == inf else self._schedule.later(seconds, time_out)
+        timer = None if seconds == inf else self._timers.later(seconds, time_out)
         try:
             while (worker := self._free_worker()) is None:
                 if is_late:
@@ -169,7 +169,7 @@ class ColumnWorkers:
             worker.end()
         waiting, self._waiting = self._waiting, []
         for waiter in waiting:
-            self._schedule.soon(partial(_wake, waiter))
+            self._timers.soon(partial(_wake, waiter))
 
     def _look(self) -> None:
         self._looks += 1
@@ -186,7 +186,7 @@ class ColumnWorkers:
                 worker.end()
         self._is_looking = bool(self.workers or self._spent or self._failed)
         if self._is_looking:
-            self._schedule.later(LOOK_SECONDS, self._look)
+            self._timers.later(LOOK_SECONDS, self._look)
 
 
 class SessionEngine:

@@ -53,7 +53,7 @@ class TableRead(NamedTuple):
     table: Table
     positions: frozenset[int]
     versions: TableVersions
-    last_cut: int
+    last_cutover: int
     own: dict[bytes, int]
     to_load: frozenset[int] | None
 
@@ -121,7 +121,7 @@ class ColumnWorker:
             if unfit := copy.unfit & read.positions:
                 name = table.columns[min(unfit)].name
                 raise NotByColumns(f'column "{name}" has NaN, minus zero or a very long value')
-            if copy.last_cut != read.versions.last_cut:
+            if copy.last_cutover != read.versions.last_cutover:
                 raise NotByColumns(_MOVED)
             copy.idle_looks = 0
             self.copies[table.storage_id] = self.copies.pop(table.storage_id)
@@ -138,9 +138,9 @@ class ColumnWorker:
         own = await versions.own_keys(CHANGED_KEYS_MIN, context.checkpoint)
         if own is None:
             raise NotByColumns(f'the transaction has written many rows of "{table.name}"')
-        if versions.timestamp < versions.last_cut:
+        if versions.timestamp < versions.last_cutover:
             raise NotByColumns(_MOVED)
-        read = partial(TableRead, table, positions, versions, versions.last_cut, own)
+        read = partial(TableRead, table, positions, versions, versions.last_cutover, own)
         copy = self.copies.get(table.storage_id)
         if copy is None:
             narrow = narrow_columns(table)
@@ -190,7 +190,7 @@ class ColumnWorker:
                 names, self._dropped = self._dropped, []
                 await link.ask(m.DropCopies(names), m.Accepted)
             if loaded is not None:
-                copy = self.copies[table.storage_id] = TableCopy(table, loaded, read.last_cut)
+                copy = self.copies[table.storage_id] = TableCopy(table, loaded, read.last_cutover)
                 await copy.load(link, versions, context.checkpoint)
                 self.loaded_count += 1
             copy = self.copies[table.storage_id]

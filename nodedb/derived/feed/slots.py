@@ -14,9 +14,9 @@ from cluster.metadata.command import ReplicationSlot
 from nodedb.derived.feed.cluster_changes import ClusterChanges, LogPlace, new_line
 from nodedb.derived.feed.definitions import PastDefinitions
 from nodedb.derived.feed.holds import ALL_DATABASES, SlotHolds, lost_slot, missing_slot, slot_in_use
-from nodedb.derived.feed.keeper import SlotKeeper
 from nodedb.derived.feed.lsn import lsn_of, timestamp_of
 from nodedb.derived.feed.reading import ChangeFeed
+from nodedb.derived.feed.retention import SlotRetention
 from nodedb.txn.liveness.calls import in_background
 from nodedb.txn.participants import interruptible
 from sql.ddl.newer import TOOLS_VERSION
@@ -54,7 +54,7 @@ class Slots:
         self._source = source
         self._metadata = source.metadata
         self._holds = SlotHolds(source, propose)
-        SlotKeeper(source, self._holds, self._bytes_max)
+        SlotRetention(source, self._holds, self._bytes_max)
 
     def _bytes_max(self) -> int:
         return max(self.setting("max_slot_wal_keep_size") << 20, -1)

@@ -51,7 +51,7 @@ class JournalSource:
         manager, closed = self.transactions, self._stale_reads.source
         began = manager.replicator.now()
         while True:
-            if manager.has_lives:
+            if manager.is_distributed:
                 await manager.catch_up(interrupts)
                 return manager.recent_timestamp()
             if closed is None:
@@ -121,7 +121,7 @@ class JournalSource:
     async def _ask(self, group_id: int, request: JournalRequest) -> r.Answer:
         manager = self.transactions
         deadline = manager.replicator.now() + REQUEST_SECONDS
-        while manager.router is None or not manager.has_lives:
+        while manager.router is None or not manager.is_distributed:
             replica, group = manager.replicator.replicas[FIRST_DATA_GROUP], manager.group
             if group_id == FIRST_DATA_GROUP and not replica.is_installing:
                 if isinstance(request, ReadChunks):

@@ -60,7 +60,7 @@ if TYPE_CHECKING:
     from nodedb.kv.locks.table import LockRequest
     from nodedb.kv.metadata.state import MetadataState
     from nodedb.runtime.fibers import BackgroundRoutines
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
     from nodedb.txn.manager import TransactionManager
     from sql.catalog.descriptor import IndexState
     from sql.executor.store import TableAccess
@@ -82,7 +82,7 @@ class BuildServices(NamedTuple):
 
     transactions: TransactionManager
     metadata: MetadataState
-    schedule: Schedule
+    timers: Timers
     access_of: Callable[[Table], TableAccess]
     now: Callable[[], int]
     routines: Callable[[int, Interrupts], BackgroundRoutines] | None = None
@@ -139,7 +139,7 @@ class IndexBuild:
         self.progress.row_count = record.row_count
         self._services = services
         self._manager = services.transactions
-        self._life = services.transactions.life
+        self._epoch = services.transactions.epoch
         self._process_id = process_id
         self._lock_timeout_ms = lock_timeout_ms
         self.routines = services.routines and services.routines(process_id, self.interrupts)
@@ -155,7 +155,7 @@ class IndexBuild:
         manager, mode = self._manager, SHARE_UPDATE_EXCLUSIVE
         # It only carries the life and the interrupts: nothing runs in it.
         asker = Transaction(0, self._process_id, self.interrupts, 0)
-        asker.life = self._life
+        asker.epoch = self._epoch
         taken = await manager.table_locks.take(
             asker, self.table_id, mode, owner=self.owner, waits=waits
         )
@@ -197,23 +197,23 @@ class IndexBuild:
             try:
                 if is_disturbed:
                     is_disturbed = False
-                    await pause_for(self._services.schedule, self.interrupts, AGAIN_SECONDS)
+                    await pause_for(self._services.timers, self.interrupts, AGAIN_SECONDS)
                 step = next_step(await self._observe())
                 is_done = step is BuildStep.DONE
                 if not is_done:
                     await self._take(step)
             except SqlError as error:
-                self._check_life()
+                self._check_epoch()
                 # A group has changed its leader: the table's lock stands, and the record tells.
-                is_disturbed = self._manager.has_lives and isinstance(error, _LEADER_LOST)
+                is_disturbed = self._manager.is_distributed and isinstance(error, _LEADER_LOST)
                 if not is_disturbed:
                     self._on_failure(error)
         if self.failure is not None:
             raise self.failure
 
-    def _check_life(self) -> None:
+    def _check_epoch(self) -> None:
         """Raise Stopped if the table's lock has gone with the life that had it."""
-        if self._manager.has_lives and self._manager.life != self._life:
+        if self._manager.is_distributed and self._manager.epoch != self._epoch:
             raise Stopped
 
     def _on_failure(self, error: SqlError) -> None:
@@ -225,8 +225,8 @@ class IndexBuild:
         """
         if isinstance(error, LeaderChanged):
             raise Stopped from error
-        has_room_later = isinstance(error, DiskFull) and self.is_unattended
-        if self.failure is not None or self._state() == "public" or has_room_later:
+        has_memory_later = isinstance(error, DiskFull) and self.is_unattended
+        if self.failure is not None or self._state() == "public" or has_memory_later:
             raise CleanupFailed(str(error)) from error
         self.failure = error
         self.interrupts = Interrupts()
@@ -293,7 +293,7 @@ class IndexBuild:
     # Transactions
 
     def _begin(self) -> Transaction:
-        self._check_life()
+        self._check_epoch()
         transaction = self._manager.begin(self._process_id, self.interrupts)
         transaction.is_expendable = True
         return transaction
@@ -367,7 +367,7 @@ class IndexBuild:
                 else:
                     # Nothing to write: everybody else gets the turn that a commit would take.
                     await self._manager.commit(transaction)
-                    await pause_for(self._services.schedule, self.interrupts, 0)
+                    await pause_for(self._services.timers, self.interrupts, 0)
                 self.progress.row_count = record.row_count
                 self.interrupts.check()
                 holding = None
@@ -469,7 +469,7 @@ class IndexBuild:
         """Buffer the entries of the next rows from a key on, or of those with some keys."""
         manager = self._manager
         await manager.catch_up(self.interrupts)
-        self._check_life()
+        self._check_epoch()
         access, index_id = self._target()
         try:
             if isinstance(rows, list):

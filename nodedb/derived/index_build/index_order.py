@@ -16,7 +16,7 @@ from nodedb.runtime.memory import STEP_BYTES
 from nodedb.storage.long_values import HasLongValues
 from nodedb.txn.large_buffer import KeyBatch
 from nodedb.txn.rows.scan import BATCH_BYTES
-from nodedb.txn.sliced_sort import in_sorted_pieces, untracked
+from nodedb.txn.sliced_sort import in_sorted_chunks, untracked
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -114,10 +114,10 @@ class OrderedStretch:
     def batches(self, limit: int) -> Iterator[OrderedRows | None]:
         """Yield up to so many rows at a time, and None for each step of sorting."""
         limit = max(1, min(limit, BATCH_BYTES // self._widest))
-        for piece in in_sorted_pieces(self._taken()):
+        for chunk in in_sorted_chunks(self._taken()):
             yield None
-            for start in range(0, len(piece), limit):
-                yield _taken_apart(piece[start : start + limit])
+            for start in range(0, len(chunk), limit):
+                yield _taken_apart(chunk[start : start + limit])
 
     def _taken(self) -> Iterator[bytes]:
         self._read.reverse()

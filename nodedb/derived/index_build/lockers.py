@@ -23,7 +23,7 @@ from sql.errors import DeadlockDetected, LockNotAvailable
 if TYPE_CHECKING:
     from nodedb.derived.index_build.progress import BuildCounters
     from nodedb.kv.locks.table import LockTable
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
     from nodedb.runtime.waiter import Interrupts
     from nodedb.txn.manager import TransactionManager
 
@@ -64,7 +64,7 @@ async def wait_for_lockers(
         if timeout_ms and waited * 1000 >= timeout_ms:
             raise LockNotAvailable("canceling statement due to lock timeout")
         if not behind:
-            await pause_for(manager.schedule, interrupts, pause)
+            await pause_for(manager.timers, interrupts, pause)
             waited += pause
             pause = min(pause * 2, PAUSE_SECONDS_MAX)
         writers = await _writers(manager, question, interrupts)
@@ -80,7 +80,7 @@ async def wait_for_lockers(
 async def _writers(
     manager: TransactionManager, question: WhoWrites, interrupts: Interrupts
 ) -> list[Writer]:
-    if not manager.has_lives:
+    if not manager.is_distributed:
         return writers_here(manager.locks, question.table_id)
     answers = await manager.table_locks.ask_everybody(question, list[Writer], interrupts)
     return [writer for answer in answers for writer in answer]
@@ -91,7 +91,7 @@ async def _waiting_for(
 ) -> set[int]:
     """Return those of the writers' sessions that wait for the builder, or behind others who do."""
     sessions = {process_id for process_id, _ in writers}
-    if manager.has_lives:
+    if manager.is_distributed:
         return sessions & await interrupts.wait(started(manager.lock_waits.who_waits_for(builder)))
     return {each for each in sessions if manager.locks.waits_for(str(each), str(builder))}
 
@@ -106,7 +106,7 @@ def _deadlock(*, builder: int, writer: int) -> DeadlockDetected:
     )
 
 
-async def pause_for(schedule: Schedule, interrupts: Interrupts, seconds: float) -> None:
+async def pause_for(timers: Timers, interrupts: Interrupts, seconds: float) -> None:
     """Let others run for a while, 0 for one turn of the loop; raises what interrupts it."""
     waiter: Waiter[None] = Waiter()
 
@@ -114,10 +114,10 @@ async def pause_for(schedule: Schedule, interrupts: Interrupts, seconds: float) 
         waiter.set_result(None)
 
     if not seconds:
-        schedule.soon(wake)
+        timers.soon(wake)
         await interrupts.wait(waiter)
         return
-    timer = schedule.later(seconds, wake)
+    timer = timers.later(seconds, wake)
     try:
         await interrupts.wait(waiter)
     finally:

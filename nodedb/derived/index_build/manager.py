@@ -49,7 +49,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
     from typing import Any
 
-    from nodedb.runtime.schedule import Timer
+    from nodedb.runtime.timers import Timer
     from sql.types.base import Row
 
 RETRY_SECONDS: Final = 10.0
@@ -94,7 +94,7 @@ class SchemaChanges:
 
     def _run_build(self, build: IndexBuild, coroutine: Coroutine[Any, Any, None]) -> None:
         runner = FiberRunner(coroutine, partial(self._on_end, build))
-        runner.on_pause = lambda: pause_for(self._services.schedule, build.interrupts, 0)
+        runner.on_pause = lambda: pause_for(self._services.timers, build.interrupts, 0)
         if build.routines is not None:
             runner.index_caller = build.routines.for_table
         runner.step()
@@ -115,14 +115,14 @@ class SchemaChanges:
             case Stopped():
                 outcome = goes_on_elsewhere()
                 # If it leads again already; else nothing comes of it.
-                self._services.schedule.later(AGAIN_SECONDS, self._resume_all)
+                self._services.timers.later(AGAIN_SECONDS, self._resume_all)
             case CleanupFailed():
                 _LOGGER.warning(
                     "%s cannot go on now, again in %.0f s: %s", name, RETRY_SECONDS, error
                 )
                 outcome = build.failure
                 failure = build.failure
-                self._services.schedule.later(
+                self._services.timers.later(
                     RETRY_SECONDS,
                     lambda: self._resume_build(build.index_oid, build.record, failure),
                 )
@@ -145,7 +145,7 @@ class SchemaChanges:
     def _resume_all(self) -> None:
         if self._is_stopping:
             return
-        if self._services.transactions.has_lives:
+        if self._services.transactions.is_distributed:
             self._run(self._adopt_all(), self._on_adopted)
             return
         for index_oid, record in all_builds(self._services.transactions.group).items():
@@ -156,7 +156,7 @@ class SchemaChanges:
     async def _adopt_all(self) -> None:
         """Go on with the builds whose table nobody has locked: they have lost their process."""
         manager = self._services.transactions
-        if not manager.life:
+        if not manager.epoch:
             return  # The next one begins with this.
         await manager.settle(*RECORDS)
         self._clear_what_is_left()
@@ -186,7 +186,7 @@ class SchemaChanges:
     def _adopt_later(self) -> None:
         if self._adopting is not None:
             self._adopting.cancel()
-        self._adopting = self._services.schedule.later(ADOPT_SECONDS, self._resume_all)
+        self._adopting = self._services.timers.later(ADOPT_SECONDS, self._resume_all)
 
     def _resume_build(self, index_oid: int, record: BuildRecord, failure: SqlError | None) -> None:
         if self._is_stopping or index_oid in self._builds:
@@ -247,7 +247,7 @@ class SchemaChanges:
             RETRY_SECONDS,
             error,
         )
-        self._services.schedule.later(RETRY_SECONDS, self._clear_what_is_left)
+        self._services.timers.later(RETRY_SECONDS, self._clear_what_is_left)
 
     def stop(self) -> None:
         """Leave everything as it is: the next start goes on with it."""
@@ -275,7 +275,7 @@ class SchemaChanges:
     async def all_rows(self, interrupts: Interrupts) -> list[Row]:
         """Return those of all processes."""
         manager = self._services.transactions
-        if not manager.has_lives:
+        if not manager.is_distributed:
             return self.rows()
         answers = await manager.table_locks.ask_everybody(
             ListBuilds(), list[_ProgressRow], interrupts

@@ -68,9 +68,9 @@ class GraphReader:
             rows: list[Row] = await self.context.store.fetching(table, long.rows, columns).all()
             return rows
 
-    async def placements(
+    async def entries(
         self, places: list[m.RowPlace], payloads: list[bytes | None]
-    ) -> list[m.Placement]:
+    ) -> list[m.VectorEntry]:
         """Return the vectors of rows, some of which may not be there."""
         rows = await self.decode(list(filter(None, payloads)), self.source.columns)
         vectors = map(self.source.vector_of, rows)
@@ -95,7 +95,7 @@ class Graph:
         self._shape = m.GraphShape(
             metric.type, metric.distance, source.dimensions, source.method, dict(source.options)
         )
-        self._last_cut = -1
+        self._last_cutover = -1
         self._places: dict[int, ChangesPlace] = {}
         """Empty while a sweep is due; each sweep has a new dictionary."""
         self._unswept: dict[int, bytes] = {}
@@ -112,7 +112,7 @@ class Graph:
         while True:
             if self.sweep_count > last_sweep:
                 raise NoProposals("rows change faster than the graph follows")
-            if versions.timestamp < versions.last_cut:
+            if versions.timestamp < versions.last_cutover:
                 raise NoProposals(_MOVED)
             if versions.timestamp < self._floor:
                 raise NoProposals("many rows have changed since the snapshot")
@@ -134,7 +134,7 @@ class Graph:
         return not self._unswept and self._follows(versions)
 
     def _follows(self, versions: TableVersions) -> bool:
-        return bool(self._places) and self._last_cut == versions.last_cut
+        return bool(self._places) and self._last_cutover == versions.last_cutover
 
     async def _read_changes(self, reader: GraphReader, places: dict[int, ChangesPlace]) -> bool:
         """Learn which keys have been written; False if that takes a sweep.
@@ -169,7 +169,7 @@ class Graph:
     async def _sweep_some(self, reader: GraphReader) -> None:
         """Send a batch of the newest versions; those that the statement does not see are stale."""
         versions = reader.versions
-        if versions.timestamp < versions.last_cut:
+        if versions.timestamp < versions.last_cutover:
             raise NoProposals(_MOVED)
         if not self._follows(versions):
             await self._begin_sweep(reader)
@@ -190,8 +190,8 @@ class Graph:
             if len(value) > HEADER_BYTES:
                 places.append((key, vshard))
                 payloads.append(value[HEADER_BYTES:])
-        placements = await reader.placements(places, payloads)
-        await self.link.send(m.PlaceVectors(placements), reader.interrupts)
+        entries = await reader.entries(places, payloads)
+        await self.link.send(m.PlaceVectors(entries), reader.interrupts)
         self._floor = max(self._floor, latest)
         self._batch_rows = next_count(self._batch_rows, [value for _, value in batch.items])
         self._note(unseen)
@@ -207,11 +207,11 @@ class Graph:
 
     async def _begin_sweep(self, reader: GraphReader) -> None:
         versions = reader.versions
-        last_cut = versions.last_cut
+        last_cutover = versions.last_cutover
         places = {each: (await versions.changes(each, None)).place for each in versions.groups}
         keeps = not self.link.state.is_worn
         await self.link.send(m.BeginSweep(self._shape, keeps), reader.interrupts)
-        self._places, self._last_cut = places, last_cut
+        self._places, self._last_cutover = places, last_cutover
         self._unswept = dict.fromkeys(places, versions.start)
         self._stale.clear()
         self._recent.clear()
@@ -233,8 +233,8 @@ class Graph:
             places = [(key, vshard) for key, vshard, _ in changes]
             payloads = await versions.rows_of(places)
             count = next_count(count, payloads)
-            placements = await reader.placements(places, payloads)
-            await self.link.send(m.PlaceVectors(placements), reader.interrupts)
+            entries = await reader.entries(places, payloads)
+            await self.link.send(m.PlaceVectors(entries), reader.interrupts)
             for key, vshard, timestamp in changes:
                 if stale[key][1] == timestamp:
                     del stale[key]
@@ -255,7 +255,7 @@ class Graph:
             raise NoProposals("many rows have changed since the snapshot")
         await self.link.send(request, reader.interrupts)
         answer = await self.link.answer(reader.interrupts)
-        if self._last_cut != versions.last_cut:
+        if self._last_cutover != versions.last_cutover:
             raise NoProposals(_MOVED)
         if answer.is_worn:
             self._places = {}

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from nodedb.derived.columns.link import WorkerProcess
     from nodedb.derived.vectors import message as m
     from nodedb.derived.vectors.graph import GraphReader
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
     from sql.catalog.snapshot import CatalogSnapshot
     from sql.executor.nearest import VectorSource
 
@@ -41,7 +41,7 @@ class VectorGraphs:
 
     def __init__(
         self,
-        schedule: Schedule,
+        timers: Timers,
         *,
         node_memory_bytes: int,
         start: Callable[[], WorkerProcess],
@@ -51,7 +51,7 @@ class VectorGraphs:
         self.bytes_max = node_memory_bytes // MEMORY_SHARE
         self.proposed_count = self.scanned_count = 0
         self._ended_sweep_count = 0
-        self._schedule = schedule
+        self._timers = timers
         self._start = start
         self._catalog = catalog
         self._looks = 0
@@ -100,7 +100,7 @@ class VectorGraphs:
         self._keep_looking()
         self._make_room(source, LIBRARY_BYTES)
         try:
-            link = GraphLink(self._start(), self._schedule)
+            link = GraphLink(self._start(), self._timers)
         except OSError:
             raise self._fail(source, "no process starts") from None
         graph = self.graphs[identity] = Graph(source, link, partial(self._make_room, source, 0))
@@ -157,7 +157,7 @@ class VectorGraphs:
     def _keep_looking(self) -> None:
         if not self._is_looking:
             self._is_looking = True
-            self._schedule.later(LOOK_SECONDS, self._look)
+            self._timers.later(LOOK_SECONDS, self._look)
 
     def _look(self) -> None:
         self._looks += 1

@@ -10,7 +10,7 @@ from nodedb.runtime.waiter import Waiter
 
 if TYPE_CHECKING:
     from nodedb.derived.columns.link import WorkerProcess
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
     from nodedb.runtime.waiter import Interrupts
 
 
@@ -20,10 +20,10 @@ class GraphLink:
     So no cancel costs the graph. ``state`` is the last answer.
     """
 
-    def __init__(self, process: WorkerProcess, schedule: Schedule) -> None:
+    def __init__(self, process: WorkerProcess, timers: Timers) -> None:
         self.process = process
         self.state = m.GraphAnswer(0, 0, 0, has_zero=False, is_worn=False)
-        self._schedule = schedule
+        self._timers = timers
         self._is_unanswered = False
         self._is_taken = False
         self._line: deque[Waiter[bool]] = deque()
@@ -46,7 +46,7 @@ class GraphLink:
     def end_turn(self) -> None:
         """Let the next one have it."""
         if self._line:
-            self._schedule.soon(self._hand_on)
+            self._timers.soon(self._hand_on)
         else:
             self._is_taken = False
 

@@ -10,7 +10,7 @@ MESSAGE_BYTES_MAX: Final = 256 << 20
 PROPOSALS_MAX: Final = 100_000
 RowPlace = tuple[bytes, int]
 """A row's key and its vshard."""
-Placement = tuple[bytes, int, Any]
+VectorEntry = tuple[bytes, int, Any]
 """The same with the row's vector as a datum, None if it has none."""
 
 
@@ -38,7 +38,7 @@ class BeginSweep(GraphMessage):
 class PlaceVectors(GraphMessage):
     """Add, replace or remove vectors."""
 
-    placements: list[Placement]
+    entries: list[VectorEntry]
 
 
 class EndSweep(GraphMessage):

@@ -1,6 +1,6 @@
 """What keeps a data group's leader from closing a timestamp: commits that are on their way.
 
-See ``cluster.follower_read.closing``. Each bound is a timestamp that a commit is above, or will be
+See ``cluster.follower_read.tracker``. Each bound is a timestamp that a commit is above, or will be
 (PROTOCOL rule 44).
 """
 
@@ -36,9 +36,9 @@ def commit_bounds(group: DataGroup, in_flight: Iterable[Any]) -> Iterator[int]:
     for intent in group.records.intents.values():
         yield intent.bound
     for value in in_flight:
-        effects = value.effects if isinstance(value, Completing) else value
-        if isinstance(effects, _NUMBERED) and effects.commit_timestamp:
-            yield effects.commit_timestamp - 1
+        command = value.wrapped if isinstance(value, Completing) else value
+        if isinstance(command, _NUMBERED) and command.commit_timestamp:
+            yield command.commit_timestamp - 1
 
 
 def is_settled(group: DataGroup, in_flight: Iterable[Any], timestamp: int) -> bool:

@@ -21,7 +21,7 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, Final
 
-from cluster.metadata.data import FIRST_LIFE
+from cluster.metadata.data import FIRST_EPOCH
 from nodedb.kv import request as r
 from nodedb.kv.leader.leaseholder import Leaseholder
 from nodedb.kv.leader.served_group import WAIT_SECONDS_MAX, Refusal
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from nodedb.kv.leader.served_group import LeaderHost
 
 FENCE_SECONDS: Final = 0.02
-BAR_SECONDS: Final = 0.001
+BLOCK_PAUSE_SECONDS: Final = 0.001
 """After that it is looked first whether those who have to leave have left."""
 
 
@@ -42,55 +42,55 @@ class CoordinatedGroup(Leaseholder):
 
     def __init__(self, group: DataGroup, host: LeaderHost) -> None:
         super().__init__(group, host)
-        self._handlers |= {r.Fence: self._fence, r.Bar: self._bar}
+        self._handlers |= {r.Fence: self._fence, r.Bar: self._block_gateways}
         self._fence_term = 0
         self._running: dict[int, int] = {}
         """Requests being carried out that take something, by their coordinators' terms."""
-        self._barred_until = 0
+        self._blocked_until = 0
         self._gateway_transactions: dict[int, int] = {}
         """The same of gateway transactions, by their names."""
         self._committing: dict[int, list[int]] = {}
         """The term of each request to commit that is being carried out, by transaction."""
 
-    def is_barred(self, life: int) -> bool:
+    def is_fenced(self, epoch: int) -> bool:
         """Tell whether a life, or a coordinator's term, may take nothing here any more."""
-        return self.has_ended(life) or life < self._fence_term or life < self._records.fence
+        return self.has_ended(epoch) or epoch < self._fence_term or epoch < self._records.fence
 
-    def admits_life(self, life: int) -> bool:
+    def admits_epoch(self, epoch: int) -> bool:
         """Tell whether a life may take something by plain calls; a term has to fence first."""
-        if life >= FIRST_LIFE:
-            return not self.has_ended(life)
-        return 0 < life == self._records.fence >= self._fence_term
+        if epoch >= FIRST_EPOCH:
+            return not self.has_ended(epoch)
+        return 0 < epoch == self._records.fence >= self._fence_term
 
-    def free_life(self, life: int) -> None:
+    def release_epoch(self, epoch: int) -> None:
         """Free the locks of a life that has ended; else they go when they have been silent."""
 
-    async def answer_coordinator(self, request: r.Request, life: int) -> r.Answer:
+    async def answer_coordinator(self, request: r.Request, epoch: int) -> r.Answer:
         """Carry out a request of a life, or of a cluster's one coordinator, unless it is barred."""
         if not isinstance(request, r.Commit):
-            return await self._answer_life(request, life)
-        if request.life:
+            return await self._answer_epoch(request, epoch)
+        if request.epoch:
             # The transaction's, not the one that its process may have begun since.
-            return await self._answer_life(request, request.life)
-        lives = self._committing.setdefault(request.transaction_id, [])
-        lives.append(life)
+            return await self._answer_epoch(request, request.epoch)
+        epochs = self._committing.setdefault(request.transaction_id, [])
+        epochs.append(epoch)
         try:
-            return await self._answer_life(request, life)
+            return await self._answer_epoch(request, epoch)
         finally:
-            lives.remove(life)
-            if not lives:
+            epochs.remove(epoch)
+            if not epochs:
                 del self._committing[request.transaction_id]
 
-    async def _answer_life(self, request: r.Request, life: int) -> r.Answer:
+    async def _answer_epoch(self, request: r.Request, epoch: int) -> r.Answer:
         if not isinstance(request, _TAKING):
             return await self.answer(request)
-        if self.has_ended(life):
+        if self.has_ended(epoch):
             return await self._answer_deposed(request)
         if isinstance(request, _OF_GATEWAY_TRANSACTIONS) and request.is_gateway:
             return await self._answer_gateway_transaction(request)
-        if self.is_barred(life):
+        if self.is_fenced(epoch):
             return await self._answer_deposed(request)
-        return await self._count(request, self._running, life)
+        return await self._count(request, self._running, epoch)
 
     async def _commit_timestamp(self, pending: Pending, deadline: float) -> int:
         """Give none from after the end of the transaction's life: others rely on that end."""
@@ -175,7 +175,7 @@ class CoordinatedGroup(Leaseholder):
         except Refusal as refusal:
             return refusal.answer
         name = request.transaction_id
-        if not self._began or name <= max(self._began, self._barred_until):
+        if not self._began or name <= max(self._began, self._blocked_until):
             return await self._answer_deposed(request)
         answer = await self._count(request, self._gateway_transactions, name)
         holder = self._holders.get(name)
@@ -183,14 +183,14 @@ class CoordinatedGroup(Leaseholder):
             holder.is_gateway = True
         return answer
 
-    async def _bar(self, request: r.Bar) -> r.Done:
+    async def _block_gateways(self, request: r.Bar) -> r.Done:
         """Refuse gateway transactions up to a timestamp, and wait for those that are in."""
         until = request.timestamp
         self._newest.observe(until)
         await self._enter()
-        self._barred_until = max(self._barred_until, until)
+        self._blocked_until = max(self._blocked_until, until)
         self._free_gateway_transactions(until)  # Who waits for a lock gives up.
-        deadline, pause = self._now() + WAIT_SECONDS_MAX, BAR_SECONDS
+        deadline, pause = self._now() + WAIT_SECONDS_MAX, BLOCK_PAUSE_SECONDS
         # What the coordinator prepares next may have no locks here: it has to be from later.
         while not self._began or any(name <= until for name in self._gateway_transactions):
             if self._now() > deadline:

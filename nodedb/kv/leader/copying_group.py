@@ -167,7 +167,7 @@ class CopyingGroup(CoordinatedGroup):
         term = await self._enter()
         self._copied_at = self._now()
         try:
-            self._replicator.log_room.ensure(0, self._replicator.node_id)
+            self._replicator.retention.ensure(0, self._replicator.node_id)
         except DiskFull as error:
             raise Refusal(r.DISK_FULL, detail=error.detail or "") from error
         rows = CopiedRows(request.copy_id, request.timestamp, request.writes)

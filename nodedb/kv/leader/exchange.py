@@ -79,30 +79,30 @@ class Exchange:
 
     # Out
 
-    def ask(self, group_id: int, request: r.Request, life: int, on_answer: OnAnswer) -> None:
+    def ask(self, group_id: int, request: r.Request, epoch: int, on_answer: OnAnswer) -> None:
         """Have a request leave with the next frame."""
         if len(self._waiting) >= WAITING_MAX:
             on_answer(r.Refused(r.NOT_SERVED, detail="too many requests wait for its leader"))
             return
         number = self._number = self._number + 1
         self._waiting[number] = group_id, on_answer
-        self._requests.append((number, group_id, life, request))
+        self._requests.append((number, group_id, epoch, request))
         if not self._is_due:
             self._is_due = True
             self._on_due(self)
 
-    def flush(self, last_cut: int) -> None:
+    def flush(self, last_cutover: int) -> None:
         """Send what has gathered."""
         self._is_due = False
         requests, answers = self._requests, self._answers
         self._requests, self._answers = [], []
         if requests or answers:
-            self._send(last_cut, requests, answers)
+            self._send(last_cutover, requests, answers)
 
-    def _send(self, last_cut: int, requests: list[_Asked], answers: list[_Answered]) -> None:
+    def _send(self, last_cutover: int, requests: list[_Asked], answers: list[_Answered]) -> None:
         """Send one frame; or, where that cannot be made, one for each, so that one fails alone."""
         try:
-            payload = _encode((last_cut, self._newest.value, requests, answers))
+            payload = _encode((last_cutover, self._newest.value, requests, answers))
         except (MemoryError, OverflowError, TypeError):
             _LOGGER.exception("a frame for node %d could not be encoded", self.node_id)
             payload = b""
@@ -111,11 +111,11 @@ class Exchange:
         elif len(requests) + len(answers) > 1:
             del payload
             for answered in answers:
-                self._send(last_cut, [], [answered])
+                self._send(last_cutover, [], [answered])
             for asked in requests:
-                self._send(last_cut, [asked], [])
+                self._send(last_cutover, [asked], [])
         elif answers:
-            self._duplex.send_duplex(_encode((last_cut, 0, [], [(answers[0][0], None)])))
+            self._duplex.send_duplex(_encode((last_cutover, 0, [], [(answers[0][0], None)])))
         else:
             detail = f"A request to another node has at most {self.frame_bytes_max} bytes."
             self._deliver([(requests[0][0], r.Refused(r.TOO_LONG, detail=detail))])
@@ -128,7 +128,7 @@ class Exchange:
             self._deliver([(number, None) for number in self._waiting])
             return
         try:
-            last_cut, newest, requests, answers = _decode(payload)
+            last_cutover, newest, requests, answers = _decode(payload)
         except msgspec.MsgspecError as error:
             self._duplex.violate(f"a frame of requests cannot be read: {error}")
             return
@@ -137,9 +137,9 @@ class Exchange:
                 self._newest.observe(newest)
             self._deliver(answers)
         carry_out, reply = self._answer, self._reply
-        for number, group_id, life, request in requests:
+        for number, group_id, epoch, request in requests:
             try:
-                carry_out(group_id, request, life, last_cut, partial(reply, number))
+                carry_out(group_id, request, epoch, last_cutover, partial(reply, number))
             except Exception as error:  # noqa: BLE001  the others of the frame must not suffer
                 note_failure(error)
                 reply(number, None)

@@ -14,7 +14,7 @@ from cluster.ids import METADATA_GROUP
 from cluster.transport.api import PeerUnavailable
 from nodedb.kv import request as r
 from nodedb.kv.leader.exchange import Exchange, note_failure
-from nodedb.kv.replication.batching import Gathering
+from nodedb.kv.replication.batching import Batcher
 from nodedb.runtime.waiter import Runner, Waiter
 
 if TYPE_CHECKING:
@@ -24,18 +24,18 @@ if TYPE_CHECKING:
     from nodedb.kv.leader.local_leader import LocalLeader
     from nodedb.kv.leader.served_group import NewestTimestamp
     from nodedb.kv.request import OnAnswer
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
 
 EXPIRE_SECONDS: Final = 0.25
 """How often requests are looked at while some wait."""
-FRAME_TURNS: Final = 1
+FRAME_DELAY_ITERATIONS: Final = 1
 NO_REPLICA: Final = r.Refused(r.NOT_SERVED, detail="this node has no replica of it yet")
 
 
 class Asker(Protocol):
     """Has the life in which this process coordinates."""
 
-    life: int
+    epoch: int
 
 
 class Reply(Waiter[r.Answer]):
@@ -78,7 +78,7 @@ class GroupRequests:
         asker: Asker,
         leaders: dict[int, LocalLeader],
         leader_of: Callable[[int], int],
-        schedule: Schedule,
+        timers: Timers,
         now: Callable[[], float],
     ) -> None:
         self.before_flush: list[Callable[[], None]] = []
@@ -87,7 +87,7 @@ class GroupRequests:
         self._asker = asker
         self._leaders = leaders
         self._leader_of = leader_of
-        self._schedule = schedule
+        self._timers = timers
         self._now = now
         self._handlers: dict[type, Callable[[Any, int], r.Answer | Waiter[r.Answer]]] = {}
         self._by_node: dict[int, Exchange] = {}
@@ -95,10 +95,10 @@ class GroupRequests:
         """Those that may have requests waiting; a timer runs while there are some."""
         self._due: list[Exchange] = []
         self._is_closing = False
-        self._gathering = Gathering(schedule, now, self._flush, FRAME_TURNS)
+        self._batcher = Batcher(timers, now, self._flush, FRAME_DELAY_ITERATIONS)
 
     def serve(self, kind: type, handler: Callable[[Any, int], r.Answer | Waiter[r.Answer]]) -> None:
-        """Have ``handler(request, life)`` answer a kind of request to the metadata group."""
+        """Have ``handler(request, epoch)`` answer a kind of request to the metadata group."""
         self._handlers[kind] = handler
 
     def make_exchange(self, newest: NewestTimestamp, duplex: Duplex) -> Exchange:
@@ -115,7 +115,7 @@ class GroupRequests:
             # Ahead of the answer to ROLLBACK: who hears of that may ask for the rows with NOWAIT.
             exchange = self._by_node.get(self._leader_of(group_id))
             if exchange is not None and not exchange.is_lost:
-                exchange.flush(self._last_cut())
+                exchange.flush(self._last_cutover())
         return reply
 
     def send(self, group_id: int, request: r.Request, on_answer: OnAnswer) -> None:
@@ -124,20 +124,20 @@ class GroupRequests:
         exchange = self._by_node.get(node_id)
         if exchange is None or exchange.is_lost:
             if node_id == self._node_id:
-                self._answer(group_id, request, self._asker.life, self._last_cut(), on_answer)
+                self._answer(group_id, request, self._asker.epoch, self._last_cutover(), on_answer)
                 return
             try:
                 exchange = self._watch(node_id)
             except PeerUnavailable as error:
                 on_answer(r.Refused(r.NOT_SERVED, detail=str(error)))
                 return
-        exchange.ask(group_id, request, self._asker.life, on_answer)
+        exchange.ask(group_id, request, self._asker.epoch, on_answer)
 
     def _watch(self, node_id: int) -> Exchange:
         exchange = self._by_node[node_id] = self._exchange_with(node_id)
         exchange.node_id = node_id
         if not self._watched:
-            self._schedule.later(EXPIRE_SECONDS, self._expire)
+            self._timers.later(EXPIRE_SECONDS, self._expire)
         self._watched[exchange] = None
         return exchange
 
@@ -147,7 +147,7 @@ class GroupRequests:
         self._by_node.clear()  # Addresses change, and better connections are made.
         self._watched = {exchange: None for exchange in self._watched if not exchange.is_idle}
         if self._watched:
-            self._schedule.later(EXPIRE_SECONDS, self._expire)
+            self._timers.later(EXPIRE_SECONDS, self._expire)
 
     def _is_led_elsewhere(self, group_id: int, node_id: int) -> bool:
         return self._leader_of(group_id) not in (0, node_id)
@@ -156,12 +156,12 @@ class GroupRequests:
 
     def flush_soon(self) -> None:
         """Have ``before_flush`` called, and the frames sent, after this turn."""
-        self._gathering.begin()
+        self._batcher.begin()
 
     def _on_due(self, exchange: Exchange) -> None:
         self._due.append(exchange)
         if len(self._due) == 1 and not self._is_closing:
-            self._gathering.begin()
+            self._batcher.begin()
 
     def _flush(self) -> None:
         self._is_closing = True
@@ -171,24 +171,24 @@ class GroupRequests:
         finally:
             self._is_closing = False
             due, self._due = self._due, []
-            last_cut = self._last_cut()
+            last_cutover = self._last_cutover()
             for exchange in due:
-                exchange.flush(last_cut)
+                exchange.flush(last_cutover)
 
     # Answering
 
     def _answer(
-        self, group_id: int, request: r.Request, life: int, last_cut: int, reply: OnAnswer
+        self, group_id: int, request: r.Request, epoch: int, last_cutover: int, reply: OnAnswer
     ) -> None:
         leader = self._leaders.get(group_id)
         if leader is None:
             handler = self._handlers.get(type(request)) if group_id == METADATA_GROUP else None
-            _hand_on(NO_REPLICA if handler is None else handler(request, life), reply)
+            _hand_on(NO_REPLICA if handler is None else handler(request, epoch), reply)
             return
         at_once = leader.at_once.get(type(request))
-        is_behind = last_cut < leader.fences.last_cut
-        if at_once is None or is_behind or not at_once(request, life, reply):
-            _hand_on(begin_answer(_answer_later(leader, request, life, last_cut)), reply)
+        is_behind = last_cutover < leader.fences.last_cutover
+        if at_once is None or is_behind or not at_once(request, epoch, reply):
+            _hand_on(begin_answer(_answer_later(leader, request, epoch, last_cutover)), reply)
 
     # The cluster
 
@@ -196,15 +196,17 @@ class GroupRequests:
         """Return the exchange of a connection, made or being made. Raises PeerUnavailable."""
         raise NotImplementedError
 
-    def _last_cut(self) -> int:
+    def _last_cutover(self) -> int:
         """Return the timestamp of the newest move that this process routes by."""
         raise NotImplementedError
 
 
 async def _answer_later(
-    leader: LocalLeader, request: r.Request, life: int, last_cut: int
+    leader: LocalLeader, request: r.Request, epoch: int, last_cutover: int
 ) -> r.Answer:
-    return leader.for_routing(last_cut, request, await leader.answer_coordinator(request, life))
+    return leader.for_routing(
+        last_cutover, request, await leader.answer_coordinator(request, epoch)
+    )
 
 
 def _hand_on(answer: r.Answer | Waiter[r.Answer], reply: OnAnswer) -> None:

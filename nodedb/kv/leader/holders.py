@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from nodedb.kv.request import Unlock
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
 
 SILENCE_SECONDS: Final = 5.0
 """Locks of a transaction that is not heard of for so long are free."""
@@ -49,7 +49,7 @@ class Blocked(Exception):
         self.blockers = blockers
 
 
-class Holder(msgspec.Struct, eq=False):
+class Holder(msgspec.Struct, eq=False, rename={"epoch": "life", "chunk_count": "piece_count"}):
     """One transaction's locks. Implements ``nodedb.kv.locks.table.LockOwner``."""
 
     started: int
@@ -67,14 +67,14 @@ class Holder(msgspec.Struct, eq=False):
     """What it has locked besides, many rows at a time, and the numbers of these requests."""
     is_declared: bool = False
     """Its plain locks are among them, which have no numbers: none is given back any more."""
-    piece_count: int = 0
+    chunk_count: int = 0
     """So many pieces of its writes were staged."""
     staged_vshards: frozenset[int] = frozenset()
     is_busy: bool = False
     """A request of it is waiting."""
     is_gateway: bool = False
     """Its transaction is run by another node than the coordinator."""
-    life: int = 0
+    epoch: int = 0
     """Of its process, where all coordinate; what follows is only of such transactions."""
     number: int = 0
     """Requests with a lower one come too late."""
@@ -98,14 +98,14 @@ class Holder(msgspec.Struct, eq=False):
 class Holders:
     """The transactions that have locks in one term."""
 
-    def __init__(self, term: int, schedule: Schedule, now: Callable[[], float]) -> None:
+    def __init__(self, term: int, timers: Timers, now: Callable[[], float]) -> None:
         self.locks = LockTable()
-        self._disposal = Disposal(schedule)
+        self._disposal = Disposal(timers)
         self.locks.run_later = self._disposal.add
         self._all: dict[int, Holder] = {}
         self.get = self._all.get
         """Returns what a transaction holds, whatever its lock lease."""
-        self._schedule = schedule
+        self._timers = timers
         self._now = now
         self._next_lock_lease = term << _COUNT_BITS | 1
         self.left_keys = LeftKeys()
@@ -194,7 +194,7 @@ class Holders:
         """Wait for a while, or until somebody is not in line any more."""
         _end_poll(holder)
         poll = holder.poll = Waiter()
-        timer = self._schedule.later(seconds, partial(_end_poll, holder))
+        timer = self._timers.later(seconds, partial(_end_poll, holder))
         await poll
         timer.cancel()
 
@@ -211,7 +211,7 @@ class Holders:
         locks = self.locks
         try:
             waiter = locks.enqueue(holder, key, mode)
-            timer = self._schedule.later(max(seconds, 0.0), partial(_expire, waiter))
+            timer = self._timers.later(max(seconds, 0.0), partial(_expire, waiter))
             try:
                 await waiter
             finally:
@@ -280,7 +280,7 @@ class Holders:
         now = self._now()
         has_stalled, self._looked_at = now - self._looked_at > STALL_SECONDS, now
         for holder in self._all.values() if has_stalled else ():
-            if holder.life:
+            if holder.epoch:
                 holder.seen_at = max(holder.seen_at, now - STALL_SECONDS)
 
     def silent(self) -> list[int]:
@@ -296,7 +296,7 @@ class Holders:
 
 
 def _patience(holder: Holder) -> float:
-    if not holder.life:
+    if not holder.epoch:
         return SILENCE_SECONDS
     is_kept = holder.held and not holder.is_wanted
     return UNWANTED_SILENCE_SECONDS if is_kept else WANTED_SILENCE_SECONDS

@@ -38,8 +38,8 @@ from nodedb.kv.log_commands import (
     ForgetOutcomes,
     OneGroupCommit,
     Outcome,
-    RowsPiece,
-    encode_effects,
+    RowsChunk,
+    encode_log_command,
     encode_slice,
 )
 from nodedb.runtime.waiter import Runner, Waiter
@@ -55,7 +55,7 @@ if TYPE_CHECKING:
 ENTRY_SECONDS: Final = 1.0
 """How long a prepare waits for who writes the same entry of an index: its row was free already, so
 that one is decided, and only has to be told here."""
-MARKS_KEPT_MS: Final = 60_000
+ABORT_RECORDS_KEPT_MS: Final = 60_000
 """Abort marks are kept for longer than any request is under way."""
 CHECKED_KEYS: Final = 1000
 BEHIND_SECONDS: Final = 0.01
@@ -138,7 +138,7 @@ class Leaseholder(ServedCommits):
             if other is None:
                 break
             is_late = request.groups and not other.spans and self._now() > deadline
-            if is_late or request.presumed is not None:
+            if is_late or request.preconditions is not None:
                 if not self._would_know(request):
                     return r.Ended(r.FORGOTTEN)
                 raise Refusal(r.CONFLICT)
@@ -146,10 +146,10 @@ class Leaseholder(ServedCommits):
         term = self._serve()
         if not self._would_know(request):
             return r.Ended(r.FORGOTTEN)  # An earlier leader may have committed it.
-        if request.edits:
+        if request.modifications:
             request = completed(request, self.group)
         pending = self._validate(request)
-        if request.life:
+        if request.epoch:
             numbered: Waiter[Any] = Waiter()
             self._number(request, pending, numbered.set_result)
             answer: r.Answer = await numbered
@@ -164,8 +164,8 @@ class Leaseholder(ServedCommits):
         self._check_term(term)
         pending.bound = timestamp - 1
         self._check_timestamp(timestamp, pending.keys)
-        effects = OneGroupCommit(transaction_id, timestamp, request.writes)
-        if not await self._propose(effects, term, transaction_id):
+        command = OneGroupCommit(transaction_id, timestamp, request.writes)
+        if not await self._propose(command, term, transaction_id):
             return r.Ended(r.UNKNOWN)
         outcome = self._records.outcome(transaction_id)
         assert outcome in (0, timestamp)  # 0: an abort mark was there first (rule 18).
@@ -210,20 +210,20 @@ class Leaseholder(ServedCommits):
         holder = self._holder(transaction_id, request.lock_lease)
         if holder.is_busy:
             raise Refusal(r.NOT_SERVED, detail="the request is being carried out")
-        count = self.group.pieces.counts.get(transaction_id, 0)
-        is_dropped = count < max(request.number, holder.piece_count)
+        count = self.group.chunks.counts.get(transaction_id, 0)
+        is_dropped = count < max(request.number, holder.chunk_count)
         if is_dropped or self.locks.is_taken(keys, ROW_SHARE_LOCK, holder):
             raise Refusal(r.LOCK_LEASE_OVER)
         if count == request.number:
-            piece = RowsPiece(transaction_id, count, (encode_slice(request.writes),))
+            chunk = RowsChunk(transaction_id, count, (encode_slice(request.writes),))
             holder.is_busy = True
             try:
-                if not await self._propose(piece, self._term, transaction_id):
+                if not await self._propose(chunk, self._term, transaction_id):
                     raise Refusal(r.LOCK_LEASE_OVER)
             finally:
                 holder.is_busy = False
                 holder.seen_at = self._now()
-        holder.piece_count = max(holder.piece_count, request.number + 1)
+        holder.chunk_count = max(holder.chunk_count, request.number + 1)
         return r.Locked(holder.lock_lease, [])
 
     async def _prepare(self, request: r.Prepare) -> r.Answer:
@@ -243,7 +243,7 @@ class Leaseholder(ServedCommits):
             other = self.pending.writer_of(keys) or self.pending.holder_in(request.spans)
             if other is None:
                 break
-            if request.presumed is not None:
+            if request.preconditions is not None:
                 raise Refusal(r.CONFLICT)
             # A long transaction waits for no short one for longer than this, so it can be awaited.
             if self._now() > deadline and (request.spans or not other.spans):
@@ -270,7 +270,7 @@ class Leaseholder(ServedCommits):
                 timestamp,
                 is_decision=True,
                 groups=request.groups,
-                marked=0 if timestamp else self._newest.value,
+                aborted_at=0 if timestamp else self._newest.value,
             )
             # Refused, nothing is decided, and the transaction is prepared still.
             if not await self._propose_settled(decision, term):
@@ -320,8 +320,8 @@ class Leaseholder(ServedCommits):
 
     async def _abort(self, transaction_id: int, term: int) -> int:
         """Decide that nothing comes of a transaction, unless something else was decided first."""
-        mark = Outcome(transaction_id, 0, is_decision=True, marked=max(self._newest.value, 1))
-        if not await self._propose(mark, term):
+        record = Outcome(transaction_id, 0, is_decision=True, aborted_at=max(self._newest.value, 1))
+        if not await self._propose(record, term):
             return r.UNDECIDED
         outcome = self._records.outcome(transaction_id)
         assert outcome is not None
@@ -351,7 +351,7 @@ class Leaseholder(ServedCommits):
 
     async def _pause(self, seconds: float) -> None:
         waiter: Waiter[None] = Waiter()
-        self._schedule.later(seconds, partial(wake, waiter))
+        self._timers.later(seconds, partial(wake, waiter))
         await waiter
 
     # What happens when nobody asks
@@ -372,7 +372,7 @@ class Leaseholder(ServedCommits):
 
     def _has_leftovers(self) -> bool:
         """Tell whether the log has something of transactions that a leader must see the end of."""
-        return bool(self._records.intents or self._records.decisions or self.group.pieces.counts)
+        return bool(self._records.intents or self._records.decisions or self.group.chunks.counts)
 
     def tick(self) -> None:
         """Free what is silent, and finish what its coordinator has left; a few times a second."""
@@ -400,17 +400,17 @@ class Leaseholder(ServedCommits):
                 told_at = self._told_at.setdefault(transaction_id, now)
                 if now - told_at > self.overdue_seconds:
                     self._repair(transaction_id)
-        self._forget_marks()
+        self._forget_abort_records()
         self._drop_leftovers()
 
     def _drop_leftovers(self) -> None:
         """Drop what was staged under a lock lease that is over: it cannot be prepared any more."""
         group = self.group
-        for transaction_id in sorted(group.pieces.counts.keys() - group.prepared):
+        for transaction_id in sorted(group.chunks.counts.keys() - group.prepared):
             if self._holders.get(transaction_id) is None:
                 self._records.note_refused(transaction_id)
-                effects = FinishPrepared(transaction_id, 0)
-                self._replicator.propose(group.group_id, encode_effects(effects), effects)
+                command = FinishPrepared(transaction_id, 0)
+                self._replicator.propose(group.group_id, encode_log_command(command), command)
 
     def _repair(self, transaction_id: int) -> None:
         if transaction_id in self._repairing:
@@ -449,17 +449,17 @@ class Leaseholder(ServedCommits):
                     return
         await self._propose(ForgetOutcomes((transaction_id,)), term)
 
-    def _forget_marks(self) -> None:
+    def _forget_abort_records(self) -> None:
         """Drop abort marks that no request can meet any more."""
-        oldest = self._newest.value - (MARKS_KEPT_MS << _COUNTER_BITS)
-        marks = {
-            transaction_id: decision.marked
+        oldest = self._newest.value - (ABORT_RECORDS_KEPT_MS << _COUNTER_BITS)
+        records = {
+            transaction_id: decision.aborted_at
             for transaction_id, decision in self._records.decisions.items()
-            if not decision.commit_timestamp and decision.marked < oldest
+            if not decision.commit_timestamp and decision.aborted_at < oldest
         }
-        if marks and 0 not in self._repairing:
+        if records and 0 not in self._repairing:
             self._repairing.add(0)
-            effects = ForgetOutcomes(tuple(sorted(marks)), max(marks.values()))
-            payload = encode_effects(effects)
-            waiter = self._replicator.propose(self.group.group_id, payload, effects)
+            command = ForgetOutcomes(tuple(sorted(records)), max(records.values()))
+            payload = encode_log_command(command)
+            waiter = self._replicator.propose(self.group.group_id, payload, command)
             waiter.on_done(lambda: self._repairing.discard(0))

@@ -38,9 +38,9 @@ class LocalLeader(LockGrants):
     def _is_locked_plainly(self, key: bytes, mode: int) -> bool:
         return self._is_locked(key, mode)
 
-    def term_for(self, life: int) -> int:
+    def term_for(self, epoch: int) -> int:
         """Return the group's term if it serves that coordinator in this step, else 0."""
-        return self._term if self.admits_life(life) and self.is_serving() else 0
+        return self._term if self.admits_epoch(epoch) and self.is_serving() else 0
 
     @property
     def votes_alone(self) -> bool:
@@ -57,10 +57,10 @@ class LocalLeader(LockGrants):
         return self._holders.locks.is_free(key, mode) and self.pending.writer_of((key,)) is None
 
     def adopt(
-        self, transaction_id: int, term: int, life: int, locks: Iterable[tuple[bytes, int]]
+        self, transaction_id: int, term: int, epoch: int, locks: Iterable[tuple[bytes, int]]
     ) -> int:
         """Make a term's plain locks such as requests rely on; returns the lock lease, 0: lost."""
-        if not (self._core.term == self._term == term and self.admits_life(life)):
+        if not (self._core.term == self._term == term and self.admits_epoch(epoch)):
             return 0
         holders = self._holders
         holder = holders.get(transaction_id) or holders.add(transaction_id)
@@ -94,13 +94,13 @@ class LocalLeader(LockGrants):
             and not holders.locks.is_taken(keys, ROW_SHARE_LOCK, holders.get(transaction_id))
         )
 
-    def mark(self, transaction_id: int, keys: Sequence[bytes], timestamp: int) -> None:
-        """Have readers wait for a commit that was admitted, until ``unmark``.
+    def add_pending(self, transaction_id: int, keys: Sequence[bytes], timestamp: int) -> None:
+        """Have readers wait for a commit that was admitted, until ``remove_pending``.
 
         Nothing is held: whoever writes what it has read gets a later timestamp.
         """
         self.pending.add(Pending(transaction_id, timestamp - 1, keys, None, self._now()))
 
-    def unmark(self, transaction_id: int, term: int) -> None:
+    def remove_pending(self, transaction_id: int, term: int) -> None:
         """Free what a transaction has marked and locked: its entry is applied, or lost."""
         self._end(transaction_id, term)

@@ -63,11 +63,11 @@ class LockGrants(MovingGroup):
     @property
     def is_in_use(self) -> bool:
         """Tell whether a transaction would lose something with this leader."""
-        return bool(len(self.locks) or len(self.pending) or self.group.pieces.counts)
+        return bool(len(self.locks) or len(self.pending) or self.group.chunks.counts)
 
     # Taking
 
-    def _grant_at_once(self, request: TakeLocks, _life: int, reply: r.OnAnswer) -> bool:
+    def _grant_at_once(self, request: TakeLocks, _epoch: int, reply: r.OnAnswer) -> bool:
         granted = self.take_at_once(request)
         if granted is None:
             return False
@@ -104,7 +104,7 @@ class LockGrants(MovingGroup):
 
     def _admit(self, request: TakeLocks) -> Holder:
         """Return the locks of who asks, unless he may have no more."""
-        if self.has_ended(request.life):
+        if self.has_ended(request.epoch):
             raise Refusal(r.FENCED)
         known = self._holders.get(request.transaction_id)
         if self.is_handing_over and (known is None or not (known.held or known.waiting)):
@@ -116,7 +116,7 @@ class LockGrants(MovingGroup):
             holder.seen_at = self._now()
             if holder.waiting is not None and holder.wait_number < request.number:
                 self._holders.leave_line(holder)
-        holder.number, holder.life = request.number, request.life
+        holder.number, holder.epoch = request.number, request.epoch
         holder.vshards.update(request.vshards)
         return holder
 
@@ -203,7 +203,7 @@ class LockGrants(MovingGroup):
         holders = self._holders
         self.check_vshards(request.vshards, holders.get(request.transaction_id))
         lockers = [
-            (key, each.life, each.started)
+            (key, each.epoch, each.started)
             for key in keys
             for each in holders.against(key, ROW_SHARE_LOCK)
             if each.started != request.transaction_id
@@ -244,11 +244,11 @@ class LockGrants(MovingGroup):
                 self._replicator.read_index(self.group.group_id)
         super().tick()
 
-    def free_life(self, life: int) -> None:
+    def release_epoch(self, epoch: int) -> None:
         """Free the locks of a life that has ended, and see to the end of what it has prepared."""
         # Those in line first, or each would be granted what the one before it lets go of.
         for holder in sorted(self._holders, key=lambda each: each.waiting is None):
-            if holder.life == life:
+            if holder.epoch == epoch:
                 self._free(holder.started)
                 pending = self.pending.get(holder.started)
                 if pending is not None and pending.is_prepared:

@@ -21,7 +21,7 @@ from nodedb.kv import request as r
 from nodedb.kv.leader.copying_group import CopyingGroup
 from nodedb.kv.leader.leaseholder import ENTRY_SECONDS
 from nodedb.kv.leader.served_group import WAIT_SECONDS_MAX, Refusal
-from nodedb.kv.log_commands import TOMBSTONE, CutFence, VshardFence, encode_effects
+from nodedb.kv.log_commands import TOMBSTONE, CutoverFence, VshardFence, encode_log_command
 from nodedb.kv.recent_writes import Range, ReadSet
 from nodedb.kv.vshard_fences import TABLE_KEYS, written_vshards
 from sql.errors import SnapshotTooOld
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 CLOSE_SECONDS: Final = 0.3
 """For so long those are waited for who have locks in vshards that are to leave."""
 POLL_SECONDS: Final = 0.005
-CUT_SECONDS: Final = 4.0
+CUTOVER_SECONDS: Final = 4.0
 """A cut that is not prepared so long after its fence is given up."""
 _vshard_of: Final = itemgetter(0)
 _READING: Final = r.Get, r.Read, r.Look, r.Scan, r.Aggregate, r.ReadVersions, r.ReadChanges
@@ -51,7 +51,7 @@ class MovingGroup(CopyingGroup):
         super().__init__(group, host)
         self._handlers |= {
             r.FenceVshards: self._fence_vshards,
-            m.FenceCut: self._fence_cut,
+            m.FenceCut: self._fence_cutover,
             m.PinVshards: self._pin,
             r.Get: self._get,
         }
@@ -63,7 +63,7 @@ class MovingGroup(CopyingGroup):
 
     # For who moves
 
-    async def _fence_cut(self, request: m.FenceCut) -> m.CutFenced:
+    async def _fence_cutover(self, request: m.FenceCut) -> m.CutFenced:
         term = await self._enter()
         name, is_leaving = request.transaction_id, request.term > 0
         self._check_copy(request)
@@ -76,7 +76,7 @@ class MovingGroup(CopyingGroup):
             if fence is None:
                 vshards = await self._close(request.vshards) if is_leaving else request.vshards
                 self._holder(name, lock_lease)
-                fence = CutFence(name, vshards, is_leaving)
+                fence = CutoverFence(name, vshards, is_leaving)
                 if vshards and not await self._propose(fence, term):
                     raise Refusal(r.LOCK_LEASE_OVER)
             if fence.vshards:
@@ -141,7 +141,7 @@ class MovingGroup(CopyingGroup):
         if not fence.is_leaving:
             return False
         intent = self._records.intents.get(pending.transaction_id)
-        if intent is None or pending.spans is not None or isinstance(fence, CutFence):
+        if intent is None or pending.spans is not None or isinstance(fence, CutoverFence):
             return True
         return not written_vshards(intent.writes).isdisjoint(fence.vshards)
 
@@ -156,11 +156,11 @@ class MovingGroup(CopyingGroup):
 
     def _restored(self, intent: Intent) -> Pending:
         pending = super()._restored(intent)
-        if isinstance(self.fences.standing.get(intent.transaction_id), CutFence):
+        if isinstance(self.fences.standing.get(intent.transaction_id), CutoverFence):
             pending.spans = ReadSet.of((), [TABLE_KEYS])
         return pending
 
-    def _mark_cut(self, pending: Pending) -> None:
+    def _add_pending_cutover(self, pending: Pending) -> None:
         """Have everybody wait for a cut's outcome: an absent key does not tell its vshard."""
         self.pending.remove(pending.transaction_id)
         pending.spans = ReadSet.of((), [TABLE_KEYS])
@@ -168,16 +168,16 @@ class MovingGroup(CopyingGroup):
 
     # For who reads
 
-    def for_routing(self, last_cut: int, request: r.Request, answer: r.Answer) -> r.Answer:
+    def for_routing(self, last_cutover: int, request: r.Request, answer: r.Answer) -> r.Answer:
         """Return an answer that was just made, unless its asker may have looked in the wrong group.
 
         He asks until his routing has changed, and so sees that he has to route again.
         """
-        if last_cut < self.fences.last_cut and isinstance(request, _READING):
+        if last_cutover < self.fences.last_cutover and isinstance(request, _READING):
             return r.Refused(r.NOT_SERVED, detail="vshards have moved, which is not known here yet")
         return answer
 
-    def _get_at_once(self, request: r.Get, _life: int, reply: r.OnAnswer) -> bool:
+    def _get_at_once(self, request: r.Get, _epoch: int, reply: r.OnAnswer) -> bool:
         try:
             self._serve()
             answer = self._get_unmarked(request)
@@ -250,8 +250,8 @@ class MovingGroup(CopyingGroup):
         if fence is None:
             self._check_fences(request)
         pending = super()._validate(request)
-        if isinstance(fence, CutFence):
-            self._mark_cut(pending)
+        if isinstance(fence, CutoverFence):
+            self._add_pending_cutover(pending)
         return pending
 
     def _check_reads(
@@ -260,8 +260,8 @@ class MovingGroup(CopyingGroup):
         """Also refuse what was read before a cut: nobody here hears of writes behind it."""
         if not keys and not ranges:
             return
-        if snapshot < self.fences.last_cut or any(
-            isinstance(fence, CutFence) and fence.is_leaving
+        if snapshot < self.fences.last_cutover or any(
+            isinstance(fence, CutoverFence) and fence.is_leaving
             for fence in self.fences.standing.values()
         ):
             raise Refusal(r.CONFLICT)
@@ -285,9 +285,9 @@ class MovingGroup(CopyingGroup):
     def _drop_leftovers(self) -> None:
         super()._drop_leftovers()
         for transaction_id, fence in list(self.fences.standing.items()):
-            if isinstance(fence, CutFence) and self._now() - self._fenced_at > CUT_SECONDS:
+            if isinstance(fence, CutoverFence) and self._now() - self._fenced_at > CUTOVER_SECONDS:
                 self._free(transaction_id)
             if self._holders.get(transaction_id) is None:
                 self._records.note_refused(transaction_id)
                 lifted = VshardFence(transaction_id)
-                self._replicator.propose(self.group.group_id, encode_effects(lifted), lifted)
+                self._replicator.propose(self.group.group_id, encode_log_command(lifted), lifted)

@@ -35,13 +35,13 @@ if TYPE_CHECKING:
 NOT_PREPARED: Final = -1
 
 
-class Pending(msgspec.Struct, eq=False):
+class Pending(msgspec.Struct, eq=False, rename={"read_locks": "holds"}):
     """One transaction; ``since`` is when it was last heard of, on the leader's monotonic clock."""
 
     transaction_id: int
     bound: int
     keys: Sequence[bytes]
-    holds: ReadSet | None
+    read_locks: ReadSet | None
     since: float
     spans: ReadSet | None = None
     primary: int = NOT_PREPARED
@@ -83,7 +83,7 @@ class PendingTable:
         self._all: dict[int, Pending] = {}
         self.get = self._all.get
         """Returns a transaction's entry."""
-        self._marks: dict[bytes, Pending] = {}
+        self._writers: dict[bytes, Pending] = {}
         self._long: dict[int, Pending] = {}
         self.holding: dict[int, Pending] = {}
 
@@ -97,14 +97,14 @@ class PendingTable:
 
     def add(self, pending: Pending) -> None:
         """Mark its keys and hold its reads."""
-        marks, keys = self._marks, pending.keys
+        marks, keys = self._writers, pending.keys
         for key in keys:
             assert key not in marks, "two transactions are about to write one key"
             marks[key] = pending
         if pending.spans is not None:
             self._long[pending.transaction_id] = pending
         self._all[pending.transaction_id] = pending
-        if pending.holds:
+        if pending.read_locks:
             self.holding[pending.transaction_id] = pending
 
     def remove(self, transaction_id: int) -> None:
@@ -113,7 +113,7 @@ class PendingTable:
         if pending is None:
             return
         for key in pending.keys:
-            del self._marks[key]
+            del self._writers[key]
         self._long.pop(transaction_id, None)
         self.holding.pop(transaction_id, None)
         if pending.followers:
@@ -123,7 +123,7 @@ class PendingTable:
         """Forget everything but these: the leader has changed. Then wake who waits for the rest."""
         everybody = list(self._all.values())
         self._all.clear()
-        self._marks.clear()
+        self._writers.clear()
         self._long.clear()
         self.holding.clear()
         for pending in prepared:
@@ -133,7 +133,7 @@ class PendingTable:
 
     def meets(self, transaction_id: int, writes: Sequence[Write]) -> bool:
         """Tell whether a transaction is here already, or another one may write what it writes."""
-        marks = self._marks
+        marks = self._writers
         for _, key, _ in writes:
             if key in marks:
                 return True
@@ -141,9 +141,9 @@ class PendingTable:
 
     def writer_of(self, keys: Collection[bytes], above: int = -1) -> Pending | None:
         """Return who may write one of the keys and commit at ``above`` or below; -1: at all."""
-        if self._marks:
+        if self._writers:
             for key in keys:
-                pending = self._marks.get(key)
+                pending = self._writers.get(key)
                 if pending is not None and (above < 0 or pending.bound < above):
                     return pending
         if self._long:
@@ -163,8 +163,8 @@ class PendingTable:
     def holder_in(self, spans: Collection[Range]) -> Pending | None:
         """Return a transaction that relies on what some key of these ranges was."""
         for pending in self.holding.values():
-            assert pending.holds is not None
-            if any(pending.holds.overlaps(start, end) for start, end in spans):
+            assert pending.read_locks is not None
+            if any(pending.read_locks.overlaps(start, end) for start, end in spans):
                 return pending
         return None
 
@@ -172,7 +172,7 @@ class PendingTable:
         """Return a transaction other than ``but`` that relies on what one of the keys was."""
         for transaction_id, pending in self.holding.items():
             if transaction_id != but:
-                assert pending.holds is not None
-                if pending.holds.find(keys) is not None:
+                assert pending.read_locks is not None
+                if pending.read_locks.find(keys) is not None:
                     return pending
         return None

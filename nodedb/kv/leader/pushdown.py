@@ -14,7 +14,7 @@ import msgspec
 from nodedb.storage.row_codec import missing_datum, row_codec
 from sql.errors import SqlError
 from sql.executor.ordering import sorted_positions
-from sql.functions.long_calls import gives_up
+from sql.functions.long_calls import falls_back
 from sql.planner.portable import Arguments, CompiledPushdown, pack_groups
 from sql.types.catalog import BOOL, type_by_oid
 
@@ -48,7 +48,7 @@ class Filtering:
             self.found = self._first_of(self.found)
         return len(self.found)
 
-    @gives_up(PUSHDOWN_TICKS)
+    @falls_back(PUSHDOWN_TICKS)
     def _passing(self, items: list[Item]) -> list[Item]:
         try:
             rows = self._pushdown.rows_of(items)
@@ -58,7 +58,7 @@ class Filtering:
             return items
         return found
 
-    @gives_up(PUSHDOWN_TICKS)
+    @falls_back(PUSHDOWN_TICKS)
     def _first_of(self, items: list[Item]) -> list[Item]:
         compiled = self._pushdown.compiled
         try:
@@ -77,7 +77,7 @@ class PartialAggregation:
         self._arguments = arguments
         self._groups: dict[Any, list[Datum]] = {}
 
-    @gives_up(PUSHDOWN_TICKS)
+    @falls_back(PUSHDOWN_TICKS)
     def add(self, items: list[Item]) -> int:
         """Add rows; returns how many groups there are. Raises PushdownFailed."""
         pushdown = self._pushdown

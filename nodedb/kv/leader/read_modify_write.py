@@ -30,7 +30,7 @@ def completed(request: Commit, group: DataGroup) -> Commit:
     if payload is None or len(payload) > EDITED_BYTES_MAX or MARK in payload:
         return request
     row, operands = list(decode_stored(payload)), decode_stored(encoded)
-    for position, bits in request.edits:
+    for position, bits in request.modifications:
         if position >= len(row):
             return request  # It is older than the column, whose default is not known here.
         if not bits:
@@ -39,4 +39,4 @@ def completed(request: Commit, group: DataGroup) -> Commit:
             total = row[position] = row[position] + operands[position]
             if not -(bound := 1 << bits - 1) <= total < bound:
                 return request
-    return replace(request, writes=[(vshard, key, encode_stored(tuple(row)))], presumed=[])
+    return replace(request, writes=[(vshard, key, encode_stored(tuple(row)))], preconditions=[])

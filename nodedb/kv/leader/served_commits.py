@@ -27,7 +27,7 @@ from nodedb.kv.log_commands import (
     OneGroupCommit,
     Outcome,
     Write,
-    encode_effects,
+    encode_log_command,
 )
 from nodedb.kv.recent_writes import Range, ReadSet
 from nodedb.runtime.errors import LeaderChanged
@@ -79,14 +79,14 @@ class ServedCommits(ServedLocks):
         self._check_lock_lease(request, keys)
         if self.is_handing_over and request.renewed and not request.lock_lease:
             raise Refusal(r.NOT_SERVED, detail="its leader is handing it over")
-        if request.presumed is not None:
-            for key, payload in request.presumed:
+        if request.preconditions is not None:
+            for key, payload in request.preconditions:
                 if self.group.newest(key) != payload:
                     raise Refusal(r.CONFLICT)
-        holds = None
+        read_locks = None
         if request.reads or request.ranges:
             self._check_reads(request.reads, request.ranges, request.snapshot)
-            holds = ReadSet.of(request.reads, request.ranges)
+            read_locks = ReadSet.of(request.reads, request.ranges)
         if self.pending.holding and self._relying_on(request, keys) is not None:
             raise Refusal(r.CONFLICT)
         spans = (
@@ -94,9 +94,9 @@ class ServedCommits(ServedLocks):
             if isinstance(request, r.Prepare) and request.spans
             else None
         )
-        marked = Pending(transaction_id, self._newest.value, keys, holds, self._now(), spans)
-        self.pending.add(marked)
-        return marked
+        pending = Pending(transaction_id, self._newest.value, keys, read_locks, self._now(), spans)
+        self.pending.add(pending)
+        return pending
 
     def _check_lock_lease(self, request: r.Commit | r.Prepare, keys: Sequence[bytes]) -> None:
         """Refuse unless all it has locked is locked still, written or not (rules 27, 28).
@@ -114,7 +114,7 @@ class ServedCommits(ServedLocks):
             # Who knows that very timestamp has asked later.
             raise Refusal(r.BEFORE_TERM if request.renewed else r.LOCK_LEASE_OVER)
         # Entries of indexes that are not unique have no lock, but that of their row.
-        mode = ROW_SHARE_LOCK if request.presumed is None else ROW_UPDATE
+        mode = ROW_SHARE_LOCK if request.preconditions is None else ROW_UPDATE
         if self._holders.locks.is_taken(keys, mode, holder):
             raise Refusal(r.LOCK_LEASE_OVER)
 
@@ -211,12 +211,12 @@ class ServedCommits(ServedLocks):
         except Refusal:
             return None
 
-    def _commit_at_once(self, request: r.Commit, _life: int, reply: r.OnAnswer) -> bool:
-        if not request.life or self.has_ended(request.life):
+    def _commit_at_once(self, request: r.Commit, _epoch: int, reply: r.OnAnswer) -> bool:
+        if not request.epoch or self.has_ended(request.epoch):
             return False
         if not (request.lock_lease or self._would_know(request)):
             return False
-        if request.edits:
+        if request.modifications:
             request = completed(request, self.group)
         pending = self._validate_at_once(request)
         if pending is None:
@@ -224,8 +224,8 @@ class ServedCommits(ServedLocks):
         self._number(request, pending, reply)
         return True
 
-    def _prepare_at_once(self, request: r.Prepare, life: int, reply: r.OnAnswer) -> bool:
-        if not request.renewed or self.has_ended(life):
+    def _prepare_at_once(self, request: r.Prepare, epoch: int, reply: r.OnAnswer) -> bool:
+        if not request.renewed or self.has_ended(epoch):
             return False
         pending = self._validate_at_once(request)
         if pending is None:
@@ -237,7 +237,7 @@ class ServedCommits(ServedLocks):
             self._add_step((intent, pending, reply), request.writes)
         return True
 
-    def _finish_at_once(self, request: r.Finish, _life: int, reply: r.OnAnswer) -> bool:
+    def _finish_at_once(self, request: r.Finish, _epoch: int, reply: r.OnAnswer) -> bool:
         """Propose an outcome; that takes no lease, for nothing is said before it is applied."""
         name, timestamp = request.transaction_id, request.commit_timestamp
         intent, pending = self._records.intents.get(name), self.pending.get(name)
@@ -276,7 +276,7 @@ class ServedCommits(ServedLocks):
             elif timestamp <= pending.bound:
                 self.pending.remove(name)
                 reply(_NO_TIMESTAMP)
-            elif self.has_ended(request.life):
+            elif self.has_ended(request.epoch):
                 # With the timestamp came all ends of lives below it (rule 73).
                 self._end(name, term)
                 reply(r.Refused(r.FENCED))
@@ -314,9 +314,11 @@ class ServedCommits(ServedLocks):
         if self._replica.core.term != term:
             self._answer_unapplied(steps, term, LeaderChanged())  # Rule 3.
             return
-        effects = CommitSteps([step[0] for step in steps])
+        command = CommitSteps([step[0] for step in steps])
         try:
-            entry = self._replicator.propose(self.group.group_id, encode_effects(effects), effects)
+            entry = self._replicator.propose(
+                self.group.group_id, encode_log_command(command), command
+            )
         except (DiskFull, ConfigurationLimitExceeded) as error:
             self._answer_unapplied(steps, term, error)
         else:

@@ -15,7 +15,7 @@ from nodedb.kv import request as r
 from nodedb.kv.leader.holders import SILENCE_SECONDS, Holders
 from nodedb.kv.leader.pending import Pending, PendingTable
 from nodedb.kv.locks.table import ROW_UPDATE
-from nodedb.kv.log_commands import LongIntent, encode_effects
+from nodedb.kv.log_commands import LongIntent, encode_log_command
 from nodedb.kv.recent_writes import ReadSet
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Runner
@@ -26,10 +26,10 @@ if TYPE_CHECKING:
 
     from nodedb.kv.group import DataGroup
     from nodedb.kv.locks.table import LockTable
-    from nodedb.kv.log_commands import ClearStorage, Effects, Intent, TransactionEffects
+    from nodedb.kv.log_commands import ClearStorage, Intent, LogCommand, TransactionCommand
     from nodedb.kv.replication.replicator import Replicator
     from nodedb.kv.request import OnAnswer
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
     from nodedb.runtime.waiter import Waiter
 
 WAIT_SECONDS_MAX: Final = 5.0
@@ -67,7 +67,7 @@ class LeaderHost(NamedTuple):
     """What the leaders of one process have of it."""
 
     replicator: Replicator
-    schedule: Schedule
+    timers: Timers
     newest: NewestTimestamp
     allocate: Callable[[], Awaitable[int]]
     """Gives a fresh timestamp of the oracle; the same object while its request has not left."""
@@ -80,9 +80,23 @@ class ServedGroup:
 
     # With those of the subclasses they would be too many for CPython's compact attributes.
     __slots__ = (
-        "_allocate", "_ask", "_began", "_handlers", "_holders", "_newest", "_now", "_records",
-        "_replica", "_replicator", "_schedule", "_term", "at_once", "group", "has_ended",
-        "is_handing_over", "pending",
+        "_allocate",
+        "_ask",
+        "_began",
+        "_handlers",
+        "_holders",
+        "_newest",
+        "_now",
+        "_records",
+        "_replica",
+        "_replicator",
+        "_term",
+        "_timers",
+        "at_once",
+        "group",
+        "has_ended",
+        "is_handing_over",
+        "pending",
     )  # fmt: skip
 
     overdue_seconds = OVERDUE_SECONDS
@@ -90,7 +104,7 @@ class ServedGroup:
     def __init__(self, group: DataGroup, host: LeaderHost) -> None:
         self.group = group
         self.pending = PendingTable()
-        self._replicator, self._schedule, self._newest, self._allocate, self._ask = host
+        self._replicator, self._timers, self._newest, self._allocate, self._ask = host
         self._replica = host.replicator.replicas[group.group_id]
         self._now = host.replicator.now
         self._records = group.records
@@ -101,7 +115,7 @@ class ServedGroup:
         self._term = 0
         self._began = 0
         """A timestamp from after the term's beginning, 0 until it is there."""
-        self._holders = Holders(0, host.schedule, self._now)
+        self._holders = Holders(0, host.timers, self._now)
         self._handlers: dict[type, Callable[[Any], Awaitable[r.Answer]]] = {}
         self.at_once: dict[type, Callable[[Any, int, OnAnswer], bool]] = {}
         """Handlers without a coroutine, of (request, life, reply). False: it is declined."""
@@ -135,7 +149,7 @@ class ServedGroup:
         """Begin to lead: what is prepared keeps its keys, everything else is gone."""
         before, self._term, self._began = self._holders, term, 0
         self._newest.observe(self.group.last_timestamp)
-        self._holders = Holders(term, self._schedule, self._now)
+        self._holders = Holders(term, self._timers, self._now)
         self._doubt_left_keys()
         prepared = [self._restored(intent) for intent in self._records.intents.values()]
         # Whoever waited goes on in here, and must find all of it.
@@ -168,9 +182,9 @@ class ServedGroup:
         for key, mode in {**dict.fromkeys(keys, ROW_UPDATE), **dict(intent.locks)}.items():
             # Two may meet where one writes without a lock, and the other gave up waiting for that.
             self._holders.take(holder, key, mode)
-        holds = ReadSet.of(intent.reads, intent.ranges)
+        read_locks = ReadSet.of(intent.reads, intent.ranges)
         spans = ReadSet.of((), intent.spans) if isinstance(intent, LongIntent) else None
-        pending = Pending(intent.transaction_id, intent.bound, keys, holds, self._now(), spans)
+        pending = Pending(intent.transaction_id, intent.bound, keys, read_locks, self._now(), spans)
         pending.primary = intent.primary
         return pending
 
@@ -181,7 +195,7 @@ class ServedGroup:
         if pending.is_prepared and self._now() - pending.since > self.overdue_seconds:
             self._repair(pending.transaction_id)
         waiter = pending.settled()
-        timer = self._schedule.later(SETTLE_SECONDS, partial(wake, waiter))
+        timer = self._timers.later(SETTLE_SECONDS, partial(wake, waiter))
         await waiter
         timer.cancel()
         self._serve()
@@ -202,14 +216,14 @@ class ServedGroup:
 
     async def _propose(
         self,
-        effects: Effects,
+        command: LogCommand,
         term: int,
         transaction_id: int = 0,
     ) -> bool:
         """Have an entry applied; False: nobody knows. Refuses, and unmarks, what surely is not."""
         try:
-            payload = encode_effects(effects)
-            await self._replicator.propose(self.group.group_id, payload, effects)
+            payload = encode_log_command(command)
+            await self._replicator.propose(self.group.group_id, payload, command)
         except StatementCompletionUnknown:
             return False
         except (LeaderChanged, DiskFull, ConfigurationLimitExceeded) as error:
@@ -224,13 +238,13 @@ class ServedGroup:
             self._end(transaction_id, term)
         return Refusal(_REASONS[type(error)], detail=error.detail or error.message)
 
-    async def _propose_settled(self, effects: TransactionEffects | ClearStorage, term: int) -> bool:
+    async def _propose_settled(self, command: TransactionCommand | ClearStorage, term: int) -> bool:
         """Do as ``_propose`` with what is decided: if that is refused, one has to ask again.
 
         Any other refusal would say that nothing comes of it.
         """
         try:
-            return await self._propose(effects, term)
+            return await self._propose(command, term)
         except Refusal as refusal:
             raise Refusal(r.NOT_SERVED, detail=refusal.answer.detail) from refusal
 

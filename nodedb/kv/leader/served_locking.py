@@ -29,7 +29,7 @@ class ServedLocks(ServedReads):
             r.Lock: self._lock,
             r.Release: self._release,
             r.Unlock: self._unlock,
-            r.Touch: self._touch,
+            r.Touch: self._heartbeat,
         }
         self._oldest_readers: dict[int, tuple[int, float]] = {}
         """A timestamp at which somebody may read, and when that was said, by the reader's node."""
@@ -110,7 +110,7 @@ class ServedLocks(ServedReads):
             self._holders.unlock(request)
         return r.Done()
 
-    async def _touch(self, request: r.Touch) -> r.Done:
+    async def _heartbeat(self, request: r.Touch) -> r.Done:
         await self._enter()
         now = self._now()
         self._oldest_readers[request.node_id] = request.oldest, now

@@ -139,7 +139,7 @@ class ServedReads(ServedGroup):
             await self._wait_for(writer, deadline)
         while start < TABLE_KEYS[0] and self._is_reserving(timestamp):
             pause: Waiter[None] = Waiter()
-            self._schedule.later(RESERVING_SECONDS, partial(wake, pause))
+            self._timers.later(RESERVING_SECONDS, partial(wake, pause))
             await pause
             self._serve()
 
@@ -170,7 +170,7 @@ class ServedReads(ServedGroup):
                 break
             start, end = (start, bound) if reverse else (bound, end)
             pause: Waiter[None] = Waiter()
-            self._schedule.soon(partial(wake, pause))
+            self._timers.soon(partial(wake, pause))
             await pause
             if self._serve() != term:
                 raise Refusal(r.NOT_SERVED)

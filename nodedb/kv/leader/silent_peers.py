@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
 
 STEP_SECONDS: Final = 0.25
 """Time is counted in steps, so that this process blames nobody for having stood still itself."""
@@ -33,10 +33,10 @@ class SilentPeers:
     """``probe(node)`` asks once, and calls ``heard`` if the peer answers."""
 
     def __init__(
-        self, schedule: Schedule, probe: Callable[[int], None], is_missed: Callable[[int], bool]
+        self, timers: Timers, probe: Callable[[int], None], is_missed: Callable[[int], bool]
     ) -> None:
         self._is_missed = is_missed
-        self._schedule = schedule
+        self._timers = timers
         self._probe = probe
         self._doubts: dict[int, _Doubt] = {}
 
@@ -44,7 +44,7 @@ class SilentPeers:
         """Find out whether a peer is there."""
         if node_id not in self._doubts:
             doubt = self._doubts[node_id] = _Doubt()
-            self._schedule.later(STEP_SECONDS, partial(self._step, node_id, doubt))
+            self._timers.later(STEP_SECONDS, partial(self._step, node_id, doubt))
 
     def heard(self, node_id: int) -> None:
         """Note that it is."""
@@ -65,5 +65,5 @@ class SilentPeers:
         if doubt.seconds > doubt.asked_at + UNASKED_SECONDS:
             del self._doubts[node_id]
             return
-        self._schedule.later(STEP_SECONDS, partial(self._step, node_id, doubt))
+        self._timers.later(STEP_SECONDS, partial(self._step, node_id, doubt))
         self._probe(node_id)  # The last one may have been lost.

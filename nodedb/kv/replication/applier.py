@@ -34,8 +34,8 @@ from nodedb.storage.writeback import Writeback
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
-    from nodedb.kv.replication.log_retention import LogRoom
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.kv.replication.log_retention import LogRetention
+    from nodedb.runtime.timers import Timers
     from nodedb.runtime.waiter import Waiter
     from nodedb.storage.engine import Engine
     from nodedb.storage.wal import Wal
@@ -43,7 +43,7 @@ if TYPE_CHECKING:
 COMMIT_INTERVAL_SECONDS: Final = 2.0
 """Rarer commits cost less, for hot pages are written once each, but take longer."""
 BUSY_INTERVAL_SECONDS: Final = 0.5
-"""With peers, who wait for heartbeats meanwhile, once ``LogRoom.busy_bytes`` are applied."""
+"""With peers, who wait for heartbeats meanwhile, once ``LogRetention.busy_bytes`` are applied."""
 WRITEBACK_SHARE: Final = 0.5
 """With peers a commit's pages are written over this part of the time in which they changed."""
 WRITEBACK_BYTES: Final = 16 * 1024
@@ -80,10 +80,10 @@ class Applier:
         self,
         wal: Wal,
         engine: Engine,
-        schedule: Schedule,
+        timers: Timers,
         *,
         replicas: dict[int, Replica],
-        log_room: LogRoom,
+        retention: LogRetention,
         has_peers: bool,
         pass_place: PassPlace,
         on_failure: Callable[[StorageError, Sequence[Waiter[int]]], None],
@@ -95,9 +95,9 @@ class Applier:
         """
         self._wal = wal
         self._engine = engine
-        self._schedule = schedule
+        self._timers = timers
         self._replicas = replicas
-        self._log_room = log_room
+        self._retention = retention
         self._has_peers = has_peers
         self._pass = pass_place
         self._fail = on_failure
@@ -106,7 +106,7 @@ class Applier:
         """What is to be applied, up to which index."""
         self._sliced: dict[int, _Sliced] = {}
         """The entries that are amid their slices, by group; the first one gets the turns."""
-        self.are_groups_apart = False
+        self.are_groups_independent = False
         """Whether a long entry holds up its own group only."""
         self._uncommitted_bytes = 0
         self._commit_is_scheduled = False
@@ -133,7 +133,7 @@ class Applier:
 
     def finish_slices(self) -> None:
         """Apply the rest of long entries at once, as far as there is room."""
-        while self._sliced and not self.is_stopped and self._log_room.can_apply():
+        while self._sliced and not self.is_stopped and self._retention.can_apply():
             self._go_on()
 
     def stop(self) -> list[Waiter[int]]:
@@ -153,7 +153,7 @@ class Applier:
         overwritten: list[Waiter[int]] = []
         queue, sliced, before = self.committed, self._sliced, self._uncommitted_bytes
         try:
-            while queue and (not sliced or self.are_groups_apart):
+            while queue and (not sliced or self.are_groups_independent):
                 replica, upto = queue.popleft()
                 if replica.group_id not in sliced:
                     self._apply_replica(replica, upto, done, overwritten)
@@ -171,7 +171,7 @@ class Applier:
 
     def is_due(self) -> bool:
         """Tell whether ``apply_committed`` has something to do."""
-        return bool(self.committed) and (not self._sliced or self.are_groups_apart)
+        return bool(self.committed) and (not self._sliced or self.are_groups_independent)
 
     def _apply_replica(
         self,
@@ -265,9 +265,9 @@ class Applier:
         return False
 
     # Long entries: a slice in each turn of the loop. Whatever is committed meanwhile waits behind
-    # them, because entries take effect in the log's order; with ``are_groups_apart`` only that of
-    # their own group. The engine may commit between slices: after a crash the entry is applied once
-    # more, over what is there of it.
+    # them, because entries take effect in the log's order; with ``are_groups_independent`` only
+    # that of their own group. The engine may commit between slices: after a crash the entry is
+    # applied once more, over what is there of it.
 
     def _begin_slices(self, slices: Iterator[int], replica: Replica, index: int) -> None:
         """Have an entry applied in the turns to come."""
@@ -279,7 +279,7 @@ class Applier:
             # Its value goes slice by slice, and is no longer in flight for anybody else.
             waiter = replica.proposed.popleft().waiter
         if not self._sliced:
-            self._schedule.soon(self._go_on)
+            self._timers.soon(self._go_on)
         self._sliced[replica.group_id] = _Sliced(slices, replica, index, waiter)
 
     def _go_on(self) -> None:
@@ -290,8 +290,8 @@ class Applier:
             self._are_slices_held = True
             return
         sliced = next(iter(self._sliced.values()))
-        if not self._log_room.can_apply():
-            self._schedule.later(DISK_RETRY_SECONDS, self._go_on)
+        if not self._retention.can_apply():
+            self._timers.later(DISK_RETRY_SECONDS, self._go_on)
             return
         self._is_saved = False
         try:
@@ -304,12 +304,12 @@ class Applier:
             self._uncommitted_bytes += byte_count
             self._pass(Place.APPLY_ENTRY)
             self._commit_soon(is_bulk=True)
-            self._schedule.soon(self._go_on)
+            self._timers.soon(self._go_on)
             return
         replica, index, waiter = sliced.replica, sliced.index, sliced.waiter
         del self._sliced[replica.group_id]
         if self._sliced:
-            self._schedule.soon(self._go_on)
+            self._timers.soon(self._go_on)
         self.committed.appendleft((replica, sliced.upto))
         replica.applied_index = index
         term = self._wal.term_at(replica.group_id, index)
@@ -320,9 +320,9 @@ class Applier:
         self._on_slices_end()
 
     @property
-    def has_room(self) -> bool:
+    def has_free_space(self) -> bool:
         """Tell whether the engine can take a slice now."""
-        return not self.is_behind and self._log_room.can_apply()
+        return not self.is_behind and self._retention.can_apply()
 
     def change_locally(self, steps: Iterator[int]) -> bool:
         """Take a step of work on rows that no entry asks for; False when there is none left."""
@@ -339,7 +339,7 @@ class Applier:
     # The engine's commits
 
     def _commit_soon(self, *, is_bulk: bool) -> None:
-        count, room = self._uncommitted_bytes, self._log_room
+        count, room = self._uncommitted_bytes, self._retention
         if is_bulk:
             count *= BULK_SHARE
         if count >= room.commit_bytes and room.is_commit_due(count):
@@ -352,7 +352,7 @@ class Applier:
 
     def _wait_for_commit(self, seconds_left: float) -> None:
         seconds = BUSY_INTERVAL_SECONDS if self._has_peers else seconds_left
-        self._schedule.later(seconds, partial(self._on_commit_timer, seconds_left - seconds))
+        self._timers.later(seconds, partial(self._on_commit_timer, seconds_left - seconds))
 
     def note_local_change(self, byte_count: int) -> None:
         """Note that the engine was changed without an entry (garbage collected).
@@ -364,7 +364,7 @@ class Applier:
         self._commit_soon(is_bulk=True)
 
     def _on_commit_timer(self, seconds_left: float) -> None:
-        is_busy = self._uncommitted_bytes >= self._log_room.busy_bytes
+        is_busy = self._uncommitted_bytes >= self._retention.busy_bytes
         if seconds_left > 0 and not is_busy and not self.is_stopped:
             self._wait_for_commit(seconds_left)
             return
@@ -381,7 +381,7 @@ class Applier:
         if not step_count or self.is_stopped or self._sliced:
             return
         if self._is_disk_busy():
-            self._schedule.later(FILL_SECONDS, partial(self._fill_log, step_count))
+            self._timers.later(FILL_SECONDS, partial(self._fill_log, step_count))
             return
         try:
             self._wal.jobs.begin(partial(self._fill_some, step_count))
@@ -390,7 +390,7 @@ class Applier:
 
     def _fill_some(self, step_count: int) -> None:
         if self._wal.fill_spare():
-            self._schedule.later(FILL_SECONDS, partial(self._fill_log, step_count - 1))
+            self._timers.later(FILL_SECONDS, partial(self._fill_log, step_count - 1))
 
     def _is_disk_busy(self) -> bool:
         return self._engine.jobs.is_waiting or self._wal.jobs.is_waiting
@@ -424,7 +424,7 @@ class Applier:
             self._commit_when_idle()
         if self._are_slices_held and not self.is_behind:
             self._are_slices_held = False
-            self._schedule.soon(self._go_on)
+            self._timers.soon(self._go_on)
 
     def commit(self) -> None:
         """Commit the engine with each group's applied index, then let go of log nobody needs."""
@@ -445,14 +445,14 @@ class Applier:
             self._uncommitted_bytes = 0
             self.commit_count += 1
             self._pass(Place.COMMIT_END)
-            self._log_room.compact(self._replicas.values())
+            self._retention.compact(self._replicas.values())
             self._pass(Place.RECYCLE_BEGIN)
             if self._engine.jobs.is_waiting:  # Never where room is short: the log may borrow then.
-                self._wal.jobs.begin(self._log_room.recycle)
+                self._wal.jobs.begin(self._retention.recycle)
             else:
                 self.commits.end()
-                self._log_room.recycle()
-            self._log_room.limit_flushes()
+                self._retention.recycle()
+            self._retention.limit_flushes()
         except StorageError as error:
             self._fail(error, ())
         except Exception as error:

@@ -11,29 +11,29 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
 
-GATHER_SECONDS: Final = 0.008
+BATCH_SECONDS: Final = 0.008
 """No further turn is awaited after so long; less than a long statement's time slice."""
 
 
-class Gathering:
+class Batcher:
     """Calls ``work`` once for all ``begin`` before it, after so many further turns."""
 
-    __slots__ = ("_left", "_now", "_soon", "_turn_count", "_until", "_work", "is_due")
+    __slots__ = ("_iteration_count", "_left", "_now", "_soon", "_until", "_work", "is_due")
 
     def __init__(
         self,
-        schedule: Schedule,
+        timers: Timers,
         now: Callable[[], float],
         work: Callable[[], None],
-        turn_count: int,
+        iteration_count: int,
     ) -> None:
         self.is_due = False
-        self._soon = schedule.soon
+        self._soon = timers.soon
         self._now = now
         self._work = work
-        self._turn_count = turn_count
+        self._iteration_count = iteration_count
         self._left = 0
         self._until = 0.0
 
@@ -41,18 +41,18 @@ class Gathering:
         """Have the work done soon."""
         if not self.is_due:
             self.is_due = True
-            self._left, self._until = self._turn_count, self._now() + GATHER_SECONDS
-            self._soon(self._on_turn)
+            self._left, self._until = self._iteration_count, self._now() + BATCH_SECONDS
+            self._soon(self._on_iteration)
 
     def join(self) -> None:
         """Do as ``begin``, and count the turns anew: where one has come, more are likely to."""
         self.begin()
-        self._left = self._turn_count
+        self._left = self._iteration_count
 
-    def _on_turn(self) -> None:
+    def _on_iteration(self) -> None:
         if self._left and self._now() < self._until:
             self._left -= 1
-            self._soon(self._on_turn)
+            self._soon(self._on_iteration)
         else:
             self.is_due = False
             self._work()

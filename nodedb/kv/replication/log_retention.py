@@ -41,7 +41,7 @@ VOTE_BYTES: Final = 256
 """Terms and votes are not applied to the engine."""
 
 
-def no_room(detail: str) -> sql_errors.DiskFull:
+def no_space(detail: str) -> sql_errors.DiskFull:
     """Return the refusal of a statement that needs space."""
     return sql_errors.DiskFull(
         "could not extend the store: no space left",
@@ -59,7 +59,7 @@ def _always(_uncommitted_bytes: int) -> bool:
     return True
 
 
-class LogRoom:
+class LogRetention:
     """Decides what of the log may go, and what there is room to take into it."""
 
     def __init__(self, wal: Wal, engine: Engine) -> None:
@@ -85,9 +85,9 @@ class LogRoom:
         Return how much fits besides, at least.
         """
         try:
-            return self._engine.ensure_room(byte_count)
+            return self._engine.ensure_free_space(byte_count)
         except (StorageFull, MapFull) as error:
-            raise no_room(f"Node {node_id}: {error}.") from error
+            raise no_space(f"Node {node_id}: {error}.") from error
 
     def can_apply(self) -> bool:
         """Tell whether there is room for a slice of a long entry.

@@ -21,7 +21,7 @@ class Outside(Protocol):
     def send_snapshot(self, group_id: int, node_id: int) -> None:
         """Bring a peer that is behind the log up to date; ``on_snapshot_result`` follows."""
 
-    def on_turn(self) -> None:
+    def on_cycle(self) -> None:
         """Note that roles, terms or applied indexes may have changed, or that time has passed."""
 
 
@@ -40,5 +40,5 @@ class Nobody:
         """Refuse: there is no peer."""
         raise AssertionError(f"group {group_id} of a node by itself has no peer {node_id}")
 
-    def on_turn(self) -> None:
+    def on_cycle(self) -> None:
         """Do nothing: nobody looks."""

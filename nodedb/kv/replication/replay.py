@@ -25,7 +25,7 @@ class Replayed(NamedTuple):
     byte_count: int
 
 
-def ensure_room(engine: Engine) -> None:
+def ensure_free_space(engine: Engine) -> None:
     """Raise StorageFull where the node would only fail later, and less clearly."""
     if not engine.can_take(COMMIT_BYTES):
         raise StorageFull(
@@ -56,10 +56,10 @@ def replay(
             engine.set_applied(group_id, applied_index, applied_term)
             machine.save()
             engine.commit()
-            ensure_room(engine)
+            ensure_free_space(engine)
 
     if first <= last:
-        ensure_room(engine)
+        ensure_free_space(engine)
     while first <= last:
         for index, term, payload in wal.entries(group_id, first, last + 1, REPLAY_BYTES):
             if payload and payload[0] == CONF_CHANGE:

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     from cluster.raft.core import RaftCore
     from nodedb.kv.replication.proposal import Proposed
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
     from nodedb.runtime.waiter import Waiter
     from nodedb.storage.engine import Engine, Space
     from nodedb.storage.wal import Wal
@@ -112,7 +112,7 @@ class Replica:
             },
         }
 
-    def note_role(self, schedule: Schedule) -> None:
+    def note_role(self, timers: Timers) -> None:
         """Serve confirmed reads, and limit the wait of what was proposed by a leader that was."""
         if self.reads:
             ready = [waiter for index, waiter in self.reads if index <= self.applied_index]
@@ -121,7 +121,7 @@ class Replica:
                 waiter.set_result(True)
         is_leader = self.core.is_leader
         if self.was_leader and not is_leader and self.proposed:
-            schedule.later(UNKNOWN_AFTER_SECONDS, partial(self._give_up, self.proposed[-1].term))
+            timers.later(UNKNOWN_AFTER_SECONDS, partial(self._give_up, self.proposed[-1].term))
         self.was_leader = is_leader
 
     def _give_up(self, last_term: int) -> None:

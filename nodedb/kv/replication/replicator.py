@@ -32,8 +32,8 @@ from cluster.raft.message import Configuration
 from cluster.raft.state import LEADER
 from nodedb.kv.fault_points import PassPlace, pass_none
 from nodedb.kv.replication.applier import DISK_RETRY_SECONDS, Applier
-from nodedb.kv.replication.batching import Gathering
-from nodedb.kv.replication.log_retention import LONG_ENTRY_BYTES, LogRoom
+from nodedb.kv.replication.batching import Batcher
+from nodedb.kv.replication.log_retention import LONG_ENTRY_BYTES, LogRetention
 from nodedb.kv.replication.outside import Nobody, Outside
 from nodedb.kv.replication.proposal import Proposal, Proposed
 from nodedb.kv.replication.proposal_outcomes import (
@@ -63,12 +63,12 @@ if TYPE_CHECKING:
     from cluster.multiraft.message import Beat
     from cluster.raft.message import ConfChange, EntryId, Message
     from nodedb.kv.replication.engine_commits import EngineCommits
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
     from nodedb.storage.engine import Engine
     from nodedb.storage.wal import Wal
 
 _LOGGER: Final = logging.getLogger("nodedb.replicator")
-LOG_TURNS: Final = 4
+LOG_DELAY_ITERATIONS: Final = 4
 """Entries that are shared wait for so many turns: more than frames, so peers work meanwhile."""
 REPLICATED_ENTRY_BYTES_MAX: Final = 48 * 1024 * 1024
 """An entry that goes to peers must fit into a frame of the transport, with room to spare."""
@@ -90,7 +90,7 @@ class Replicator:
         self,
         wal: Wal,
         engine: Engine,
-        schedule: Schedule,
+        timers: Timers,
         on_fatal: Callable[[StorageError], None],
         pass_place: PassPlace = pass_none,
         *,
@@ -115,32 +115,32 @@ class Replicator:
         self._pass = pass_place
         self._wal = wal
         self._engine = engine
-        self._schedule = schedule
+        self._timers = timers
         self._on_fatal = on_fatal
         self.raft = MultiRaft(node_id, self.config, now())
         self.replicas: dict[int, Replica] = {}
         self._pending: list[Proposal] = []
         self._bundles: list[list[Proposal]] = []
         """Those of them that were proposed together."""
-        self._gathering = Gathering(schedule, now, self._flush_gathered, LOG_TURNS)
+        self._batcher = Batcher(timers, now, self._flush_batch, LOG_DELAY_ITERATIONS)
         self._has_several_groups = False
         self._closers: list[Callable[[], None]] = []
-        self._is_turn_due = False
+        self._is_cycle_due = False
         self._is_retry_due = False
-        self._is_turn_open = False
+        self._is_cycle_open = False
         """Its flush has become a job."""
         self._was_flush_long = False
         self.job_bytes = JOB_BYTES
         self._stopped = False
         self._reads: dict[int, Waiter[bool]] = {}
         self._read_number = 0
-        self.log_room = LogRoom(wal, engine)
+        self.retention = LogRetention(wal, engine)
         self.applier = Applier(
             wal,
             engine,
-            schedule,
+            timers,
             replicas=self.replicas,
-            log_room=self.log_room,
+            retention=self.retention,
             has_peers=self._has_peers,
             pass_place=pass_place,
             on_failure=self._fail,
@@ -203,7 +203,7 @@ class Replicator:
             self._has_several_groups = True
             # Peers learn of the groups' commits in any order, so nothing relies on one. Timestamps
             # and leases must not wait for the rows of a long transaction.
-            self.applier.are_groups_apart = self._has_peers
+            self.applier.are_groups_independent = self._has_peers
             for replica in self.replicas.values():
                 replica.core.tells_commit_sparingly = replica.group_id != METADATA_GROUP
         self.applier.note_unsaved()
@@ -222,7 +222,7 @@ class Replicator:
             remove_replica(self._wal, self._engine, group_id, floor)
         except StorageError as error:
             self._fail(error)
-        self._take_turn()
+        self._run_cycle()
         leave_unknown(replica.take_proposed(), "this node has left its group meanwhile")
         for _, waiter in replica.reads:
             waiter.set_result(False)
@@ -243,9 +243,9 @@ class Replicator:
 
     # Proposals
 
-    def ensure_room(self, byte_count: int) -> int:
+    def ensure_free_space(self, byte_count: int) -> int:
         """Refuse (53100) a statement for which there is no space; return how much is left."""
-        return self.log_room.ensure(byte_count, self.node_id)
+        return self.retention.ensure(byte_count, self.node_id)
 
     def propose(self, group_id: int, payload: bytes, value: Any) -> Waiter[int]:
         """Queue an entry for this turn's flush; the waiter gives its index once it is applied.
@@ -255,18 +255,18 @@ class Replicator:
         """
         self.check_size(payload)
         waiter: Waiter[int] = Waiter()
-        if not self._is_turn_due:
-            self._is_turn_due = True
-            self._schedule.soon(self.flush)
+        if not self._is_cycle_due:
+            self._is_cycle_due = True
+            self._timers.soon(self.flush)
         self._pending.append(Proposal(group_id, payload, value, waiter))
         return waiter
 
-    def propose_gathered(self, group_id: int, payload: bytes, value: Any) -> Waiter[int]:
+    def propose_batched(self, group_id: int, payload: bytes, value: Any) -> Waiter[int]:
         """Do as ``propose`` for a flush a few turns later, which others are about to share."""
         self.check_size(payload)
         waiter: Waiter[int] = Waiter()
         self._pending.append(Proposal(group_id, payload, value, waiter))
-        self._gathering.join()
+        self._batcher.join()
         return waiter
 
     def propose_together(self, entries: Sequence[tuple[int, bytes, Any]]) -> list[Waiter[int]]:
@@ -281,7 +281,7 @@ class Replicator:
     def before_flush(self, close: Callable[[], None]) -> None:
         """Have something called once, at the last moment at which it can propose for a flush."""
         self._closers.append(close)
-        self._gathering.begin()
+        self._batcher.begin()
 
     def check_size(self, payload: bytes) -> None:
         """Raise ConfigurationLimitExceeded (53400) for what does not fit into one entry.
@@ -292,7 +292,7 @@ class Replicator:
         if len(payload) > limit:
             raise too_long(len(payload), limit)
         if len(payload) > LONG_ENTRY_BYTES:
-            self.log_room.check_entry(payload)
+            self.retention.check_entry(payload)
 
     def in_flight(self, group_id: int) -> list[Any]:
         """Return what is proposed and not yet in effect, in order, without what is amid slices."""
@@ -314,9 +314,9 @@ class Replicator:
         except Exception as error:  # noqa: BLE001  the end of the node, not of the peer's connection
             self._stop_for(error, "a message could not be taken")
         if self._has_several_groups and self._wal.needs_flush:
-            self._gathering.begin()  # Other leaders' entries may be about to come.
+            self._batcher.begin()  # Other leaders' entries may be about to come.
         else:
-            self._take_turn()
+            self._run_cycle()
 
     def receive_beat(self, beat: Beat) -> None:
         """Take a peer's sign of life."""
@@ -324,7 +324,7 @@ class Replicator:
             return
         self.raft.on_beat(beat, self.now())
         if self.raft.has_work:
-            self._take_turn()
+            self._run_cycle()
 
     def tick(self) -> None:
         """Let time pass for the groups' cores."""
@@ -344,7 +344,7 @@ class Replicator:
         else:
             if raft.has_awake:
                 self._note_roles()
-            self._outside.on_turn()
+            self._outside.on_cycle()
 
     def read_index(self, group_id: int) -> Waiter[bool]:
         """Have a quorum confirm that this node leads; False if it does not.
@@ -359,36 +359,36 @@ class Replicator:
         self._read_number += 1
         self._reads[self._read_number] = waiter
         core.read_index(self._read_number, self.now())
-        self._take_turn()
+        self._run_cycle()
         return waiter
 
     def propose_conf_change(self, group_id: int, change: ConfChange) -> None:
         """Begin a change of a group's members. Raises NotLeader, ConfChangeInFlight."""
         self.raft.touch(group_id).propose_conf_change(change)
-        self._take_turn()
+        self._run_cycle()
 
     def transfer_leadership(self, group_id: int, target: int) -> None:
         """Ask a peer to take over a group that this node leads."""
         self.raft.touch(group_id).transfer_leadership(target, self.now())
-        self._take_turn()
+        self._run_cycle()
 
     def on_peer_unreachable(self, node_id: int) -> None:
         """Note that messages to a peer were lost."""
         for group_id, replica in self.replicas.items():
             if replica.core.is_leader:
                 self.raft.touch(group_id).on_peer_unreachable(node_id)
-        self._take_turn()
+        self._run_cycle()
 
     def on_node_suspected(self, node_id: int) -> None:
         """Wake the quiescent groups that a node leads which is said to be gone."""
         self.raft.on_node_lost(node_id, self.now())
         if self.raft.has_work:
-            self._take_turn()
+            self._run_cycle()
 
     def on_snapshot_result(self, group_id: int, node_id: int, index: int, *, ok: bool) -> None:
         """Note the end of ``Outside.send_snapshot``."""
         self.raft.touch(group_id).on_snapshot_result(node_id, index, ok=ok)
-        self._take_turn()
+        self._run_cycle()
 
     def is_amid_entry(self, group_id: int) -> bool:
         """Tell whether one of the group's entries is being applied in slices."""
@@ -410,7 +410,7 @@ class Replicator:
         replica = self.replicas[group_id]
         replica.is_installing = False
         self.raft.touch(group_id)
-        self._take_turn()
+        self._run_cycle()
 
     def finish_install(self, group_id: int, index: int, term: int) -> None:
         """Go on with a group whose state the engine has replaced, durably, by a snapshot's.
@@ -440,25 +440,25 @@ class Replicator:
                 core.on_snapshot_installed(index, term, configuration, self.now())
         except Exception as error:  # noqa: BLE001  the end of the node
             self._stop_for(error, "the log could not follow a snapshot")
-        self._take_turn()
+        self._run_cycle()
         for waiter, applied_index in done:
             waiter.set_result(applied_index)
         surely_not_applied(overwritten)
         leave_unknown(lost, "a snapshot has replaced the log that it was in")
 
-    def _take_turn(self) -> None:
-        if not self._is_turn_due:
-            self._is_turn_due = True
-            self._schedule.soon(self.flush)
+    def _run_cycle(self) -> None:
+        if not self._is_cycle_due:
+            self._is_cycle_due = True
+            self._timers.soon(self.flush)
 
     # A turn
 
-    def _flush_gathered(self) -> None:
+    def _flush_batch(self) -> None:
         self._close_entries()
         self.flush()
 
     def _close_entries(self) -> None:
-        self._is_turn_due = True  # It is this one.
+        self._is_cycle_due = True  # It is this one.
         while self._closers:
             try:
                 self._closers.pop()()
@@ -470,11 +470,11 @@ class Replicator:
         # A turn that only applies goes first: what follows from that shares the next flush.
         if self._closers and (self._pending or self._wal.needs_flush):
             self._close_entries()
-        self._is_turn_due = False
+        self._is_cycle_due = False
         proposals = self._pending
         if self._stopped or not (proposals or self.raft.has_work or self._wal.needs_flush):
             return
-        if self._is_turn_open or self._wal.jobs.is_waiting or self.applier.is_behind:
+        if self._is_cycle_open or self._wal.jobs.is_waiting or self.applier.is_behind:
             return  # Until ``_on_job_end``.
         if proposals:
             self._pending = []
@@ -512,9 +512,9 @@ class Replicator:
             self.flushed_bytes += byte_count
             self.flush_count += 1
             self.entry_count += len(proposals)
-        self._is_turn_open = wal.jobs.is_waiting
-        if not self._is_turn_open:
-            self._finish_turn()
+        self._is_cycle_open = wal.jobs.is_waiting
+        if not self._is_cycle_open:
+            self._finish_cycle()
         if refused:
             surely_not_applied(refused)
 
@@ -529,12 +529,12 @@ class Replicator:
         if error is not None:
             self._stop_for(error, "the disk could not be written")
             return
-        if self._is_turn_open and not self._wal.jobs.is_waiting:
-            self._is_turn_open = False
+        if self._is_cycle_open and not self._wal.jobs.is_waiting:
+            self._is_cycle_open = False
             # What peers have appended since must be durable too, and must not put it off again.
             self._write([], may_wait=False)
         self.applier.on_job_end()
-        self._take_turn()
+        self._run_cycle()
 
     def _append(self, proposals: list[Proposal]) -> list[Waiter[int]]:
         """Put proposals into the log; returns who proposed to a group that takes none here."""
@@ -577,40 +577,40 @@ class Replicator:
                     proposed.pop()
                 replica.core.on_proposals_discarded()
         if not self._wal.needs_flush:
-            self._finish_turn()
+            self._finish_cycle()
         else:
             if not self._is_retry_due:
                 self._is_retry_due = True
-                self._schedule.later(DISK_RETRY_SECONDS, self._retry)
+                self._timers.later(DISK_RETRY_SECONDS, self._retry)
             self._tell_peers_side()
         refuse([proposal.waiter for proposal in proposals], error)
 
     def _retry(self) -> None:
         self._is_retry_due = False
-        self._take_turn()
+        self._run_cycle()
 
-    def _finish_turn(self) -> None:
+    def _finish_cycle(self) -> None:
         """Carry out what the cores make of a turn whose log is durable."""
         replicas, applier = self.replicas, self.applier
         try:
-            turn = self.raft.after_flush(self.now())
+            output = self.raft.after_flush(self.now())
         except Exception as error:  # noqa: BLE001  the end of the node
             self._stop_for(error, "the groups could not go on")
             return
-        for node_id, messages in turn.outbox.items():
+        for node_id, messages in output.outbox.items():
             self._outside.send(node_id, messages)
-        for group_id, node_id in turn.snapshots:
+        for group_id, node_id in output.snapshots:
             self._outside.send_snapshot(group_id, node_id)
-        for group_id, context, index in turn.read_states:
+        for group_id, context, index in output.read_states:
             waiter = self._reads.pop(context)
             if index < 0:
                 waiter.set_result(False)
             else:
                 replicas[group_id].reads.append((index, waiter))
-        if turn.committed:
+        if output.committed:
             # Rows before the catalog: a definition never shows before rows that came with it.
-            turn.committed.sort(reverse=True)  # The metadata group's id is 0.
-            for group_id, index in turn.committed:
+            output.committed.sort(reverse=True)  # The metadata group's id is 0.
+            for group_id, index in output.committed:
                 if not replicas[group_id].is_installing:
                     applier.committed.append((replicas[group_id], index))
         if applier.is_due():
@@ -620,12 +620,12 @@ class Replicator:
     def _tell_peers_side(self) -> None:
         if self._has_peers and not self._stopped:
             self._note_roles()
-            self._outside.on_turn()
+            self._outside.on_cycle()
 
     def _note_roles(self) -> None:
         for replica in self.replicas.values():
             if replica.reads or replica.was_leader is not (replica.core.role is LEADER):
-                replica.note_role(self._schedule)
+                replica.note_role(self._timers)
 
     # The engine's commits
 
@@ -693,7 +693,7 @@ class Replicator:
             self._wal.jobs.stop_waiting()
             self._engine.jobs.stop_waiting()
             self._on_job_end(None)
-            self._flush_gathered()
+            self._flush_batch()
             self.applier.finish_slices()
             self.commit()
         self._stopped = True

@@ -1,7 +1,7 @@
 """A batch on its way to another node: its messages, where they may run, and whether they may again.
 
 A batch is a simple Query, or everything up to a Sync. One that is known to its end before it is
-sent can be placed (``nodedb.session.plans.placement``); of any other the worst is assumed.
+sent can be placed (``nodedb.session.plans.execution_site``); of any other the worst is assumed.
 """
 
 from __future__ import annotations
@@ -13,11 +13,11 @@ import msgspec
 from nodedb.pgwire import message as m
 from nodedb.pgwire.codec import KEPT_BYTES_MAX, FrontendDecoder
 from nodedb.pgwire.errors import log_unless_expected
-from nodedb.session import placing
+from nodedb.session import statement_sites
 from nodedb.session.context.prepared import declared_type
-from nodedb.session.placing import Placed
-from nodedb.session.plans.placement import Placement, changes_transaction, is_recordable
+from nodedb.session.plans.execution_site import ExecutionSite, changes_transaction, is_recordable
 from nodedb.session.state import checksum_of
+from nodedb.session.statement_sites import SitedStatement
 from sql.ast.utility import (
     Begin,
     CommitStatement,
@@ -39,8 +39,8 @@ if TYPE_CHECKING:
     from nodedb.session.state import ParsedTexts
     from sql.ast.utility import Statement
 
-_UNKNOWN: Final = Placed(Placement.EFFECTS, None)
-_FAILS_HERE: Final = Placed(Placement.HERE, None)
+_UNKNOWN: Final = SitedStatement(ExecutionSite.EFFECTS, None)
+_FAILS_HERE: Final = SitedStatement(ExecutionSite.HERE, None)
 _QUERY: Final = ord("Q")
 _ANSWERED_ALONE: Final = frozenset(b"QFS")
 """Query and FunctionCall are answered by ReadyForQuery wherever they stand; so is a bad Sync."""
@@ -68,11 +68,11 @@ class ClientBatch:
     """One batch. ``kept`` holds its messages as they were taken, while all of them fit."""
 
     def __init__(
-        self, text: str, placement: Placement, statements: Sequence[Statement | None] | None
+        self, text: str, site: ExecutionSite, statements: Sequence[Statement | None] | None
     ) -> None:
         """Describe a batch; ``statements`` are those it executes, None where nobody knows."""
         self.text = text
-        self.placement = placement
+        self.site = site
         self.statements = statements
         self.relations: tuple[int, ...] = ()
         """What its queries read, where it was placed."""
@@ -172,7 +172,7 @@ class ClientBatch:
     @property
     def may_repeat(self) -> bool:
         """Tell whether it may be sent again although it may have been executed."""
-        is_harmless = self.placement < Placement.EFFECTS or self.request is not None
+        is_harmless = self.site < ExecutionSite.EFFECTS or self.request is not None
         return is_harmless and self.is_kept and not self.has_relayed
 
     def repeat(self) -> None:
@@ -219,16 +219,16 @@ class ClientBatch:
         self.named[message.statement] = text, tuple(oids)
 
 
-class _Placer:
+class _SiteFinder:
     """Goes through the messages of an extended batch as they would be processed."""
 
     def __init__(self, session: Session) -> None:
         self._session = session.context
         self._is_in_block = session.context.block.state == "open"
-        self._prepared: dict[str, Placed] = {}
-        self._portals: dict[str, Placed] = {}
-        self.placement = Placement.HERE
-        self.executed: list[Placed] = []
+        self._prepared: dict[str, SitedStatement] = {}
+        self._portals: dict[str, SitedStatement] = {}
+        self.site = ExecutionSite.HERE
+        self.executed: list[SitedStatement] = []
         self.text = ""
         self.may_notify = False
 
@@ -240,42 +240,42 @@ class _Placer:
                 self.may_notify = self.may_notify or may_notify(text)
                 self._prepared[statement] = self._placed_text(text, parameter_oids)
                 if self._prepared[statement] is _UNKNOWN:
-                    self.placement = Placement.EFFECTS
+                    self.site = ExecutionSite.EFFECTS
             case m.Bind(portal, statement):
                 self._portals[portal] = self._placed_name(statement)
                 if portal and self._is_in_block:
-                    self.placement = Placement.EFFECTS  # It lives as long as the block.
+                    self.site = ExecutionSite.EFFECTS  # It lives as long as the block.
             case m.Execute(portal, row_limit):
-                placed = self._portals.get(portal, _UNKNOWN)
+                sited = self._portals.get(portal, _UNKNOWN)
                 if row_limit and self._is_in_block:
-                    placed = _UNKNOWN
-                self.executed.append(placed)
-                self.placement = max(self.placement, placed.placement)
+                    sited = _UNKNOWN
+                self.executed.append(sited)
+                self.site = max(self.site, sited.site)
             case m.DescribePortal(portal):
                 if portal not in self._portals:
-                    self.placement = Placement.EFFECTS
+                    self.site = ExecutionSite.EFFECTS
             case m.DescribeStatement(statement):
                 if self._placed_name(statement) is _UNKNOWN:
-                    self.placement = Placement.EFFECTS
+                    self.site = ExecutionSite.EFFECTS
             case m.CloseStatement() | m.ClosePortal() | m.Sync() | m.Flush():
                 pass
             case _:
-                self.placement = Placement.EFFECTS
+                self.site = ExecutionSite.EFFECTS
 
-    def _placed_text(self, text: str, parameter_oids: Sequence[int]) -> Placed:
+    def _placed_text(self, text: str, parameter_oids: Sequence[int]) -> SitedStatement:
         try:
-            return placing.place_parsed(self._session, text, parameter_oids)
+            return statement_sites.site_of_parsed(self._session, text, parameter_oids)
         except SqlSyntaxError:
             return _FAILS_HERE
         except SqlError:
             return _UNKNOWN  # Perhaps the leader knows a newer catalog.
 
-    def _placed_name(self, name: str) -> Placed:
+    def _placed_name(self, name: str) -> SitedStatement:
         found = self._prepared.get(name)
         if found is not None:
             return found
         try:
-            placed = placing.place_prepared(self._session, name)
+            sited = statement_sites.site_of_prepared(self._session, name)
         except InvalidSqlStatementName:
             return _FAILS_HERE
         except SqlError:
@@ -283,7 +283,7 @@ class _Placer:
         text = self._session.prepared[name].text
         self.text = self.text or text
         self.may_notify = self.may_notify or may_notify(text)
-        return placed
+        return sited
 
 
 def place_batch(
@@ -297,7 +297,7 @@ def place_batch(
         return _place_messages(session, messages, is_whole=is_whole)
     except Exception as error:  # noqa: BLE001  the messages are not taken yet: it would come again
         log_unless_expected(error)
-        return ClientBatch("", Placement.EFFECTS, None)
+        return ClientBatch("", ExecutionSite.EFFECTS, None)
 
 
 def _place_messages(
@@ -306,15 +306,15 @@ def _place_messages(
     first = messages[0] if messages else None
     if isinstance(first, m.Query):
         return _place_query(session, first)
-    placer = _Placer(session)
+    placer = _SiteFinder(session)
     for message in messages:
         placer.add(message)
     if not is_whole or not isinstance(messages[-1], m.Sync):
-        is_prepared_here = placer.placement is Placement.HERE and _only_prepare(messages)
-        placement = Placement.HERE if is_prepared_here else Placement.EFFECTS
-        return ClientBatch(placer.text, placement, None)
-    placement = max(placer.placement, _placement(placer.executed))
-    batch = ClientBatch(placer.text, placement, _statements(placer.executed))
+        is_prepared_here = placer.site is ExecutionSite.HERE and _only_prepare(messages)
+        site = ExecutionSite.HERE if is_prepared_here else ExecutionSite.EFFECTS
+        return ClientBatch(placer.text, site, None)
+    site = max(placer.site, _site(placer.executed))
+    batch = ClientBatch(placer.text, site, _statements(placer.executed))
     batch.relations = _relations(placer.executed)
     batch.is_request = (
         not placer.may_notify
@@ -347,7 +347,7 @@ def is_recorded(session: Session, batch: ClientBatch) -> bool:
     """
     return (
         session.context.block.state == "idle"
-        and batch.placement is Placement.EFFECTS
+        and batch.site is ExecutionSite.EFFECTS
         and bool(batch.statements)
         and all(is_recordable(statement) for statement in batch.statements or ())
         and not session.context.node.metadata.catalog.has_any(UserMapping)
@@ -361,43 +361,43 @@ def may_notify(text: str) -> bool:
 
 def _place_query(session: Session, query: m.Query) -> ClientBatch:
     try:
-        placed = session.place_text(query.text)
+        sited = session.place_text(query.text)
     except SqlError:
         # Its names may be known to the leader; what it does to transactions is known here.
-        return ClientBatch(query.text, Placement.EFFECTS, statements_of(session, query.text))
-    batch = ClientBatch(query.text, _placement(placed), _statements(placed))
-    batch.relations = _relations(placed)
+        return ClientBatch(query.text, ExecutionSite.EFFECTS, statements_of(session, query.text))
+    batch = ClientBatch(query.text, _site(sited), _statements(sited))
+    batch.relations = _relations(sited)
     batch.is_request = is_recorded(session, batch) and not may_notify(query.text)
-    batch.may_be_gateway = batch.is_request and _is_gateway(placed)
+    batch.may_be_gateway = batch.is_request and _is_gateway(sited)
     return batch
 
 
-def _placement(placed: Sequence[Placed]) -> Placement:
+def _site(sited: Sequence[SitedStatement]) -> ExecutionSite:
     """Return where statements that come together may run.
 
     Each was placed as it would be at the beginning. Behind a BEGIN among them a savepoint is more
     than an error, and a query may give the transaction its snapshot.
     """
-    placement = max((each.placement for each in placed), default=Placement.HERE)
-    if any(isinstance(each.statement, Begin) for each in placed) and not all(
-        isinstance(each.statement, _FREE_IN_BLOCKS) for each in placed
+    site = max((each.site for each in sited), default=ExecutionSite.HERE)
+    if any(isinstance(each.statement, Begin) for each in sited) and not all(
+        isinstance(each.statement, _FREE_IN_BLOCKS) for each in sited
     ):
-        placement = max(placement, Placement.LEADER)
-    return placement
+        site = max(site, ExecutionSite.LEADER)
+    return site
 
 
-def _is_gateway(placed: Sequence[Placed]) -> bool:
-    return len(placed) == 1 and placed[0].may_be_gateway
+def _is_gateway(sited: Sequence[SitedStatement]) -> bool:
+    return len(sited) == 1 and sited[0].may_be_gateway
 
 
-def _relations(placed: Sequence[Placed]) -> tuple[int, ...]:
-    return tuple(relation_id for each in placed for relation_id in each.relations)
+def _relations(sited: Sequence[SitedStatement]) -> tuple[int, ...]:
+    return tuple(relation_id for each in sited for relation_id in each.relations)
 
 
-def _statements(placed: Sequence[Placed]) -> list[Statement | None] | None:
-    if any(each is _UNKNOWN for each in placed):
+def _statements(sited: Sequence[SitedStatement]) -> list[Statement | None] | None:
+    if any(each is _UNKNOWN for each in sited):
         return None
-    return [each.statement for each in placed]
+    return [each.statement for each in sited]
 
 
 def statements_of(session: Session, text: str) -> list[Statement | None] | None:

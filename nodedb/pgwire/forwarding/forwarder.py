@@ -31,7 +31,7 @@ from nodedb.pgwire import message as m
 from nodedb.pgwire.errors import ConnectionLost, FatalError
 from nodedb.pgwire.forwarding import local_reads
 from nodedb.pgwire.forwarding.batch import ClientBatch, only_prepares, place_batch, statements_in
-from nodedb.pgwire.forwarding.link import SILENCE_SECONDS_MAX, ExecutorLink
+from nodedb.pgwire.forwarding.link import SILENCE_SECONDS_MAX, ForwardingLink
 from nodedb.pgwire.forwarding.local_batch import LocalBatch
 from nodedb.pgwire.forwarding.lost_batches import (
     is_settled_here,
@@ -45,7 +45,7 @@ from nodedb.runtime.waiter import Waiter
 from nodedb.session.context.api import Notification
 from nodedb.session.peers import message as f
 from nodedb.session.peers.retry import HERE, PAUSE_SECONDS_MAX, NotServed, budget_seconds
-from nodedb.session.plans.placement import Placement
+from nodedb.session.plans.execution_site import ExecutionSite
 from nodedb.session.state import block_state, pinned_by
 from nodedb.txn.leadership import WithReplica
 from sql.errors import CannotConnectNow, QueryCanceled
@@ -53,7 +53,7 @@ from sql.errors import CannotConnectNow, QueryCanceled
 if TYPE_CHECKING:
     from cluster.follower_read import Choice
     from nodedb.pgwire.gate import Gated
-    from nodedb.runtime.schedule import Timer
+    from nodedb.runtime.timers import Timer
     from nodedb.session.context.forwarding import Forwarding
     from nodedb.session.session import Session
     from nodedb.txn.leadership import Leadership
@@ -82,7 +82,7 @@ class Forwarder:
         self._session = session.context
         self._forwarding = forwarding
         self._transactions = self._session.node.transactions
-        self._link: ExecutorLink | None = None
+        self._link: ForwardingLink | None = None
         self._batch: ClientBatch | None = None
         self._event: Waiter[None] | None = None
         self._pinned = ""
@@ -98,7 +98,7 @@ class Forwarder:
         self._silent_address: str | None = None
         """A leader that did not answer when it was last asked."""
         self._listen_timer: Timer | None = None
-        self._local = LocalBatch(connection, session, forwarding.schedule)
+        self._local = LocalBatch(connection, session, forwarding.timers)
         self._unsubscribe = forwarding.watch.subscribe(self._on_leadership)
 
     # Gate
@@ -131,7 +131,7 @@ class Forwarder:
             if self._may_run_here():
                 break
             self._note_seen()
-            if self._is_at_home and not self._transactions.has_lives:
+            if self._is_at_home and not self._transactions.is_distributed:
                 self._leave_home()
             batch = await self._collect()
             if batch is None:
@@ -170,7 +170,7 @@ class Forwarder:
 
     def _may_run_here(self) -> bool:
         session = self._session
-        if session.block.executor_state != "idle" or self._is_block_lost:
+        if session.block.forwarded_state != "idle" or self._is_block_lost:
             return False
         if session.leadership.has_lease and not self._prefers_replicas():
             self._come_home()
@@ -179,7 +179,7 @@ class Forwarder:
         block = session.block
         if block.state == "failed" or block.is_touched:
             return True  # It is of this node; if it has lost the group, its statement says so.
-        if self._transactions.has_lives:
+        if self._transactions.is_distributed:
             return False
         # For a moment nobody may, or the groups sleep: statements that need rows see to it.
         leadership = session.leadership
@@ -191,7 +191,8 @@ class Forwarder:
     def _prefers_replicas(self) -> bool:
         """Tell whether a session that may be served here would rather not ask the leaders."""
         return (
-            self._transactions.has_lives and type(self._session.settings.read_level) is not Strong
+            self._transactions.is_distributed
+            and type(self._session.settings.read_level) is not Strong
         )
 
     def _come_home(self) -> None:
@@ -232,8 +233,8 @@ class Forwarder:
         """Return the batch that comes next, None if it is for this connection."""
         connection, session = self._connection, self._session
         decoder = connection.decoder
-        if session.block.executor_state != "idle" or self._is_block_lost:
-            return ClientBatch("", Placement.EFFECTS, None)
+        if session.block.forwarded_state != "idle" or self._is_block_lost:
+            return ClientBatch("", ExecutionSite.EFFECTS, None)
         while True:
             messages, is_whole = decoder.peek()
             if is_whole or await connection.has_much_of_batch(COLLECT_BYTES_MAX):
@@ -250,11 +251,11 @@ class Forwarder:
                 return None
         if not messages:
             # Malformed, which is found when it is taken; or too long to be known.
-            return None if is_whole else ClientBatch("", Placement.EFFECTS, None)
+            return None if is_whole else ClientBatch("", ExecutionSite.EFFECTS, None)
         if isinstance(messages[0], _FOR_THE_CONNECTION):
             return None
         batch = place_batch(self._front, messages, is_whole=is_whole)
-        if batch.placement is Placement.HERE:
+        if batch.site is ExecutionSite.HERE:
             return None
         if await self._stale.enter(batch, self._choose) or await self._enters_newest(batch):
             return None
@@ -264,7 +265,7 @@ class Forwarder:
 
     async def _enters_newest(self, batch: ClientBatch) -> bool:
         """Have a single statement run here as of now, if this node soon can."""
-        if self._transactions.has_lives:
+        if self._transactions.is_distributed:
             if not self._session.leadership.may_serve:
                 return False
             self._come_home()
@@ -280,8 +281,8 @@ class Forwarder:
     def _choose(self, batch: ClientBatch) -> Choice | None:
         leader_address = self._session.leadership.leader_address
         has_leader = leader_address not in (None, self._silent_address)
-        if (lives := self._session.node.lives) is not None and lives.is_on:
-            has_leader = lives.knows_leader
+        if (liveness := self._session.node.liveness) is not None and liveness.is_on:
+            has_leader = liveness.knows_leader
         return local_reads.choose_as_of(self._session, batch, has_leader=has_leader)
 
     # Forwarding a batch
@@ -294,7 +295,7 @@ class Forwarder:
             take_messages(self._connection, batch)
         self._front.request.begin_elsewhere(batch.text or batch.query_text())
         try:
-            if session.block.executor_state != "idle" or self._is_block_lost:
+            if session.block.forwarded_state != "idle" or self._is_block_lost:
                 await self._go_on(batch)
                 return
             await self._forwarding.retry.until_served(
@@ -350,7 +351,7 @@ class Forwarder:
         else:
             await self._exchange(link, batch)
 
-    def _link_to(self, address: str) -> ExecutorLink:
+    def _link_to(self, address: str) -> ForwardingLink:
         """Return the stream to an executor, a new one where there is none."""
         link = self._link
         if link is not None and link.address == address and not link.is_over:
@@ -359,11 +360,11 @@ class Forwarder:
             raise pinned_lost(self._pinned)
         self._drop_link()
         buffers = self._connection.settings.buffers
-        self._link = link = ExecutorLink(self, self._forwarding, self._session, address, buffers)
+        self._link = link = ForwardingLink(self, self._forwarding, self._session, address, buffers)
         link.start()
         return link
 
-    async def _ask(self, link: ExecutorLink, left_seconds: float) -> None:
+    async def _ask(self, link: ForwardingLink, left_seconds: float) -> None:
         """Make sure that the executor is there. Raises NotServed."""
         if link.is_trusted and not link.is_over:
             return
@@ -389,7 +390,7 @@ class Forwarder:
                 raise NotServed(f"the leader at {link.address} cannot be reached: {reason}")
             await self._wait(left)
 
-    async def _exchange(self, link: ExecutorLink, batch: ClientBatch) -> None:
+    async def _exchange(self, link: ForwardingLink, batch: ClientBatch) -> None:
         """Send the batch, and pass on what comes back until it is answered."""
         session = self._session
         self._batch = batch
@@ -401,7 +402,7 @@ class Forwarder:
         begin = f.BatchBegin(
             link.batch_number,
             link.sync.export_changes(),
-            block_state(session) if session.block.executor_state == "idle" else None,
+            block_state(session) if session.block.forwarded_state == "idle" else None,
             int((self._forwarding.clock.monotonic() - batch.started_at) * 1000),
             batch.request,
             "" if session.trace is None else session.trace.context,
@@ -421,7 +422,7 @@ class Forwarder:
             link.end_watch()
             self._batch = None
 
-    async def _relay(self, link: ExecutorLink, batch: ClientBatch) -> bool:
+    async def _relay(self, link: ForwardingLink, batch: ClientBatch) -> bool:
         """Pass on what has come; True when the batch is answered. NotServed: refused."""
         connection = self._connection
         while link.inbox:
@@ -464,7 +465,7 @@ class Forwarder:
         event = self._event = Waiter()
         timer = None
         if seconds is not None:
-            timer = self._forwarding.schedule.later(seconds, self.wake)
+            timer = self._forwarding.timers.later(seconds, self.wake)
         try:
             await self._session.interrupts.wait(event)
         except QueryCanceled as error:
@@ -478,11 +479,11 @@ class Forwarder:
             if timer is not None:
                 timer.cancel()
 
-    def _take_end(self, link: ExecutorLink, batch: ClientBatch | None, end: f.BatchEnd) -> None:
+    def _take_end(self, link: ForwardingLink, batch: ClientBatch | None, end: f.BatchEnd) -> None:
         """Take over what the batch has changed."""
         session = self._session
-        session.block.executor_state = _STATES[end.status]
-        if session.block.executor_state == "idle" and session.block.state != "idle":
+        session.block.forwarded_state = _STATES[end.status]
+        if session.block.forwarded_state == "idle" and session.block.state != "idle":
             session.block.abandon()
         if end.state is not None:
             link.sync.take(end.state, {} if batch is None else batch.parsed)
@@ -511,7 +512,7 @@ class Forwarder:
             connection.resume_input(is_needed=True)
             await self._wait()
 
-    def _lost(self, link: ExecutorLink, batch: ClientBatch) -> None:
+    def _lost(self, link: ForwardingLink, batch: ClientBatch) -> None:
         """Decide what becomes of a batch whose executor is lost. Raises, or leaves it unread."""
         session = self._session
         if link.is_finished:
@@ -524,7 +525,7 @@ class Forwarder:
             # The client may have been told that its statements are prepared: drivers ask for that
             # by a Flush, amid the batch.
             keep_parsed_of(self._session, batch)
-        if session.block.executor_state != "idle" or session.block.state != "idle":
+        if session.block.forwarded_state != "idle" or session.block.state != "idle":
             self._lose_block(batch, was_sent=True)
             return
         if batch.may_repeat:
@@ -532,7 +533,7 @@ class Forwarder:
             raise NotServed(f"the leader at {link.address} was lost: {link.broken_by}")
         if batch.statements is None:
             batch.statements = statements_in(self._front, batch)
-        if batch.placement < Placement.EFFECTS or batch.statements == []:
+        if batch.site < ExecutionSite.EFFECTS or batch.statements == []:
             raise LeaderChanged  # Some of the answer has left.
         if batch.begins_block:
             session.block.begin(session.now())
@@ -544,8 +545,8 @@ class Forwarder:
         session = self._session
         if self._pinned:
             raise pinned_lost(self._pinned)
-        was_failed = session.block.executor_state == "failed"
-        session.block.executor_state = "idle"
+        was_failed = session.block.forwarded_state == "failed"
+        session.block.forwarded_state = "idle"
         self._is_block_lost = False
         link = self._link
         self._drop_link()
@@ -563,7 +564,7 @@ class Forwarder:
         session.block.begin(session.now())
         raise LeaderChanged
 
-    def _last_words(self, link: ExecutorLink) -> None:
+    def _last_words(self, link: ForwardingLink) -> None:
         """Pass on why the executor has ended the session, and end it."""
         while link.inbox:
             self._connection.out += link.inbox.popleft().data
@@ -576,7 +577,7 @@ class Forwarder:
 
     # Between batches
 
-    def on_link(self, link: ExecutorLink) -> None:
+    def on_link(self, link: ForwardingLink) -> None:
         """Look at what came from an executor, or at its end."""
         if self._batch is not None or self._event is not None:
             self.wake()
@@ -605,14 +606,14 @@ class Forwarder:
     def _notified(self) -> None:
         """Note that the client is getting its notifications."""
         # Later, for the next ones must not overtake them.
-        self._forwarding.schedule.soon(self._ask_for_notifications)
+        self._forwarding.timers.soon(self._ask_for_notifications)
 
     def _ask_for_notifications(self) -> None:
         """Tell the executor that the client has got its notifications: there may be more."""
         if self._link is not None:
             self._link.send(f.TAKEN, None)
 
-    def _lost_while_idle(self, link: ExecutorLink) -> None:
+    def _lost_while_idle(self, link: ForwardingLink) -> None:
         session = self._session
         self._link = None
         link.close()
@@ -620,10 +621,10 @@ class Forwarder:
             self._connection.terminate(ConnectionLost("the session has ended"))
         elif self._pinned:
             self._connection.terminate(pinned_lost(self._pinned))
-        elif session.block.executor_state == "failed":
-            session.block.executor_state = "idle"
+        elif session.block.forwarded_state == "failed":
+            session.block.forwarded_state = "idle"
             session.block.begin_failed(session.now())
-        elif session.block.executor_state == "open":
+        elif session.block.forwarded_state == "open":
             self._is_block_lost = True
         else:
             self._listen_later()
@@ -640,14 +641,14 @@ class Forwarder:
             self._listen_later()
             return
         if (
-            session.block.executor_state != "idle"
+            session.block.forwarded_state != "idle"
             or self._is_block_lost
             or session.block.is_touched
         ):
             return
         leadership = session.leadership
         try:
-            if self._transactions.has_lives or leadership.may_serve:
+            if self._transactions.is_distributed or leadership.may_serve:
                 self._come_home()
                 self._forget_interrupt()
                 return
@@ -674,7 +675,7 @@ class Forwarder:
     def _listen_later(self) -> None:
         """Look again soon whether somebody has to listen."""
         if self._listen_timer is None and self._session.channels and not self._is_closed:
-            self._listen_timer = self._forwarding.schedule.later(
+            self._listen_timer = self._forwarding.timers.later(
                 PAUSE_SECONDS_MAX, self._on_listen_timer
             )
 

@@ -21,7 +21,7 @@ from nodedb.session.state import StateSync
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
-    from nodedb.runtime.schedule import Timer
+    from nodedb.runtime.timers import Timer
     from nodedb.session.context.context import SessionContext
     from nodedb.session.context.forwarding import Forwarding
 
@@ -44,11 +44,11 @@ class Frame(NamedTuple):
 class LinkOwner(Protocol):
     """Who awaits the frames."""
 
-    def on_link(self, link: ExecutorLink) -> None:
+    def on_link(self, link: ForwardingLink) -> None:
         """Learn that a frame came, that there is room, or that the link is over."""
 
 
-class ExecutorLink:
+class ForwardingLink:
     """One session's stream to its executor. Its owner looks at ``inbox`` when told to."""
 
     def __init__(
@@ -74,7 +74,7 @@ class ExecutorLink:
         self._owner: LinkOwner | None = owner
         self._clock = forwarding.clock
         self._leadership = session.leadership
-        self._schedule = forwarding.schedule
+        self._timers = forwarding.timers
         self._timer: Timer | None = None
         self._is_paused = False
         # Since the timer looked last; and how often in a row it heard nothing.
@@ -139,7 +139,7 @@ class ExecutorLink:
         self._silent_count = 0
         self._has_heard = self._is_watched = True
         if self._timer is None:
-            self._timer = self._schedule.later(PING_SECONDS, self._look)
+            self._timer = self._timers.later(PING_SECONDS, self._look)
 
     def end_watch(self) -> None:
         """Await nothing; the timer finds out by itself, for most answers come long before it."""
@@ -168,7 +168,7 @@ class ExecutorLink:
             return
         self._has_heard = False
         self.ping()
-        self._timer = self._schedule.later(PING_SECONDS, self._look)
+        self._timer = self._timers.later(PING_SECONDS, self._look)
 
     @property
     def _is_deposed(self) -> bool:

@@ -13,13 +13,13 @@ from nodedb.pgwire.codec import FrontendDecoder
 from nodedb.pgwire.forwarding.batch import ClientBatch, statements_in
 from nodedb.runtime.errors import SurelyNotCommitted
 from nodedb.runtime.waiter import Waiter
-from nodedb.session.plans.placement import Placement
+from nodedb.session.plans.execution_site import ExecutionSite
 from sql.ast.utility import PrepareStatement
 from sql.errors import CannotConnectNow, ObjectNotInPrerequisiteState, SnapshotTooOld
 
 if TYPE_CHECKING:
     from nodedb.pgwire.gate import Gated
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
     from nodedb.session.session import Session
 
 _LEADER_KNOWS_BETTER: Final = CannotConnectNow, ObjectNotInPrerequisiteState, SnapshotTooOld
@@ -29,10 +29,10 @@ _LEADER_KNOWS_BETTER: Final = CannotConnectNow, ObjectNotInPrerequisiteState, Sn
 class LocalBatch:
     """What has to be known of it to take it back."""
 
-    def __init__(self, connection: Gated, session: Session, schedule: Schedule) -> None:
+    def __init__(self, connection: Gated, session: Session, timers: Timers) -> None:
         self._connection = connection
         self._session = session
-        self._schedule = schedule
+        self._timers = timers
         self._is_running = False
         self._was_idle = True
         self._lasting_count = 0
@@ -81,7 +81,7 @@ class LocalBatch:
         await self._session.on_error(error)
         # A turn of the loop: who leads now is learned between them, and nobody else is kept out.
         turn: Waiter[None] = Waiter()
-        self._schedule.later(0.0, lambda: _wake(turn))
+        self._timers.later(0.0, lambda: _wake(turn))
         await turn
         connection.begin_again(raw)
         return True
@@ -89,7 +89,7 @@ class LocalBatch:
 
 def _parsed_names(session: Session, raw: bytes) -> list[str] | None:
     """Return the statements that Parse messages of a batch name; None if it has a PREPARE."""
-    batch = ClientBatch("", Placement.EFFECTS, None)
+    batch = ClientBatch("", ExecutionSite.EFFECTS, None)
     decoder = FrontendDecoder()
     decoder.feed(raw)
     while (each := decoder.take_raw()) is not None:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 from cluster.follower_read import ReadRefusal, Strong
 from nodedb.session.execution.as_of import text_of
 from nodedb.session.execution.as_of import wanted as wanted_as_of
-from nodedb.session.plans.placement import Placement
+from nodedb.session.plans.execution_site import ExecutionSite
 from sql.ast.query import Select, SetOperation, Values
 from sql.errors import InvalidParameterValue
 
@@ -66,7 +66,7 @@ def choose_as_of(session: Session, batch: ClientBatch, *, has_leader: bool) -> C
     One query, or a block of them that cannot write: its beginning decides for all.
     """
     statements = batch.statements
-    if batch.placement is not Placement.ROWS or statements is None or len(statements) != 1:
+    if batch.site is not ExecutionSite.ROWS or statements is None or len(statements) != 1:
         return None
     try:
         wanted: ReadLevel | AsOf | None = wanted_as_of(session, statements[0])
@@ -114,7 +114,7 @@ async def enter_newest(session: Session, batch: ClientBatch) -> bool:
 async def _reach_newest(session: Session, batch: ClientBatch) -> int:
     statements = batch.statements
     if (
-        batch.placement is not Placement.ROWS
+        batch.site is not ExecutionSite.ROWS
         or statements is None
         or len(statements) != 1
         or session.block.state != "idle"

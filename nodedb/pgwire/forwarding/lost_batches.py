@@ -14,21 +14,21 @@ from sql.errors import AdminShutdown, StatementCompletionUnknown
 
 if TYPE_CHECKING:
     from nodedb.pgwire.forwarding.batch import ClientBatch
-    from nodedb.pgwire.forwarding.link import ExecutorLink
+    from nodedb.pgwire.forwarding.link import ForwardingLink
     from nodedb.pgwire.gate import Gated
     from nodedb.session.context.context import SessionContext
     from nodedb.session.session import Session
 
 
 async def is_settled_here(
-    connection: Gated, session: Session, batch: ClientBatch, link: ExecutorLink | None
+    connection: Gated, session: Session, batch: ClientBatch, link: ForwardingLink | None
 ) -> bool:
     """Answer a repeated batch at the node that leads by now, this one; False: it may run."""
     request, context = batch.request, session.context
     if request is None:
         return False
     transactions = context.node.transactions
-    if transactions.has_lives:
+    if transactions.is_distributed:
         try:
             await transactions.settle(*prefix_range(index_prefix(REQUEST_STORAGE_ID, 1)))
         except LeaderChanged as error:
@@ -56,7 +56,7 @@ def keep_parsed_of(session: SessionContext, batch: ClientBatch) -> None:
             keep_parsed(session, name, text, oids)
 
 
-def outcome_unknown(link: ExecutorLink | None) -> StatementCompletionUnknown:
+def outcome_unknown(link: ForwardingLink | None) -> StatementCompletionUnknown:
     """Return the error of a batch that may have been committed, or not (40003)."""
     why = "" if link is None else f" at {link.address}"
     return StatementCompletionUnknown(

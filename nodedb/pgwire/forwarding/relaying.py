@@ -9,14 +9,14 @@ from nodedb.pgwire.forwarding.batch import ClientBatch, is_terminate
 from nodedb.session.peers import message as f
 
 if TYPE_CHECKING:
-    from nodedb.pgwire.forwarding.link import ExecutorLink
+    from nodedb.pgwire.forwarding.link import ForwardingLink
     from nodedb.pgwire.gate import Gated
 
 SEND_BYTES: Final = 64 * 1024
 """Messages are put together up to this, for a frame each would be dear."""
 
 
-async def give_way(connection: Gated, link: ExecutorLink) -> None:
+async def give_way(connection: Gated, link: ForwardingLink) -> None:
     """Send what there is; while the client does not take it, take nothing more either."""
     connection.flush()
     if connection.is_write_paused:
@@ -27,7 +27,7 @@ async def give_way(connection: Gated, link: ExecutorLink) -> None:
             link.resume()
 
 
-def send_more(connection: Gated, link: ExecutorLink, batch: ClientBatch) -> bool:
+def send_more(connection: Gated, link: ForwardingLink, batch: ClientBatch) -> bool:
     """Send what else of the batch has come; False when that is nothing, or must wait."""
     if not batch.wants_more or not link.may_send:
         return False

@@ -227,7 +227,7 @@ class NodeConfig:
     )
     config_file: Path | None = dataclasses.field(default=None, metadata=_NO_SETTING)
     """The TOML file that was read."""
-    machine_store: Path | None = dataclasses.field(default=None, metadata=_NO_SETTING)
+    node_store: Path | None = dataclasses.field(default=None, metadata=_NO_SETTING)
     """Under a supervisor: the node's directory, in which this process has ``store``."""
     of_node: NodeConfig | None = dataclasses.field(default=None, metadata=_NO_SETTING, repr=False)
     """Under a supervisor: the settings as they were given, before this process's were derived."""

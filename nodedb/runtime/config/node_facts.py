@@ -48,7 +48,7 @@ def node_facts(config: NodeConfig, sql_port: int) -> dict[str, str]:
 
     The numbers of connections are the session manager's: fewer may fit than were asked for.
     """
-    directory = str((config.machine_store or config.store).absolute())
+    directory = str((config.node_store or config.store).absolute())
     certificates = config.certs_dir
     asks_clients = any("clientcert=" in rule or rule.endswith(" cert") for rule in config.hba)
     return {

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 AlertSeverity = Literal["page", "warn"]
 NEAR_LIMIT: Final = 0.9
-MEMORY_ROOM_SHARE: Final = 0.05
+FREE_MEMORY_SHARE: Final = 0.05
 LOCK_WAIT_SECONDS: Final = 5
 TRANSACTION_SECONDS: Final = 600
 CERTIFICATE_DAYS: Final = 14
@@ -105,7 +105,7 @@ def known_alert(name: str, node_id: int, summary: str, subject: str = "") -> Nod
     return NodeAlert(name, severity, node_id, f"node {node_id} {summary}", action, subject)
 
 
-class AlertBook:
+class AlertTracker:
     """One process's: those that its figures give, and those that its other parts hold."""
 
     def __init__(self, clock: Clock, node_id: int) -> None:
@@ -160,7 +160,7 @@ def _alerts_of(vitals: Vitals, node_id: int) -> Iterator[NodeAlert]:
         ),
         (
             "NodedbMemoryShort",
-            vitals.memory_room_bytes < MEMORY_ROOM_SHARE * vitals.memory_limit_bytes,
+            vitals.memory_room_bytes < FREE_MEMORY_SHARE * vitals.memory_limit_bytes,
             f"is short of memory: {vitals.memory_room_bytes >> 20} MiB are left for statements",
         ),
         (

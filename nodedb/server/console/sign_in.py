@@ -2,8 +2,8 @@
 
 The browser runs the client's side of SCRAM-SHA-256, so that no password crosses the wire, TLS or
 not; the server's side is ``nodedb.pgwire.auth``. Who knew the password gets a random cookie. What
-it stands for is forgotten after ``IDLE_SECONDS`` without a request, after ``LIFE_SECONDS`` in any
-case, when the role's password or its right to log in changes, and when the node ends.
+it stands for is forgotten after ``IDLE_SECONDS`` without a request, after ``LIFETIME_SECONDS`` in
+any case, when the role's password or its right to log in changes, and when the node ends.
 
 Everything is bounded: exchanges that were begun, visitors, and the addresses whose attempts are
 counted. The oldest goes first.
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from nodedb.session.context.api import SessionFactory
 
 IDLE_SECONDS: Final = 30 * 60.0
-LIFE_SECONDS: Final = 12 * 3600.0
+LIFETIME_SECONDS: Final = 12 * 3600.0
 EXCHANGE_SECONDS: Final = 30.0
 ATTEMPTS_MAX: Final = 10
 ATTEMPTS_SECONDS: Final = 60.0
@@ -199,7 +199,7 @@ class SignIns:
         credential = self._factory.credential(visitor.role)
         if (
             now - visitor.seen > IDLE_SECONDS
-            or now - visitor.began > LIFE_SECONDS
+            or now - visitor.began > LIFETIME_SECONDS
             or credential is None
             or not credential.may_login
             or credential.scram_secret != visitor.secret

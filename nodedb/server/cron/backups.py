@@ -54,7 +54,7 @@ _BEHIND: Final = "NodedbArchiveBehind"
 _LOGGER: Final = logging.getLogger("nodedb.backup")
 
 
-class BackupKeeper:
+class BackupScheduler:
     """Works while the node leads. ``failures`` are counted by job, since the node's start."""
 
     def __init__(self, node: SessionManager, is_leading: Callable[[], bool]) -> None:
@@ -111,7 +111,7 @@ class BackupKeeper:
         """Begin if there is something to do here now; the end is found by looking."""
         if not self._is_running and self._is_wanted():
             self._is_running = True
-            self._node.schedule.soon(Runner(self._keep(), self._end).step)
+            self._node.timers.soon(Runner(self._keep(), self._end).step)
 
     def _end(self, error: BaseException | None) -> None:
         self._is_running, self._deaths = False, 0
@@ -119,7 +119,7 @@ class BackupKeeper:
         self._judge(is_overdue=False)
         if error is not None:
             _LOGGER.error("backups could not be looked after", exc_info=error)
-            self._node.schedule.later(RESTART_SECONDS_MAX, self.follow)
+            self._node.timers.later(RESTART_SECONDS_MAX, self.follow)
 
     async def _keep(self) -> None:
         while self._is_wanted():
@@ -133,7 +133,7 @@ class BackupKeeper:
 
     async def _pause(self, seconds: float) -> None:
         while seconds > 0 and self._is_wanted():
-            await pause_for(self._node.schedule, Interrupts(), ASK_SECONDS)
+            await pause_for(self._node.timers, Interrupts(), ASK_SECONDS)
             seconds -= ASK_SECONDS
 
     async def _run_process(self, location: str) -> None:
@@ -159,7 +159,7 @@ class BackupKeeper:
     async def _ask(self, child: ChildProcess, orders: BackupOrders) -> WorkerAnswer:
         interrupts = self._asking = Interrupts()
         silent = QueryCanceled("it does not answer")
-        timer = self._node.schedule.later(SILENCE_SECONDS, lambda: interrupts.interrupt(silent))
+        timer = self._node.timers.later(SILENCE_SECONDS, lambda: interrupts.interrupt(silent))
         try:
             child.send(msgspec.msgpack.encode(orders))
             return msgspec.msgpack.decode(await child.receive(interrupts), type=WorkerAnswer)
@@ -179,7 +179,7 @@ class BackupKeeper:
             archive_seconds and slot_location == _mark(location) and wanted_slot in ("", slot)
         )
         return BackupOrders(
-            store=str(config.machine_store or config.store),
+            store=str(config.node_store or config.store),
             user=users[0] if users else "",
             database=places[0].name if places else "",
             key_file=_path_text(config.backup_key_file),

@@ -23,7 +23,7 @@ from sql.types.io import text_output
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from nodedb.runtime.schedule import Timer
+    from nodedb.runtime.timers import Timer
     from nodedb.session.context.api import Result
     from nodedb.session.manager import SessionManager
     from nodedb.session.session import Session
@@ -72,11 +72,11 @@ class ScheduledRun:
     def _abort_in(self, seconds: float, error: SqlError) -> None:
         if self._timer is not None:
             self._timer.cancel()
-        self._timer = self._node.schedule.later(seconds, lambda: self.abort(error))
+        self._timer = self._node.timers.later(seconds, lambda: self.abort(error))
 
     async def _run(self) -> None:
         if repeats := self.record.attempts - 1:
-            await pause_for(self._node.schedule, Interrupts(), repeats * BACK_OFF_SECONDS)
+            await pause_for(self._node.timers, Interrupts(), repeats * BACK_OFF_SECONDS)
         self._check_leader_term()
         session = self._session = self._open_session()
         if self.schedule.timeout_ms:
@@ -118,7 +118,7 @@ class ScheduledRun:
         session.context.block.on_each_commit = self._record_with
         session.context.end_without_client = self.abort
         self._runner.on_pause, self._runner.index_caller = session.pause, session.index_caller
-        self._runner.check_room = session.check_room
+        self._runner.check_memory = session.check_memory
         self.record = replace(self.record, process_id=session.process_id)
         return session
 

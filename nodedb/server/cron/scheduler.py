@@ -26,7 +26,7 @@ from cluster.transport.methods import SCHEDULER_REST
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.errors import LeaderChanged, StorageError
 from nodedb.runtime.waiter import Interrupts, Runner
-from nodedb.server.cron.backups import BackupKeeper
+from nodedb.server.cron.backups import BackupScheduler
 from nodedb.server.cron.rounds import SchedulingRound
 from nodedb.server.cron.run import ScheduledRun
 from nodedb.txn import run_records
@@ -34,7 +34,7 @@ from sql.catalog.cron_times import SECOND_US
 from sql.errors import QueryCanceled, SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
-    from nodedb.runtime.schedule import Timer
+    from nodedb.runtime.timers import Timer
     from nodedb.session.manager import SessionManager
     from nodedb.txn.transaction import Transaction
     from sql.catalog.schedules import CronSchedule
@@ -51,7 +51,7 @@ class Scheduler:
     def __init__(self, node: SessionManager) -> None:
         self.counts: Counter[str] = Counter()
         self.runs: dict[int, ScheduledRun] = {}
-        self.backups = BackupKeeper(node, lambda: self.is_leading)
+        self.backups = BackupScheduler(node, lambda: self.is_leading)
         self._node = node
         self._known: dict[int, CronSchedule] = {}
         self._to_trim: set[int] = set()
@@ -85,14 +85,14 @@ class Scheduler:
         for run in self.runs.values():
             run.abort(LeaderChanged())
 
-    async def rest(self, node_id: int, _life: int, _payload: bytes) -> bytes:
+    async def rest(self, node_id: int, _epoch: int, _payload: bytes) -> bytes:
         """Answer another leader when nothing of this scheduler can commit any more."""
         node = self._node
-        if node_id == node.node_id or node.lives is None:
+        if node_id == node.node_id or node.liveness is None:
             return b""
-        is_unknown = not node.lives.has_ended(self._unknown_in)
-        if is_unknown and self._unknown_in == node.lives.life and not self.is_leading:
-            node.lives.give_up()
+        is_unknown = not node.liveness.has_ended(self._unknown_in)
+        if is_unknown and self._unknown_in == node.liveness.epoch and not self.is_leading:
+            node.liveness.give_up()
         is_running = not all(run.has_ended for run in self.runs.values())
         if self.is_leading or self._is_in_round or is_running or is_unknown:
             raise RemoteError("", "its schedules are not at rest")
@@ -115,7 +115,7 @@ class Scheduler:
         if self._timer is not None:
             self._timer.cancel()
         if seconds is not None and self.is_leading:
-            self._timer = self._node.schedule.later(seconds, self._begin_round)
+            self._timer = self._node.timers.later(seconds, self._begin_round)
 
     def _begin_round(self) -> None:
         if not self._node.is_draining:
@@ -139,7 +139,7 @@ class Scheduler:
 
     def _note_unknown(self, error: BaseException | None) -> None:
         if isinstance(error, StatementCompletionUnknown):
-            self._unknown_in = self._node.transactions.life
+            self._unknown_in = self._node.transactions.epoch
 
     async def _round(self) -> None:
         node, manager = self._node, self._node.transactions
@@ -148,8 +148,8 @@ class Scheduler:
         transaction = manager.begin(node.take_process_id(), Interrupts())
         stop_count = self._stop_count
         try:
-            if manager.has_lives and node.lives is not None and not self._is_alone:
-                await node.lives.ask_all(SCHEDULER_REST, b"")
+            if manager.is_distributed and node.liveness is not None and not self._is_alone:
+                await node.liveness.ask_all(SCHEDULER_REST, b"")
                 self._check_leading(stop_count)
                 self._is_alone = True
             if self._is_in_doubt or any(run.error for run in ended.values()):
@@ -164,7 +164,7 @@ class Scheduler:
             if transaction.writes:
                 self._is_woken = True  # A round takes one step of each schedule.
                 await self._commit(transaction)
-            manager.check_life(transaction)
+            manager.check_epoch(transaction)
             self._check_leading(stop_count)
         finally:
             manager.rollback(transaction)
@@ -187,7 +187,7 @@ class Scheduler:
 
     async def _settle(self) -> None:
         """Wait until this node's replica has all that has committed."""
-        leadership = self._node.executor_leadership
+        leadership = self._node.forwarded_leadership
         while not leadership.may_serve:
             if not self.is_leading:
                 raise LeaderChanged

@@ -124,7 +124,7 @@ def health(services: HttpServices) -> HealthAnswer:
         "cluster_id": services.cluster_id(),
         "phase": services.phases.current,
         "connections": services.connection_count(),
-        "room": services.room(),
+        "room": services.disk_space(),
         "cluster_version": {"nodes": len(view.nodes()) if view is not None else 0}
         | services.version_range(),
     }

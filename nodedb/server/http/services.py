@@ -105,7 +105,7 @@ class HttpServices:
     connection_count: Callable[[], int] = _zero
     durable_index: Callable[[], int] = _zero
     version_range: Callable[[], dict[str, Any]] = _no_details
-    room: Callable[[], dict[str, Any]] = _no_details
+    disk_space: Callable[[], dict[str, Any]] = _no_details
     """How much room the store has left (``nodedb.server.disk_space``)."""
     store: str = ""
     admin_socket: str = ""

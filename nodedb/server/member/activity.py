@@ -118,7 +118,7 @@ class Activity:
             silent_at, reason = self._silent.get(node_id, (-inf, "it is taken for dead"))
             if node_id in dead or self._node.clock.monotonic() - silent_at < SILENCE_SECONDS:
                 missing = PeerAnswer(node_id, address, None, reason)
-                self._node.schedule.later(GRACE_SECONDS, partial(_give_up, waiter, missing))
+                self._node.timers.later(GRACE_SECONDS, partial(_give_up, waiter, missing))
             in_background(self._ask_one(node_id, address, payload, waiter))
         return [await interrupts.wait(waiter) for waiter in waiters]
 
@@ -199,13 +199,13 @@ async def _report_written(node: SessionManager, _arguments: tuple[int, ...]) -> 
 
 
 async def _report_snapshot(node: SessionManager, key: tuple[int, ...]) -> object:
-    found = node.transactions.exported.find(key, node.transactions.life)
+    found = node.transactions.exported.find(key, node.transactions.epoch)
     return None if found is None else found.facts
 
 
 async def _report_catalog(node: SessionManager, arguments: tuple[int, ...]) -> object:
     """Answer for a snapshot's key, which the version of the importer's catalog follows."""
-    found = node.transactions.exported.find(arguments[:-1], node.transactions.life)
+    found = node.transactions.exported.find(arguments[:-1], node.transactions.epoch)
     return None if found is None else catalog_for_importer(found.catalog, arguments[-1])
 
 
@@ -216,7 +216,7 @@ async def _report_databases(node: SessionManager, arguments: tuple[int, ...]) ->
 
 
 async def _report_sessions(node: SessionManager, _arguments: tuple[int, ...]) -> object:
-    count = min(len(node.sessions) + len(node.executors), SESSIONS_MAX)
+    count = min(len(node.sessions) + len(node.forwarded_sessions), SESSIONS_MAX)
     return await report_sessions(node, TEXTS_BYTES_MAX // max(count, 1))
 
 

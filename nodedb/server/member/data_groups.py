@@ -22,7 +22,7 @@ from nodedb.server.member.group_timestamps import GroupTimestamps
 from nodedb.server.member.key_change_calls import KeyChangeCalls
 from nodedb.server.member.local_replicas import LocalReplicas, StoredGroups
 from nodedb.server.member.moving import VshardMover
-from nodedb.server.member.transaction_heartbeats import Touching
+from nodedb.server.member.transaction_heartbeats import TransactionHeartbeats
 from nodedb.server.member.wait_calls import WaitCalls
 from nodedb.txn.before_v9.requests import RequestSweep
 from nodedb.txn.distributed import Coordinator
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
     from nodedb.kv.group import DataGroup
     from nodedb.kv.metadata.state import MetadataState
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
     from nodedb.server.member.member import ClusterMember
     from nodedb.txn.manager import TransactionManager
 
@@ -57,7 +57,7 @@ class DataGroups:
         stored: StoredGroups,
         transactions: TransactionManager,
         metadata: MetadataState,
-        schedule: Schedule,
+        timers: Timers,
         statement_count: Callable[[], int],
         on_gateway_statements: Callable[[GatewayStatements], None],
         closed: Callable[[int], int],
@@ -69,7 +69,7 @@ class DataGroups:
         self._transactions = transactions
         self._metadata = metadata
         self._replicator = transactions.replicator
-        self._schedule = schedule
+        self._timers = timers
         self._tick_count = 0
         self._newest = NewestTimestamp()
         local = LocalGroups(self._newest, closed)
@@ -86,7 +86,7 @@ class DataGroups:
                 self.ask,
                 self.allocate,
                 self._newest,
-                schedule,
+                timers,
                 self._replicator.now,
                 send=self.calls.send,
             ),
@@ -101,16 +101,16 @@ class DataGroups:
         )
         self.replicas = LocalReplicas(*own, self.router, stored, self._make_leader, statement_count)
         self.mover = VshardMover(*own, self.router, stored.groups)
-        self._touching = Touching(*own, self.router)
+        self._heartbeats = TransactionHeartbeats(*own, self.router)
         self._request_sweep = RequestSweep(transactions, self.router.has_lease)
         self._groups = stored.groups
 
     def start(self) -> None:
         """Begin to look after the groups."""
-        self._member.supervisor.repeat("data groups", TICK_SECONDS, self._tick)
+        self._member.tasks.repeat("data groups", TICK_SECONDS, self._tick)
         if len(self._groups) > 1 or self._metadata.cluster.has_several_groups:
             self._begin_routing()
-            self._await_lives()
+            self._await_epochs()
 
     def _await_second_group(self) -> None:
         """Begin to route once there is one, and nothing of the last term is on its way."""
@@ -123,21 +123,23 @@ class DataGroups:
             _LOGGER.info("there are several data groups now")
             self._pass_step("second_group/end")
 
-    def _await_lives(self) -> None:
+    def _await_epochs(self) -> None:
         """Coordinate once every process does, and nothing of the last term is on its way."""
-        manager, lives = self._transactions, self._member.lives
-        if self._metadata.cluster.has_lives and not (manager.leader_term or manager.is_committing):
-            manager.has_lives = True
+        manager, liveness = self._transactions, self._member.liveness
+        if self._metadata.cluster.is_distributed and not (
+            manager.leader_term or manager.is_committing
+        ):
+            manager.is_distributed = True
             WaitCalls(self._member, self.router).attach()
-            KeyChangeCalls(lives, self._metadata, self.router).attach()
-            lives.on_barred.append(self._bar)
+            KeyChangeCalls(liveness, self._metadata, self.router).attach()
+            liveness.on_fenced.append(self._fence_epoch)
             for term in (0, self._metadata.cluster.fence[0]):
-                self._bar(0, term)
-            lives.start()
+                self._fence_epoch(0, term)
+            liveness.start()
 
-    def _bar(self, _node_id: int, life: int) -> None:
+    def _fence_epoch(self, _node_id: int, epoch: int) -> None:
         for leader in list(self.leaseholders.values()):
-            leader.free_life(life)
+            leader.release_epoch(epoch)
 
     def _begin_routing(self) -> None:
         self._transactions.route_by(self.router)
@@ -147,15 +149,15 @@ class DataGroups:
         self.replicas.attach()
         self.calls.attach()
         self.mover.attach()
-        self._touching.attach()
+        self._heartbeats.attach()
         self._on_gateway_statements(self.gateway_statements)
         self.gateway_statements.attach()
 
     def _make_leader(self, group: DataGroup) -> LocalLeader:
-        host = LeaderHost(self._replicator, self._schedule, self._newest, self.allocate, self.ask)
+        host = LeaderHost(self._replicator, self._timers, self._newest, self.allocate, self.ask)
         leader = LocalLeader(group, host, self.router.is_locked_plainly)
         leader.on_wait = self._transactions.lock_waits.note_wait
-        leader.has_ended = self._member.lives.has_ended
+        leader.has_ended = self._member.liveness.has_ended
         return leader
 
     def _tick(self) -> None:
@@ -163,12 +165,12 @@ class DataGroups:
             self._await_second_group()
         if self._transactions.router is None:
             return
-        if not self._transactions.has_lives:
-            self._await_lives()
+        if not self._transactions.is_distributed:
+            self._await_epochs()
         self.replicas.tick()
         for leaseholder in self.leaseholders.values():
             leaseholder.tick()
-        self._touching.tick()
+        self._heartbeats.tick()
         self.mover.tick()
         self._tick_count += 1
         if self._tick_count % SWEEP_TICKS == 0:

@@ -36,12 +36,12 @@ class DecidedChanges:
         """Begin: there are several groups."""
         self._router = router
         self._member.leadership.on_begin.append(self._finish_changes)
-        lives, transactions = self._member.lives, self._transactions
-        lives.on_barred.append(lambda _node_id, _life: self._finish_changes())
+        liveness, transactions = self._member.liveness, self._transactions
+        liveness.on_fenced.append(lambda _node_id, _epoch: self._finish_changes())
         router.decisions.ordered = OrderedChanges(
             transactions,
             router.coordinator,
-            lives,
+            liveness,
             lambda: self._metadata.cluster,
             self._catch_up,
         )
@@ -56,7 +56,7 @@ class DecidedChanges:
             return r.Refused(r.NOT_SERVED)
         decisions = self._metadata.cluster.decisions
         outcome = self._router.decisions.outcome_of_change(request.transaction_id, decisions)
-        if outcome == r.UNDECIDED or not self._transactions.has_lives:
+        if outcome == r.UNDECIDED or not self._transactions.is_distributed:
             return r.Ended(outcome)
         try:
             return r.Ended(await self._settle(request.transaction_id))
@@ -65,11 +65,11 @@ class DecidedChanges:
 
     async def _settle(self, transaction_id: int) -> int:
         """Return the outcome of what any process may be deciding (PROTOCOL rule 77)."""
-        lives = self._member.lives
+        liveness = self._member.liveness
         if transaction_id not in self._metadata.cluster.decisions:
-            if any(await ask_everybody(lives, IsDeciding(transaction_id), bool)):
+            if any(await ask_everybody(liveness, IsDeciding(transaction_id), bool)):
                 return r.UNDECIDED
-            await propose_by_leader(lives, AbortChange(transaction_id))
+            await propose_by_leader(liveness, AbortChange(transaction_id))
         outcome = self._metadata.cluster.decisions.get(transaction_id, 0)
         if outcome:
             await self._await_definitions()
@@ -77,8 +77,8 @@ class DecidedChanges:
 
     async def _await_definitions(self) -> None:
         """Let no rows show to a process that lacks the definitions which came with them."""
-        if self._transactions.has_lives:
-            await self._member.lives.all_applied(self._metadata.cluster.catalog_order.index)
+        if self._transactions.is_distributed:
+            await self._member.liveness.all_applied(self._metadata.cluster.catalog_order.index)
 
     def _finish_changes(self) -> None:
         """Tell all groups what earlier leaders have decided with a change of the catalog."""

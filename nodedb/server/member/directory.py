@@ -1,7 +1,7 @@
 """Where the groups are and who leads them, also those of which this process has no replica.
 
 ``GroupDirectory`` answers from the replicas here and from the others' bulletins
-(``cluster.membership.gossiped_status``); ``BulletinExchange`` keeps those coming and going.
+(``cluster.membership.gossiped_status``); ``StatusExchange`` keeps those coming and going.
 """
 
 from __future__ import annotations
@@ -13,11 +13,11 @@ from msgspec.structs import replace
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.membership.gossiped_status import (
-    Bulletin,
-    BulletinBoard,
+    GossipedStatus,
     LedGroup,
-    decode_bulletin,
-    encode_bulletin,
+    StatusBoard,
+    decode_status,
+    encode_status,
 )
 from cluster.membership.message import MemberGroup
 from cluster.raft.message import Configuration, EntryId
@@ -42,7 +42,7 @@ class GroupDirectory:
     """What one process knows; asking costs no message."""
 
     def __init__(self, replicator: Replicator, metadata: MetadataState) -> None:
-        self.board = BulletinBoard()
+        self.board = StatusBoard()
         self._leaders = self.board.leaders
         self._node_id = replicator.node_id
         self._replicas = replicator.replicas
@@ -81,7 +81,7 @@ class GroupDirectory:
 
     def is_everywhere(self, group_id: int) -> bool:
         """Tell whether every process is to have a replica of a group."""
-        return group_id <= FIRST_DATA_GROUP or not self._metadata.cluster.has_lives
+        return group_id <= FIRST_DATA_GROUP or not self._metadata.cluster.is_distributed
 
     def is_member(self, group_id: int) -> bool:
         """Tell whether this process should have a replica of a group."""
@@ -108,7 +108,7 @@ class GroupDirectory:
             return None
         return told.as_of if replica.core.last_promised() <= told.as_of else None
 
-    def lack_of_room(self) -> str:
+    def space_shortage(self) -> str:
         """Say why some group with rows can take no more of them, "" if all can."""
         full = self.board.full
         for group_id in {each.group_id for each in self._metadata.cluster.vshards} if full else ():
@@ -122,13 +122,13 @@ class GroupDirectory:
 def own_lack(replicator: Replicator) -> str:
     """Say why this process's store takes no more rows, "" if it does."""
     try:
-        replicator.ensure_room(0)
+        replicator.ensure_free_space(0)
     except DiskFull as error:
         return error.detail or error.message
     return ""
 
 
-class BulletinExchange:
+class StatusExchange:
     """Brings this process's bulletin to all others, which answer with theirs.
 
     ``call(node_id, payload)`` has that node's ``answer`` called; ``statement_count`` is how many
@@ -139,7 +139,7 @@ class BulletinExchange:
         self,
         replicator: Replicator,
         metadata: MetadataState,
-        board: BulletinBoard,
+        board: StatusBoard,
         incarnation: int,
         call: Callable[[int, bytes], Waiter[bytes]],
         statement_count: Callable[[], int],
@@ -149,7 +149,7 @@ class BulletinExchange:
         self._board = board
         self._call = call
         self._statement_count = statement_count
-        self._own = Bulletin(incarnation)
+        self._own = GossipedStatus(incarnation)
         self._news_number = 0
         """Of the last bulletin that concerns everybody."""
         self._delivered: dict[int, int] = {}
@@ -160,10 +160,10 @@ class BulletinExchange:
     def publish(self, plan: PlacementPlan | None) -> None:
         """Bring the bulletin up to date, and send it to whoever lacks it."""
         own, now = self._own, self._replicator.now()
-        news = replace(own, led=self._led(), plan=plan, lack_of_room=own_lack(self._replicator))
+        news = replace(own, led=self._led(), plan=plan, space_shortage=own_lack(self._replicator))
         if news != own:
             self._news_number = own.number + 1
-        used_percent = self._replicator.log_room.store_use.percent
+        used_percent = self._replicator.retention.store_use.percent
         news = replace(news, statement_rate=self._rate(now), used_percent=used_percent)
         if news != own:
             own = self._own = replace(news, number=own.number + 1)
@@ -179,7 +179,7 @@ class BulletinExchange:
                 and now >= self._retry_at.get(node_id, now)
             ):
                 self._calling.add(node_id)
-                answer = self._call(node_id, encode_bulletin(own))
+                answer = self._call(node_id, encode_status(own))
                 if answer.done:  # Refused at once: the peer is taken for unreachable.
                     self._on_answer(node_id, own.number, answer)
                 else:
@@ -188,7 +188,7 @@ class BulletinExchange:
     def answer(self, sender: int, payload: bytes) -> bytes:
         """Take another process's bulletin, and return that of this one."""
         self._take(sender, payload)
-        return encode_bulletin(self._own)
+        return encode_status(self._own)
 
     def _on_answer(self, node_id: int, number: int, answer: Waiter[bytes]) -> None:
         self._calling.remove(node_id)
@@ -199,9 +199,9 @@ class BulletinExchange:
         self._take(node_id, answer.value)
 
     def _take(self, sender: int, payload: bytes) -> None:
-        bulletin, known = decode_bulletin(payload), self._board.bulletins.get(sender)
-        self._board.take(sender, bulletin)
-        if known is None or known.incarnation < bulletin.incarnation:
+        status, known = decode_status(payload), self._board.statuses.get(sender)
+        self._board.take(sender, status)
+        if known is None or known.incarnation < status.incarnation:
             # A learner that has started while its group slept would never hear of a leader.
             for group_id, replica in self._replicator.replicas.items():
                 if replica.core.is_quiescent and sender in replica.core.progress:

@@ -36,10 +36,10 @@ def first_groups(config: NodeConfig, *, has_rows: bool) -> range:
     return range(goal.first_group, goal.first_group + goal.group_count)
 
 
-def founding_configuration(started: Started) -> Configuration:
+def initial_configuration(started: Started) -> Configuration:
     """Return the configuration of a replica that is new: its founder votes alone.
 
     Any other one knows nobody until the log, or a snapshot, tells it the group's members.
     """
     identity = started.identity
-    return Configuration((identity.node_id,) if identity.is_founder else (), ())
+    return Configuration((identity.node_id,) if identity.is_bootstrap_node else (), ())

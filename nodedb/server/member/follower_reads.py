@@ -10,7 +10,7 @@ to ask when the leaders are gone. So a node that has all rows also asks while it
 (``keep_up``).
 
 A leader whose group was asleep has no lease. It renews that first, by asking a quorum, and answers
-a moment later (``on_turn``). The oracle's node is asked first; the other leaders close at the
+a moment later (``on_cycle``). The oracle's node is asked first; the other leaders close at the
 timestamp of its answer, which is passed on to them.
 
 A read concerns the metadata group and every data group, so it is at what all of them have closed.
@@ -28,7 +28,7 @@ from cluster.follower_read import (
     BadFollowerReadMessage,
     Closed,
     ClosedTimestamps,
-    GroupCloser,
+    ClosedTimestampTracker,
     OracleSamples,
     Pair,
 )
@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     from cluster.transport.api import Peer, Transport
     from nodedb.kv.metadata.state import MetadataState
     from nodedb.kv.replication.replicator import Replicator
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
     from nodedb.txn.leadership import Leadership
     from nodedb.txn.manager import TransactionManager
 
@@ -78,7 +78,7 @@ class FollowerReads:
         metadata: MetadataState,
         leadership: Leadership,
         transport: Transport,
-        schedule: Schedule,
+        timers: Timers,
         address_of: Callable[[int], str | None],
         directory: GroupDirectory | None = None,
     ) -> None:
@@ -92,13 +92,13 @@ class FollowerReads:
         self._metadata = metadata
         self._leadership = leadership
         self._transport = transport
-        self._schedule = schedule
+        self._timers = timers
         self._address_of = address_of
         self._node_id = replicator.node_id
         self._now = replicator.now
         self._closed = ClosedTimestamps()
         self._samples = OracleSamples()
-        self._closers: dict[int, GroupCloser] = {}
+        self._closers: dict[int, ClosedTimestampTracker] = {}
         self._wanted_until = self._asked_at = -math.inf
         self._told = 0
         """The newest timestamp of the oracle that an ask has brought."""
@@ -127,7 +127,7 @@ class FollowerReads:
         router, replicas = self._transactions.router, self._replicator.replicas
         return (
             router is not None
-            and self._transactions.has_lives
+            and self._transactions.is_distributed
             and len(self._metadata.cluster.nodes) > 1
             and all(group_id in replicas for group_id in router.routing.groups)
         )
@@ -219,7 +219,7 @@ class FollowerReads:
             self._is_asking = False
             return
         self._ask_oracle()
-        self._schedule.later(ASK_SECONDS, self._ask)
+        self._timers.later(ASK_SECONDS, self._ask)
 
     def _ask_oracle(self) -> None:
         self._asked_at = self._now()
@@ -251,7 +251,7 @@ class FollowerReads:
         if isinstance(message, Ask):
             self._told = max(self._told, message.oracle_timestamp)
             self._owed[message.sender] = message.number, self._now()
-            self.on_turn()
+            self.on_cycle()
             return
         if message.oracle_timestamp:
             self._samples.answer(message.number, message.oracle_timestamp)
@@ -262,7 +262,7 @@ class FollowerReads:
 
     # Answering
 
-    def on_turn(self) -> None:
+    def on_cycle(self) -> None:
         """Answer what could not be answered when it was asked."""
         if not self._owed:
             return
@@ -311,7 +311,7 @@ class FollowerReads:
                 renewed.on_done(lambda: self._waking.discard(group_id))
         if self._transactions.router is not None:
             self._transactions.router.coordinator.newest.observe(timestamp)
-        return self._closers.setdefault(group_id, GroupCloser(group_id)).close(
+        return self._closers.setdefault(group_id, ClosedTimestampTracker(group_id)).close(
             term=replica.core.term,
             has_lease=has_lease,
             oracle_timestamp=timestamp,

@@ -58,7 +58,7 @@ class GroupCalls(GroupRequests):
             transactions,
             leaders,
             member.directory.leader_of,
-            transactions.schedule,
+            transactions.timers,
             replicator.now,
         )
         self._member = member
@@ -70,7 +70,7 @@ class GroupCalls(GroupRequests):
         self._fencing = fencing
         self._decided = decided
         self._silent = SilentPeers(
-            transactions.schedule,
+            transactions.timers,
             self._probe,
             lambda node_id: member.liveness_of(node_id) != "alive",
         )
@@ -83,11 +83,11 @@ class GroupCalls(GroupRequests):
         router.coordinator.is_silent = lambda group: self._silent.is_silent(self._leader_of(group))
         self._transport.own_duplex = partial(self.make_exchange, router.coordinator.newest)
         self._transport.on_call(DATA_GROUP, self._on_request)
-        self.serve(r.Status, lambda request, _life: begin_answer(self._decided.status(request)))
+        self.serve(r.Status, lambda request, _epoch: begin_answer(self._decided.status(request)))
 
     def ask(self, group_id: int, request: r.Request) -> Awaitable[r.Answer]:
         """Have a group's leader answer. Awaiting it raises Unanswered."""
-        if self._transactions.has_lives:
+        if self._transactions.is_distributed:
             if isinstance(request, READS) and (read := self._replica_reads.ask(group_id, request)):
                 return read
             return super().ask(group_id, request)
@@ -121,16 +121,16 @@ class GroupCalls(GroupRequests):
         assert isinstance(exchange, Exchange)
         return exchange
 
-    def _last_cut(self) -> int:
-        return self._routing.last_cut
+    def _last_cutover(self) -> int:
+        return self._routing.last_cutover
 
     # One coordinator
 
     async def _call(self, group_id: int, request: r.Request) -> r.Answer:
-        life = self._transactions.life
-        if isinstance(request, _FENCING) and self._fencing.is_due(group_id, life):
+        epoch = self._transactions.epoch
+        if isinstance(request, _FENCING) and self._fencing.is_due(group_id, epoch):
             try:
-                await self._fencing.fence(group_id, life)
+                await self._fencing.fence(group_id, epoch)
             except SqlError as error:  # It says nothing of what an earlier try has done.
                 return r.Refused(r.NOT_SERVED, detail=error.message)
         replica = self._replicator.replicas.get(group_id)
@@ -138,11 +138,11 @@ class GroupCalls(GroupRequests):
             return NO_REPLICA
         core = replica.core
         if core.is_leader:
-            return await self._answer_call(group_id, life, request)
+            return await self._answer_call(group_id, epoch, request)
         address = self._member.address_of(core.leader_id) if core.leader_id else None
         if address is None:
             return r.Refused(r.NOT_SERVED, detail="it has no leader")
-        payload = msgspec.msgpack.encode((group_id, life, r.encode(request)))
+        payload = msgspec.msgpack.encode((group_id, epoch, r.encode(request)))
         try:
             answer = await self._transport.call(address, DATA_GROUP, payload, ANSWER_SECONDS)
         except PeerUnavailable as error:
@@ -154,20 +154,20 @@ class GroupCalls(GroupRequests):
     async def _on_request(self, peer: Peer, payload: bytes) -> bytes:
         del peer
         try:
-            group_id, life, request = _ADDRESSED.decode(payload)
-            answer = await self._answer_call(group_id, life, r.decode_request(request))
+            group_id, epoch, request = _ADDRESSED.decode(payload)
+            answer = await self._answer_call(group_id, epoch, r.decode_request(request))
         except (r.Unanswered, r.UnknownRequest, msgspec.MsgspecError) as error:
             raise RemoteError("", str(error)) from error
         return r.encode(answer)
 
-    async def _answer_call(self, group_id: int, life: int, request: r.Request) -> r.Answer:
+    async def _answer_call(self, group_id: int, epoch: int, request: r.Request) -> r.Answer:
         if group_id != METADATA_GROUP:
             leaseholder = self._leaders.get(group_id)
             if leaseholder is None:
                 return NO_REPLICA
-            answer = await leaseholder.answer_coordinator(request, life)
+            answer = await leaseholder.answer_coordinator(request, epoch)
             # A call names no routing: its sender has not heard that every process coordinates.
-            has_lives = self._metadata.cluster.has_lives
-            return leaseholder.for_routing(0, request, answer) if has_lives else answer
+            is_distributed = self._metadata.cluster.is_distributed
+            return leaseholder.for_routing(0, request, answer) if is_distributed else answer
         assert isinstance(request, r.Status)
         return await self._decided.status(request)

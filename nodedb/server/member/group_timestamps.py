@@ -49,14 +49,16 @@ class GroupTimestamps:
         """Begin to answer."""
         self._router = router
         self._transport.on_call(TIMESTAMPS, self._on_timestamps)
-        self._batches = BatchedTimestamps(self, router.coordinator, self._transactions.schedule)
+        self._batches = BatchedTimestamps(self, router.coordinator, self._transactions.timers)
         router.batches = self._batches
         self._calls.before_flush.append(self._batches.flush)
         self._calls.serve(r.TakeTimestamps, self._on_take)
 
     def allocate(self) -> Awaitable[int]:
         """Ask for a fresh timestamp. Awaiting it raises Unanswered."""
-        return self._batches.allocate() if self._transactions.has_lives else self._allocate_one()
+        return (
+            self._batches.allocate() if self._transactions.is_distributed else self._allocate_one()
+        )
 
     # Where every process coordinates
 
@@ -74,7 +76,7 @@ class GroupTimestamps:
         """Return how far the metadata group is applied here."""
         return self._replicator.applied_index(METADATA_GROUP)
 
-    def _on_take(self, request: r.TakeTimestamps, _life: int) -> r.Answer | Waiter[r.Answer]:
+    def _on_take(self, request: r.TakeTimestamps, _epoch: int) -> r.Answer | Waiter[r.Answer]:
         return self._give(request.count) or begin_answer(self._give_later(request.count))
 
     def _give(self, count: int) -> r.GivenTimestamps | None:
@@ -82,7 +84,7 @@ class GroupTimestamps:
         if not first:
             return None
         cluster, catalog = self._metadata.cluster, self._metadata.catalog
-        index = max(catalog.schema_version, cluster.routing_version, cluster.lives_version)
+        index = max(catalog.schema_version, cluster.routing_version, cluster.epochs_version)
         return r.GivenTimestamps(first, index)
 
     async def _give_later(self, count: int) -> r.Answer:
@@ -114,7 +116,7 @@ class GroupTimestamps:
 
     async def _on_timestamps(self, peer: Peer, payload: bytes) -> bytes:
         del peer, payload
-        if not self._leadership.leader_term or self._metadata.cluster.has_lives:
+        if not self._leadership.leader_term or self._metadata.cluster.is_distributed:
             raise RemoteError("", "this node does not give timestamps")
         try:
             return (await self._allocate_one()).to_bytes(8, "big")

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
     from cluster.raft.core import RaftCore
     from nodedb.kv.replication.replicator import Replicator
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
 
 CLOSED_SECONDS_MAX: Final = 0.5
 STAGGERED_GROUPS: Final = 7
@@ -54,20 +54,20 @@ class HandOvers:
     def __init__(
         self,
         replicator: Replicator,
-        schedule: Schedule,
+        timers: Timers,
         leader_of: Callable[[int], LockedGroup | None],
         transfer: Callable[[int, int], None],
         write_back: Callable[[int], bool] = lambda _group_id: False,
     ) -> None:
         self._replicas = replicator.replicas
         self._now = replicator.now
-        self._schedule = schedule
+        self._timers = timers
         self._leader_of = leader_of
         self._transfer = transfer
         self._write_back = write_back
         self._wishes: dict[int, _Wish] = {}
 
-    def ask(self, group_id: int, heir: int, patience_seconds: float) -> None:
+    def ask(self, group_id: int, successor: int, patience_seconds: float) -> None:
         """Have a group handed over; called again and again until it is.
 
         After ``patience_seconds`` of that it is done whoever has locks.
@@ -78,19 +78,19 @@ class HandOvers:
             wish = self._wishes[group_id] = _Wish(core.term, now, now, now)
         wish.asked_at, waited = now, now - wish.since
         if leader is None or waited >= patience_seconds:
-            self._transfer(group_id, heir)
+            self._transfer(group_id, successor)
         elif not leader.is_handing_over and (now >= wish.try_at or not leader.is_in_use):
             # Of two groups that are closed together, each may keep out who has locks in the other.
             stagger = group_id % STAGGERED_GROUPS * CLOSED_SECONDS_MAX
             wish.try_at = now + min(REST_SECONDS_MIN + waited, REST_SECONDS_MAX) + stagger
             leader.is_handing_over = True
-            self._poll(leader, core, heir, now + CLOSED_SECONDS_MAX)
+            self._poll(leader, core, successor, now + CLOSED_SECONDS_MAX)
 
     def _poll(
         self,
         leader: LockedGroup,
         core: RaftCore,
-        heir: int,
+        successor: int,
         deadline: float,
         *,
         has_written: bool = False,
@@ -102,9 +102,9 @@ class HandOvers:
             if not has_written and self._write_back(core.group_id):
                 is_awaited = has_written = True
             else:
-                self._transfer(core.group_id, heir)
+                self._transfer(core.group_id, successor)
         if is_awaited or core.transferring_to:
-            poll = partial(self._poll, leader, core, heir, deadline, has_written=has_written)
-            self._schedule.later(POLL_SECONDS, poll)
+            poll = partial(self._poll, leader, core, successor, deadline, has_written=has_written)
+            self._timers.later(POLL_SECONDS, poll)
         else:
             leader.is_handing_over = False

@@ -13,7 +13,7 @@ from nodedb.runtime.errors import LeaderChanged
 if TYPE_CHECKING:
     from cluster.metadata.state import ClusterState
     from nodedb.kv.metadata.state import MetadataState
-    from nodedb.txn.liveness.process import Lives
+    from nodedb.txn.liveness.process import Liveness
     from nodedb.txn.router import Router
 
 _questions: Final = msgspec.msgpack.Decoder(tuple[bytes, int])
@@ -23,37 +23,37 @@ _PERHAPS, _NO = b"perhaps", b""
 class KeyChangeCalls:
     """Both ends. The metadata leader asks round: it knows best whose lives have ended."""
 
-    def __init__(self, lives: Lives, metadata: MetadataState, router: Router) -> None:
-        self._lives = lives
+    def __init__(self, liveness: Liveness, metadata: MetadataState, router: Router) -> None:
+        self._liveness = liveness
         self._metadata = metadata
         self._router = router
         self._changes = router.key_changes
-        self._lives_version = 0
+        self._epochs_version = 0
 
     def attach(self) -> None:
         """Begin: every process coordinates."""
         self._router.may_keys_have_changed = self._ask
-        self._lives.on_leader_call(CHANGED_KEYS, self._ask_round)
-        self._lives.on_call(CHANGED_KEYS_HERE, self._answer)
-        self._metadata.on_cluster_change.append(self._follow_lives)
-        self._follow_lives(self._metadata.cluster)
+        self._liveness.on_leader_call(CHANGED_KEYS, self._ask_round)
+        self._liveness.on_call(CHANGED_KEYS_HERE, self._answer)
+        self._metadata.on_cluster_change.append(self._follow_epochs)
+        self._follow_epochs(self._metadata.cluster)
 
-    def _follow_lives(self, cluster: ClusterState) -> None:
-        if cluster.lives_version != self._lives_version:
-            self._lives_version = cluster.lives_version
+    def _follow_epochs(self, cluster: ClusterState) -> None:
+        if cluster.epochs_version != self._epochs_version:
+            self._epochs_version = cluster.epochs_version
             self._changes.note_unknown()
 
     async def _ask(self, table: bytes, since: int) -> bool:
         question = msgspec.msgpack.encode((table, since))
-        return await self._lives.ask_leader(CHANGED_KEYS, question) == _PERHAPS
+        return await self._liveness.ask_leader(CHANGED_KEYS, question) == _PERHAPS
 
-    async def _ask_round(self, node_id: int, life: int, question: bytes) -> bytes:
+    async def _ask_round(self, node_id: int, epoch: int, question: bytes) -> bytes:
         try:
-            answers = await self._lives.ask_all(CHANGED_KEYS_HERE, question)
+            answers = await self._liveness.ask_all(CHANGED_KEYS_HERE, question)
         except LeaderChanged as error:
             raise RemoteError("", error.message) from error
         # Last of all this one, for lives that have ended meanwhile.
-        return _PERHAPS if any(answers.values()) else await self._answer(node_id, life, question)
+        return _PERHAPS if any(answers.values()) else await self._answer(node_id, epoch, question)
 
-    async def _answer(self, _node_id: int, _life: int, question: bytes) -> bytes:
+    async def _answer(self, _node_id: int, _epoch: int, question: bytes) -> bytes:
         return _PERHAPS if self._changes.may_have_changed(*_questions.decode(question)) else _NO

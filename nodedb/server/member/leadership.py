@@ -201,7 +201,7 @@ class DataLeadership:
 
     # For the member
 
-    def on_turn(self) -> None:
+    def on_cycle(self) -> None:
         """Look at both groups after a turn of the replicator, and once in each tick."""
         data, meta = self._data, self._meta
         leads = self._leads()
@@ -242,7 +242,7 @@ class DataLeadership:
                 self._transactions.router is not None
                 or not self._metadata.cluster.has_several_groups
             )
-            and (self._transactions.has_lives or not self._metadata.cluster.lives_version)
+            and (self._transactions.is_distributed or not self._metadata.cluster.epochs_version)
         )
 
     def followed_leader(self) -> int:
@@ -271,9 +271,9 @@ class DataLeadership:
             if self._data.is_quiescent:
                 self._replicator.read_index(FIRST_DATA_GROUP)
             return 0
-        heirs = [voter for voter in voters if self._may_lead(self._data, voter)]
+        successors = [voter for voter in voters if self._may_lead(self._data, voter)]
         leader = self._meta.leader_id
-        return leader if leader in heirs else next(iter(heirs), 0)
+        return leader if leader in successors else next(iter(successors), 0)
 
     def _may_lead(self, group: RaftCore, node_id: int) -> bool:
         """Tell whether a node votes in a group led here, and has just been heard.

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.metadata.command import Setting
-from cluster.metadata.settings import YIELDS_BECAUSE, value_of
+from cluster.metadata.settings import AVOIDS_LEADING_BECAUSE, value_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -32,14 +32,14 @@ TRANSACTIONS_SECONDS_MAX: Final = 10.0
 REPEAT_SECONDS: Final = 2.0
 
 
-def yields(cluster: ClusterState, node_id: int) -> bool:
+def avoids_leading(cluster: ClusterState, node_id: int) -> bool:
     """Tell whether a node would rather have others lead."""
     said_of = node_id if (node_id, "may_lead") in cluster.settings else cluster.machine_of(node_id)
     may_lead = value_of("may_lead", cluster.setting("may_lead", said_of))
-    return not may_lead or bool(cluster.setting(YIELDS_BECAUSE, node_id))
+    return not may_lead or bool(cluster.setting(AVOIDS_LEADING_BECAUSE, node_id))
 
 
-class Yielding:
+class LeadershipTransfers:
     """One node's reasons, and the hand-overs that follow from them."""
 
     def __init__(
@@ -71,23 +71,23 @@ class Yielding:
     def step(self) -> Setting | None:
         """Hand over what can be; returns what the metadata group is to be told, if anything."""
         node_id, cluster = self._replicator.node_id, self._metadata.cluster
-        if self._reason or yields(cluster, node_id):
+        if self._reason or avoids_leading(cluster, node_id):
             self._hand_over()
         else:
             self._waits_since = None
         now = self._replicator.now()
-        told = cluster.settings.get((node_id, YIELDS_BECAUSE)) or ""
+        told = cluster.settings.get((node_id, AVOIDS_LEADING_BECAUSE)) or ""
         if told == self._reason or now - self._told_at < REPEAT_SECONDS:
             return None
         self._told_at = now
-        return Setting(node_id, YIELDS_BECAUSE, self._reason or None)
+        return Setting(node_id, AVOIDS_LEADING_BECAUSE, self._reason or None)
 
     def _hand_over(self) -> None:
         led = [
-            (group_id, heir)
+            (group_id, successor)
             for group_id, replica in self._replicator.replicas.items()
             if group_id != METADATA_GROUP and replica.core.is_leader
-            if (heir := self._heir(group_id))
+            if (successor := self._successor(group_id))
         ]
         if not led:
             self._waits_since = None
@@ -97,21 +97,25 @@ class Yielding:
             self._waits_since = now
         is_late = now - self._waits_since >= TRANSACTIONS_SECONDS_MAX
         # With lives, ``transfer`` knows better who has locks: they are the group's own.
-        if len(self._transactions.locks) and not is_late and not self._metadata.cluster.has_lives:
+        if (
+            len(self._transactions.locks)
+            and not is_late
+            and not self._metadata.cluster.is_distributed
+        ):
             return
-        for group_id, heir in led:
-            self._transfer(group_id, heir)
+        for group_id, successor in led:
+            self._transfer(group_id, successor)
 
-    def _heir(self, group_id: int) -> int:
+    def _successor(self, group_id: int) -> int:
         """Return the live voter that has most of a group and may lead it for good, 0 for none."""
         core = self._replicator.replicas[group_id].core
         voters = set(core.configuration.voters)
         if group_id == FIRST_DATA_GROUP:  # Who leads it has to lead the metadata group too.
             voters &= set(self._replicator.replicas[METADATA_GROUP].core.configuration.voters)
-        heirs = [
+        successors = [
             (progress.match_index, peer)
             for peer, progress in core.progress.items()
             if peer in voters
-            if self._is_live(peer) and not yields(self._metadata.cluster, peer)
+            if self._is_live(peer) and not avoids_leading(self._metadata.cluster, peer)
         ]
-        return max(heirs, default=(0, 0))[1]
+        return max(successors, default=(0, 0))[1]

@@ -48,7 +48,7 @@ class LeftStorage:
 
     def tick(self) -> None:
         """Look at the groups in which something may have been left."""
-        if self._router.running.has_lives and not self._is_sweeping:
+        if self._router.running.is_distributed and not self._is_sweeping:
             in_background(self._sweep_all())
 
     async def _sweep_all(self) -> None:

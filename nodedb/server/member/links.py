@@ -39,7 +39,7 @@ class RaftLinks:
         self._address_of = address_of
         self._node_id = node_id
         self._replicator: Replicator | None = None
-        self.on_turns: list[Callable[[], None]] = []
+        self.on_cycles: list[Callable[[], None]] = []
         self.start_snapshot: Callable[[int, int], None] = _refuse_snapshot
         """Called with (group, node) that needs one."""
         self.unsent_count = 0
@@ -70,9 +70,9 @@ class RaftLinks:
         """Bring a peer up to date that is behind the log."""
         self.start_snapshot(group_id, node_id)
 
-    def on_turn(self) -> None:
+    def on_cycle(self) -> None:
         """Tell whoever looks at the groups after each turn."""
-        for callback in self.on_turns:
+        for callback in self.on_cycles:
             try:
                 callback()
             except Exception:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from cluster.ids import FIRST_DATA_GROUP
 from cluster.transport.methods import GROUP_LEADERS
-from nodedb.server.member.directory import BulletinExchange
+from nodedb.server.member.directory import StatusExchange
 from nodedb.server.member.handing_over import HandOvers
 from nodedb.session.peers.calls import begin_call
 
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from nodedb.txn.router import Router
 
 _LOGGER: Final = logging.getLogger("nodedb.groups")
-BULLETIN_SECONDS: Final = 2.0
+STATUS_SECONDS: Final = 2.0
 
 
 class StoredGroups(Protocol):
@@ -65,7 +65,7 @@ class LocalReplicas:
         self._leaders = router.local.leaders
         self._stored = stored
         self._make_leader = make_leader
-        self._exchange = BulletinExchange(
+        self._exchange = StatusExchange(
             replicator,
             metadata,
             self._directory.board,
@@ -77,14 +77,14 @@ class LocalReplicas:
         """Proposes what the first data group's leader has only in memory; False if nothing."""
         self._hand_overs = HandOvers(
             replicator,
-            member.schedule,
+            member.timers,
             self._leaders.get,
             member.placing.transfer,
             lambda group_id: group_id == FIRST_DATA_GROUP and self.write_back(),
         )
         self._settled: object = None
         """What was known when nothing was left to open or remove."""
-        member.transport.on_call(GROUP_LEADERS, self._on_bulletin)
+        member.transport.on_call(GROUP_LEADERS, self._on_status)
 
     def attach(self) -> None:
         """Begin: there are several groups."""
@@ -130,7 +130,7 @@ class LocalReplicas:
         address = self._member.address_of(node_id)
         assert address is not None, "it is a member"
         transport = self._member.transport
-        return begin_call(transport.call(address, GROUP_LEADERS, payload, BULLETIN_SECONDS))
+        return begin_call(transport.call(address, GROUP_LEADERS, payload, STATUS_SECONDS))
 
-    async def _on_bulletin(self, peer: Peer, payload: bytes) -> bytes:
+    async def _on_status(self, peer: Peer, payload: bytes) -> bytes:
         return self._exchange.answer(peer.node_id, payload)

@@ -37,16 +37,16 @@ from cluster.transport.api import PeerUnavailable, RemoteError, TransportError
 from cluster.transport.config import WIRE_VERSION
 from cluster.transport.methods import METADATA_PROPOSE, PING
 from nodedb.runtime.errors import LeaderChanged
-from nodedb.runtime.tasks import Supervisor, Work, loop_result
+from nodedb.runtime.tasks import BackgroundTasks, Work, loop_result
 from nodedb.runtime.waiter import Waiter
 from nodedb.server.member.admitting import JOIN_SECONDS_MAX, POLL_SECONDS, Admission
 from nodedb.server.member.directory import GroupDirectory
 from nodedb.server.member.follower_reads import KEEP_UP_SECONDS, FollowerReads
 from nodedb.server.member.leadership import DataLeadership
-from nodedb.server.member.leadership_transfer import STEP_SECONDS, Yielding
+from nodedb.server.member.leadership_transfer import STEP_SECONDS, LeadershipTransfers
 from nodedb.server.member.newest_reads import NewestReads
-from nodedb.server.member.placing import PERIOD_SECONDS, Placing
-from nodedb.server.member.serving import Serving, lives_of
+from nodedb.server.member.placing import PERIOD_SECONDS, ReplicaPlacer
+from nodedb.server.member.serving import Serving, make_liveness
 from nodedb.server.member.snapshots import SnapshotTransfers
 from nodedb.server.member.tuning import ElectionWindow
 from nodedb.server.member.view import LiveClusterView
@@ -64,7 +64,7 @@ if TYPE_CHECKING:
     from nodedb.kv.replication.replicator import Replicator
     from nodedb.runtime.clock import Clock
     from nodedb.runtime.config import NodeConfig
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
     from nodedb.server.member.joining import Addresses, Entrance
     from nodedb.server.member.links import RaftLinks
     from nodedb.storage.engine import Engine
@@ -80,7 +80,7 @@ UPDATE_PERIOD_SECONDS: Final = 0.5
 CATALOG_SECONDS_MAX: Final = 60.0
 LONELY_SECONDS: Final = 3.0
 """How often a node without a leader asks whether it is a member at all."""
-LIVES_SECONDS: Final = 0.2
+LIVENESS_SECONDS: Final = 0.2
 LEAVING_SECONDS: Final = 0.25
 DRAIN_PATIENCE_SECONDS: Final = 2.0
 """So long a drain waits for other processes' transactions that have locks here."""
@@ -112,7 +112,7 @@ class ClusterMember:
         sources: SnapshotSources,
         inbox: SnapshotInbox,
         clock: Clock,
-        schedule: Schedule,
+        timers: Timers,
         faults: FaultPolicy | None,
         reload_group: Callable[[int], None],
         on_foreign: Callable[[str], None],
@@ -129,7 +129,7 @@ class ClusterMember:
         self._replicator = replicator
         self._metadata = metadata
         self._clock = clock
-        self.schedule = schedule
+        self.timers = timers
         self._on_foreign = on_foreign
         self._on_decommissioned = on_decommissioned
         self._topology = started.topology
@@ -141,9 +141,9 @@ class ClusterMember:
         self.node_id = started.identity.node_id
         self.incarnation = entrance.incarnation
         self.directory = GroupDirectory(replicator, metadata)
-        self.supervisor = Supervisor("member")
+        self.tasks = BackgroundTasks("member")
         self.leadership = DataLeadership(replicator, transactions, metadata, self.address_of)
-        self.lives = lives_of(
+        self.liveness = make_liveness(
             transactions,
             metadata,
             self.leadership,
@@ -152,19 +152,19 @@ class ClusterMember:
             entrance.incarnation,
         )
         self.propose_as_leader: Callable[[Command], Awaitable[int]] = self.leadership.propose
-        self.serving = Serving(self.leadership, self.lives, transactions)
+        self.serving = Serving(self.leadership, self.liveness, transactions)
         self.follower_reads = FollowerReads(
             replicator,
             transactions,
             metadata,
             self.leadership,
             self.transport,
-            schedule,
+            timers,
             self.address_of,
             self.directory,
         )
         self.newest_reads = NewestReads(
-            replicator, transactions, self.leadership, self.transport, schedule, self.supervisor
+            replicator, transactions, self.leadership, self.transport, timers, self.tasks
         )
         self.snapshots = SnapshotTransfers(
             replicator=replicator,
@@ -172,7 +172,7 @@ class ClusterMember:
             sources=sources,
             inbox=inbox,
             transport=self.transport,
-            supervisor=self.supervisor,
+            tasks=self.tasks,
             clock=clock,
             address_of=self.address_of,
             reload=reload_group,
@@ -192,8 +192,10 @@ class ClusterMember:
                 address, PING, encode_message(Ping(self.node_id, 0)), PROBE_SECONDS_MAX
             ),
         )
-        self.placing = Placing(replicator, metadata, self.leadership, self._is_live, self.directory)
-        self.yielding = Yielding(
+        self.placing = ReplicaPlacer(
+            replicator, metadata, self.leadership, self._is_live, self.directory
+        )
+        self.leadership_transfers = LeadershipTransfers(
             replicator, metadata, transactions, self._is_live, self.placing.hand_over
         )
         self.view = LiveClusterView(
@@ -283,8 +285,8 @@ class ClusterMember:
     async def start(self) -> None:
         """Take part: messages, ticks, probes, placement. Raises OSError for the UDP port."""
         self._links.start_snapshot = self.snapshots.start
-        watchers = self.leadership, self.lives, self.follower_reads, self.newest_reads
-        self._links.on_turns += [each.on_turn for each in watchers]
+        watchers = self.leadership, self.liveness, self.follower_reads, self.newest_reads
+        self._links.on_cycles += [each.on_cycle for each in watchers]
         self._links.attach(self._replicator)
         self.snapshots.attach()
         self.follower_reads.attach()
@@ -300,18 +302,16 @@ class ClusterMember:
             if node.node_id != self.node_id
         )
         self.reachability.start()
-        self.supervisor.repeat(
-            "ticks", self._replicator.config.tick_ms / 1000, self._replicator.tick
-        )
-        self.supervisor.start("health", self.health.run())
-        self.supervisor.repeat("placement", PERIOD_SECONDS, self.placing.step)
-        self.supervisor.repeat("lives", LIVES_SECONDS, partial(self.lives.tick, self._is_live))
-        self.supervisor.repeat("closed timestamps", KEEP_UP_SECONDS, self.follower_reads.keep_up)
-        self.supervisor.repeat("processor", LONELY_SECONDS, self._tell_trouble)
-        self.supervisor.repeat("promise", LONELY_SECONDS, self._window.settle)
-        self.supervisor.repeat("yielding", STEP_SECONDS, self._yield_leads)
-        self.supervisor.repeat("membership", LONELY_SECONDS, self._ask_whether_forgotten)
-        self.supervisor.repeat("leaving", LEAVING_SECONDS, self._ask_whether_gone)
+        self.tasks.repeat("ticks", self._replicator.config.tick_ms / 1000, self._replicator.tick)
+        self.tasks.start("health", self.health.run())
+        self.tasks.repeat("placement", PERIOD_SECONDS, self.placing.step)
+        self.tasks.repeat("liveness", LIVENESS_SECONDS, partial(self.liveness.tick, self._is_live))
+        self.tasks.repeat("closed timestamps", KEEP_UP_SECONDS, self.follower_reads.keep_up)
+        self.tasks.repeat("processor", LONELY_SECONDS, self._tell_trouble)
+        self.tasks.repeat("promise", LONELY_SECONDS, self._window.settle)
+        self.tasks.repeat("leadership transfers", STEP_SECONDS, self._transfer_leads)
+        self.tasks.repeat("membership", LONELY_SECONDS, self._ask_whether_forgotten)
+        self.tasks.repeat("leaving", LEAVING_SECONDS, self._ask_whether_gone)
 
     async def catalog_is_there(self) -> None:
         """Wait until this node knows the catalog and who leads, so that clients may come.
@@ -326,7 +326,8 @@ class ClusterMember:
             has_catalog = self._metadata.catalog.schema_version > 0
             is_known = self.node_id in self._metadata.cluster.nodes
             has_leader = self.serving.may_serve or (
-                self.serving.leader_address is not None and not self._metadata.cluster.has_lives
+                self.serving.leader_address is not None
+                and not self._metadata.cluster.is_distributed
             )
             if has_catalog and is_known and has_leader and meta.leader_id:
                 if self._votes_as_it_should() or self._replicator.now() > restart_deadline:
@@ -365,7 +366,7 @@ class ClusterMember:
         driver = self._entrance.driver
         assert driver is not None
         driver.serve(self._started.identity, self._admission.answer, self._on_foreign)
-        self.supervisor.start("address", self._tell_addresses())
+        self.tasks.start("address", self._tell_addresses())
 
     async def _tell_addresses(self) -> None:
         """Bring this node's record in the metadata group up to date, however long it takes."""
@@ -457,7 +458,7 @@ class ClusterMember:
 
     def subsystems(self) -> list[tuple[str, bool, str]]:
         """Return (name, is running, detail) of each."""
-        failed = self.supervisor.last_failure
+        failed = self.tasks.last_failure
         quorum = self.view.has_quorum()
         return [
             ("transport", True, f"listening on {self._entrance.identity.address}"),
@@ -481,10 +482,10 @@ class ClusterMember:
                 return await self._propose_here(command)
             address = self.address_of(core.leader_id) if core.leader_id else None
             if address is not None and (index := await self._propose_at(address, command)):
-                await self.lives.applied(index)
+                await self.liveness.applied(index)
                 return index
             pause: Waiter[None] = Waiter()
-            self.schedule.later(min(0.05 * 2**attempt, PAUSE_SECONDS_MAX), partial(_wake, pause))
+            self.timers.later(min(0.05 * 2**attempt, PAUSE_SECONDS_MAX), partial(_wake, pause))
             await pause
         raise CannotConnectNow(
             "the metadata group has no leader",
@@ -531,7 +532,7 @@ class ClusterMember:
 
         Harmless when repeated. Say what is wrong with this node: "its disk is nearly full".
         """
-        self.yielding.say(reason)
+        self.leadership_transfers.say(reason)
 
     def _tell_trouble(self) -> Work | None:
         """Have all nodes show that this one lacks processor time; figures are the node's own."""
@@ -541,8 +542,8 @@ class ClusterMember:
             return None
         return self._tell(Setting(self.node_id, LACKS_PROCESSOR, wanted or None))
 
-    def _yield_leads(self) -> Work | None:
-        told = self.yielding.step()
+    def _transfer_leads(self) -> Work | None:
+        told = self.leadership_transfers.step()
         return None if told is None else self._tell(told)
 
     async def _tell(self, setting: Setting) -> None:
@@ -558,23 +559,27 @@ class ClusterMember:
             core = self._replicator.replicas[group_id].core
             if not core.is_leader or core.transferring_to:
                 continue
-            heirs = [
+            successors = [
                 (progress.match_index, peer)
                 for peer, progress in core.progress.items()
                 if peer in core.configuration.voters and self._is_live(peer)
             ]
-            if not heirs:
+            if not successors:
                 continue
-            heir = max(heirs)[1]
+            successor = max(successors)[1]
             if group_id == METADATA_GROUP:
                 # Statements run where both are led: one node gets both, and nobody waits for a
                 # second transfer.
-                data_heir = data.transferring_to or data.leader_id
-                heir = data_heir if any(peer == data_heir for _, peer in heirs) else heir
-            if group_id != METADATA_GROUP and self._metadata.cluster.has_lives:
-                self.placing.hand_over(group_id, heir, DRAIN_PATIENCE_SECONDS)
+                data_successor = data.transferring_to or data.leader_id
+                successor = (
+                    data_successor
+                    if any(peer == data_successor for _, peer in successors)
+                    else successor
+                )
+            if group_id != METADATA_GROUP and self._metadata.cluster.is_distributed:
+                self.placing.hand_over(group_id, successor, DRAIN_PATIENCE_SECONDS)
             else:
-                self._replicator.transfer_leadership(group_id, heir)
+                self._replicator.transfer_leadership(group_id, successor)
 
     def lease_count(self) -> int:
         """Return how many groups led here have another live voter."""
@@ -593,7 +598,7 @@ class ClusterMember:
         if driver is not None:
             await driver.close()
         await self.reachability.close()
-        await self.supervisor.stop()
+        await self.tasks.stop()
         await self.swim.close()
         await self.transport.close()
 

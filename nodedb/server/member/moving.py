@@ -62,7 +62,11 @@ class VshardMover:
             return
         if leadership.leader_term and leadership.may_serve:
             self._is_moving = True
-            work = self._move_by_copy(before) if cluster.has_lives else self._move_by_transaction()
+            work = (
+                self._move_by_copy(before)
+                if cluster.is_distributed
+                else self._move_by_transaction()
+            )
             Runner(work, self._end_step).step()
 
     async def _move_by_copy(self, before: dict[int, int]) -> None:
@@ -100,7 +104,7 @@ class VshardMover:
         self._is_moving = False
         if error is not None:
             relocation.refusal = str(error)
-        if relocation.refusal and self._metadata.cluster.has_lives:
+        if relocation.refusal and self._metadata.cluster.is_distributed:
             pause = FULL_PAUSE_SECONDS if isinstance(error, DiskFull) else MOVE_PAUSE_SECONDS
             self._move_at = self._replicator.now() + pause
         heard(error)

@@ -26,8 +26,8 @@ from nodedb.runtime.waiter import Waiter
 if TYPE_CHECKING:
     from cluster.transport.api import Peer, Transport
     from nodedb.kv.replication.replicator import Replicator
-    from nodedb.runtime.schedule import Schedule
-    from nodedb.runtime.tasks import Supervisor
+    from nodedb.runtime.tasks import BackgroundTasks
+    from nodedb.runtime.timers import Timers
     from nodedb.txn.leadership import Leadership
     from nodedb.txn.manager import TransactionManager
 
@@ -68,16 +68,16 @@ class NewestReads:
         transactions: TransactionManager,
         leadership: Leadership,
         transport: Transport,
-        schedule: Schedule,
-        supervisor: Supervisor,
+        timers: Timers,
+        tasks: BackgroundTasks,
     ) -> None:
         self.ask_count = 0
         self._replicator = replicator
         self._transactions = transactions
         self._leadership = leadership
         self._transport = transport
-        self._schedule = schedule
-        self._supervisor = supervisor
+        self._timers = timers
+        self._tasks = tasks
         self._now = replicator.now
         self._coming: list[Waiter[int]] = []
         """For the next ask."""
@@ -109,7 +109,7 @@ class NewestReads:
         self._coming.append(waiter)
         if not self._is_asking:
             self._is_asking = True
-            self._supervisor.start("read points", self._ask())
+            self._tasks.start("read points", self._ask())
         return waiter
 
     async def _ask(self) -> None:
@@ -142,7 +142,7 @@ class NewestReads:
             self._end(reached, reached.point.timestamp)
             return
         self._behind.append(reached)
-        self._schedule.later(POINT_SECONDS, self.on_turn)
+        self._timers.later(POINT_SECONDS, self.on_cycle)
 
     def _is_at(self, point: ReadPoint) -> bool:
         applied = self._replicator.applied_index
@@ -151,7 +151,7 @@ class NewestReads:
             and applied(METADATA_GROUP) >= point.definitions_index
         )
 
-    def on_turn(self) -> None:
+    def on_cycle(self) -> None:
         """Look whether the replica has come to where somebody wants to read."""
         if not self._behind:
             return

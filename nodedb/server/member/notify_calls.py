@@ -27,9 +27,9 @@ from sql.errors import CannotConnectNow
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
     from nodedb.session.context.notifications import NotificationHub
-    from nodedb.txn.liveness.process import Lives
+    from nodedb.txn.liveness.process import Liveness
 
 _LOGGER: Final = logging.getLogger("nodedb.member")
 SENT_AT_ONCE: Final = 100
@@ -44,7 +44,7 @@ BACKLOG_SECONDS: Final = 0.25
 class _Announcement(msgspec.Struct, frozen=True, array_like=True):
     """Notifications of one transaction; ``serial`` grows within the sender's life."""
 
-    life: int
+    epoch: int
     serial: int
     database_id: int
     process_id: int
@@ -71,44 +71,44 @@ class NotifyCalls:
     def __init__(
         self,
         hub: NotificationHub,
-        lives: Lives,
+        liveness: Liveness,
         leader_term: Callable[[], int],
-        schedule: Schedule,
+        timers: Timers,
         on_lost: Callable[[int, list[str] | None], None],
     ) -> None:
         self._on_lost = on_lost
         self._hub = hub
-        self._lives = lives
+        self._liveness = liveness
         self._leader_term = leader_term
-        self._schedule = schedule
+        self._timers = timers
         self._is_watching = False
         self._serial = self._number = 0
         self._heard_number, self._heard_last = (0, 0), _NOTHING
-        self._informed_life = -1
+        self._informed_epoch = -1
         """The life in which this process has caught up with the announcements."""
         self._heard_serials: dict[int, int] = {}
 
     def attach(self) -> None:
         """Begin to send and to hear."""
         self._hub.announcer = self
-        self._lives.on_leader_call(NOTIFY, self._send_round)
-        self._lives.on_call(NOTIFY_DELIVER, self._hear)
-        self._lives.on_leader_call(NOTIFY_LAST, self._find_last)
-        self._lives.on_call(NOTIFY_LAST_HERE, self._tell_last)
-        self._lives.before_serving.append(self._catch_up)
-        self._lives.on_barred.append(lambda _node_id, _life: self._check_sender())
+        self._liveness.on_leader_call(NOTIFY, self._send_round)
+        self._liveness.on_call(NOTIFY_DELIVER, self._hear)
+        self._liveness.on_leader_call(NOTIFY_LAST, self._find_last)
+        self._liveness.on_call(NOTIFY_LAST_HERE, self._tell_last)
+        self._liveness.before_serving.append(self._catch_up)
+        self._liveness.on_fenced.append(lambda _node_id, _epoch: self._check_sender())
 
     @property
     def is_on(self) -> bool:
         """Tell whether sessions listen in their own processes."""
-        return self._lives.is_on
+        return self._liveness.is_on
 
     def news_of(
         self, database_id: int, process_id: int, notifications: list[tuple[str, str]]
     ) -> _News:
         """Return what brings a transaction's notifications to all processes."""
         whole = _Announcement(0, 0, database_id, process_id, notifications, 0, [])
-        return _News(self, self._lives, whole)
+        return _News(self, self._liveness, whole)
 
     def next_serial(self) -> int:
         """Return the number of one more announcement."""
@@ -117,34 +117,34 @@ class NotifyCalls:
 
     async def send(self, announcement: _Announcement, seconds: float) -> None:
         """Return when all who live have it. Raises 40001, 57P03."""
-        answers = await self._lives.ask_leader(NOTIFY, _encode(announcement), seconds)
+        answers = await self._liveness.ask_leader(NOTIFY, _encode(announcement), seconds)
         self._note_backlogs(msgspec.msgpack.decode(answers, type=dict[int, bytes]))
 
     def _note_backlogs(self, answers: dict[int, bytes]) -> None:
-        answers.pop(self._lives.node_id, None)
+        answers.pop(self._liveness.node_id, None)
         longest = max(map(_backlogs.decode, answers.values()), default=(0, 0))
         self._hub.backlog_elsewhere = longest
         if longest[0] and not self._is_watching:
             self._is_watching = True
-            self._schedule.later(BACKLOG_SECONDS, lambda: in_background(self._ask_backlogs()))
+            self._timers.later(BACKLOG_SECONDS, lambda: in_background(self._ask_backlogs()))
 
     async def _ask_backlogs(self) -> None:
         answers: dict[int, bytes] = {}
         try:
-            answers = await self._lives.ask_all(NOTIFY_DELIVER, b"")
+            answers = await self._liveness.ask_all(NOTIFY_DELIVER, b"")
         finally:
             self._is_watching = False
             self._note_backlogs(answers)
 
-    async def _send_round(self, _node_id: int, _life: int, payload: bytes) -> bytes:
+    async def _send_round(self, _node_id: int, _epoch: int, payload: bytes) -> bytes:
         announcement = _announcements.decode(payload)
-        if self._lives.has_ended(announcement.life):
+        if self._liveness.has_ended(announcement.epoch):
             raise LeaderChanged
         self._number += 1
         numbered = (self._leader_term(), self._number), announcement
         self._take(*numbered)
-        if (self._heard_last.life, self._heard_last.serial) != (
-            announcement.life,
+        if (self._heard_last.epoch, self._heard_last.serial) != (
+            announcement.epoch,
             announcement.serial,
         ):
             # A stray of an earlier try: a process that has started since would take it for news.
@@ -153,31 +153,33 @@ class NotifyCalls:
 
     async def _ask_all(self, method: int, payload: bytes) -> dict[int, bytes]:
         try:
-            return await self._lives.ask_all(method, payload)
+            return await self._liveness.ask_all(method, payload)
         except LeaderChanged as error:
             raise RemoteError("", error.message) from error
 
-    async def _hear(self, _node_id: int, _life: int, payload: bytes) -> bytes:
+    async def _hear(self, _node_id: int, _epoch: int, payload: bytes) -> bytes:
         if payload:
             self._take(*_numbered.decode(payload))
         return _encode(self._hub.backlog)
 
     def _take(self, number: tuple[int, int], heard: _Announcement) -> None:
         if self._is_new(number, heard):
-            if (heard.life, heard.commit) != (self._heard_last.life, self._heard_last.commit):
+            if (heard.epoch, heard.commit) != (self._heard_last.epoch, self._heard_last.commit):
                 self._lose_rest()
             self._heard_number, self._heard_last = number, replace(heard, notifications=[])
-            self._heard_serials[heard.life] = heard.serial
+            self._heard_serials[heard.epoch] = heard.serial
             self._hub.deliver(heard.database_id, heard.process_id, heard.notifications)
             self._check_sender()
 
     def _is_new(self, number: tuple[int, int], heard: _Announcement) -> bool:
-        return number > self._heard_number and heard.serial > self._heard_serials.get(heard.life, 0)
+        return number > self._heard_number and heard.serial > self._heard_serials.get(
+            heard.epoch, 0
+        )
 
     # What may be lost
 
     def _check_sender(self) -> None:
-        if self._lives.has_ended(self._heard_last.life):
+        if self._liveness.has_ended(self._heard_last.epoch):
             self._lose_rest()
 
     def _lose_rest(self) -> None:
@@ -186,27 +188,27 @@ class NotifyCalls:
             self._heard_last = replace(last, coming=[])
             self._on_lost(last.database_id, last.coming)
 
-    async def _catch_up(self, life: int) -> None:
-        self._take(*_numbered.decode(await self._lives.ask_leader(NOTIFY_LAST, b"")))
-        self._informed_life = life
+    async def _catch_up(self, epoch: int) -> None:
+        self._take(*_numbered.decode(await self._liveness.ask_leader(NOTIFY_LAST, b"")))
+        self._informed_epoch = epoch
 
-    async def _find_last(self, node_id: int, life: int, payload: bytes) -> bytes:
-        if self._informed_life == self._lives.life:
-            return await self._tell_last(node_id, life, payload)
+    async def _find_last(self, node_id: int, epoch: int, payload: bytes) -> bytes:
+        if self._informed_epoch == self._liveness.epoch:
+            return await self._tell_last(node_id, epoch, payload)
         answers = await self._ask_all(NOTIFY_LAST_HERE, b"")
-        own = await self._tell_last(node_id, life, payload)
+        own = await self._tell_last(node_id, epoch, payload)
         return max([own, *answers.values()], key=lambda answer: _numbered.decode(answer)[0])
 
-    async def _tell_last(self, _node_id: int, _life: int, _payload: bytes) -> bytes:
+    async def _tell_last(self, _node_id: int, _epoch: int, _payload: bytes) -> bytes:
         return _encode((self._heard_number, self._heard_last))
 
 
 class _News:
     """One transaction's. Implements ``nodedb.session.context.block.CommitNews``."""
 
-    def __init__(self, calls: NotifyCalls, lives: Lives, whole: _Announcement) -> None:
+    def __init__(self, calls: NotifyCalls, liveness: Liveness, whole: _Announcement) -> None:
         self._calls = calls
-        self._lives = lives
+        self._liveness = liveness
         self._notifications = whole.notifications
         channels = sorted({channel for channel, _ in whole.notifications})
         coming = channels if len(channels) <= CHANNELS_MAX else None
@@ -214,7 +216,7 @@ class _News:
 
     async def foretell(self) -> None:
         serial = self._calls.next_serial()
-        self._first = replace(self._first, life=self._lives.life, serial=serial, commit=serial)
+        self._first = replace(self._first, epoch=self._liveness.epoch, serial=serial, commit=serial)
         await self._calls.send(self._first, CALL_SECONDS)
 
     async def tell(self) -> None:
@@ -232,8 +234,8 @@ class _News:
 
     async def _go_on(self, announcement: _Announcement) -> None:
         """Send one more; where that fails the end of the life tells the listeners."""
-        lives, calls = self._lives, self._calls
-        if lives.life != announcement.life:
+        liveness, calls = self._liveness, self._calls
+        if liveness.epoch != announcement.epoch:
             return
         try:
             await calls.send(replace(announcement, serial=calls.next_serial()), SEND_SECONDS)
@@ -241,5 +243,5 @@ class _News:
             _LOGGER.warning(
                 "notifications of session %d are lost: %s", announcement.process_id, error
             )
-            if lives.life == announcement.life:
-                lives.give_up()
+            if liveness.epoch == announcement.epoch:
+                liveness.give_up()

@@ -31,11 +31,11 @@ from cluster.metadata.command import (
     SetGroups,
     encode_command,
 )
-from cluster.metadata.settings import YIELDS_BECAUSE, value_of
+from cluster.metadata.settings import AVOIDS_LEADING_BECAUSE, value_of
 from cluster.metadata.topology import processes_of
 from nodedb.kv.fault_points import pass_no_step
 from nodedb.server.member.directory import GroupDirectory, own_lack
-from nodedb.server.member.leadership_transfer import TRANSACTIONS_SECONDS_MAX, yields
+from nodedb.server.member.leadership_transfer import TRANSACTIONS_SECONDS_MAX, avoids_leading
 from nodedb.server.member.planning import PlacementPlanner
 
 if TYPE_CHECKING:
@@ -62,7 +62,7 @@ TRANSFER_SECONDS: Final = 0.5
 """How long a transfer of the lead is given before it is asked for again."""
 
 
-class Placing:
+class ReplicaPlacer:
     """The steps of one member. ``is_live(node_id)``: heard of lately."""
 
     def __init__(
@@ -114,10 +114,10 @@ class Placing:
     def step(self) -> None:
         """Take the next step in each group led here."""
         now = self._replicator.now()
-        if self._metadata.cluster.has_lives and self._is_calm(now):
+        if self._metadata.cluster.is_distributed and self._is_calm(now):
             return
         nodes = self._nodes()
-        if self._publish is not None and self._metadata.cluster.has_lives:
+        if self._publish is not None and self._metadata.cluster.is_distributed:
             self._publish(self._planner.plan(nodes))
         news = nodes, self.directory.board.version
         is_at_rest = not self._replicator.raft.has_awake and not self.is_handing_over
@@ -128,7 +128,7 @@ class Placing:
             if replica.core.is_leader and not self.is_handing_over:
                 self._step_group(group_id, replica, nodes)
         self._follow_data()
-        if self._metadata.cluster.has_lives:
+        if self._metadata.cluster.is_distributed:
             self._follow_plan()
         elif not self.is_handing_over:
             self._spread_leaders(nodes)
@@ -166,7 +166,7 @@ class Placing:
         for group_id in self._metadata.cluster.groups:
             voters = directory.configuration_of(group_id).voters
             # With lives any that has enough voters is as safe as it gets.
-            is_safe = self._metadata.cluster.has_lives and len(voters) >= min(
+            is_safe = self._metadata.cluster.is_distributed and len(voters) >= min(
                 _SAFE_VOTERS, odd(replication_factor(self._metadata.cluster))
             )
             if own not in voters and not is_safe:
@@ -197,8 +197,8 @@ class Placing:
                 has_data=record.state == "draining" and self._is_needed(node_id),
                 is_metadata_voter=node_id in metadata_voters,
                 machine_id=cluster.machine_of(node_id),
-                yields=yields(cluster, node_id),
-                lacks_room=(node_id, YIELDS_BECAUSE) in cluster.settings,
+                avoids_leading=avoids_leading(cluster, node_id),
+                lacks_space=(node_id, AVOIDS_LEADING_BECAUSE) in cluster.settings,
             )
             for node_id, record in sorted(cluster.nodes.items())
         )
@@ -224,11 +224,11 @@ class Placing:
             # A decommission ends by the record: nobody gets a vote that it knows nothing of.
             recorded = cluster.groups[group_id].replicas if group_id in cluster.groups else ()
             matches = {peer: index for peer, index in matches.items() if peer in recorded}
-        if cluster.has_lives and len(core.configuration.voters) == 1:
+        if cluster.is_distributed and len(core.configuration.voters) == 1:
             # An only voter commits before it sends: under load nobody is ever near to it.
             commit_index = self._committed.get(group_id) or commit_index
         copies = replication_factor(cluster)
-        is_first = cluster.has_lives and group_id == FIRST_DATA_GROUP
+        is_first = cluster.is_distributed and group_id == FIRST_DATA_GROUP
         if is_first and copies < _SAFE_VOTERS and group_id not in cluster.vshard_groups():
             # Every process has it anyway, and nobody leads the metadata without leading it too.
             copies = _SAFE_VOTERS
@@ -275,13 +275,13 @@ class Placing:
             _LOGGER.info("group %d: not now: %s", group_id, error, extra=extra)
 
     def hand_over(
-        self, group_id: int, heir: int, patience_seconds: float = TRANSACTIONS_SECONDS_MAX
+        self, group_id: int, successor: int, patience_seconds: float = TRANSACTIONS_SECONDS_MAX
     ) -> None:
         """Transfer a group, with patience for those who have locks; asked until it is done."""
-        if self._hand_over is None or not self._metadata.cluster.has_lives:
-            self.transfer(group_id, heir)
+        if self._hand_over is None or not self._metadata.cluster.is_distributed:
+            self.transfer(group_id, successor)
         else:
-            self._hand_over(group_id, heir, patience_seconds)
+            self._hand_over(group_id, successor, patience_seconds)
 
     def transfer(self, group_id: int, target: int) -> None:
         """Hand a group to another node, at most every ``TRANSFER_SECONDS``."""
@@ -304,11 +304,11 @@ class Placing:
 
     def _follow_plan(self) -> None:
         """Hand over the groups that others are to lead."""
-        for group_id, (term, heir) in self.directory.board.plan.heirs.items():
+        for group_id, (term, successor) in self.directory.board.plan.successors.items():
             replica = self._replicator.replicas.get(group_id)
             is_meant = replica is not None and replica.core.is_leader and replica.core.term == term
-            if is_meant and self._is_live(heir):
-                self.hand_over(group_id, heir, math.inf)
+            if is_meant and self._is_live(successor):
+                self.hand_over(group_id, successor, math.inf)
 
     def _spread_leaders(self, nodes: tuple[PlacementNode, ...]) -> None:
         """Hand a data group to the live voter that leads the fewest, if this node leads many more.
@@ -339,7 +339,7 @@ class Placing:
             live = [
                 node
                 for node in core.configuration.voters
-                if self._is_live(node) and not yields(self._metadata.cluster, node)
+                if self._is_live(node) and not avoids_leading(self._metadata.cluster, node)
             ]
             target = min(live, key=lambda node: (counts.get(node, 0), node), default=own)
             if counts.get(own, 0) - counts.get(target, 0) > 1:

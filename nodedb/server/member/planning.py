@@ -68,8 +68,10 @@ class PlacementPlanner:
                 else group._replace(voters=())
                 for group in groups
             ]
-            heirs = {g: (terms[g], to) for g, to in spread_leaders(nodes, settled, focus).items()}
-            self._plan = PlacementPlan(term, targets, heirs, focus)
+            successors = {
+                g: (terms[g], to) for g, to in spread_leaders(nodes, settled, focus).items()
+            }
+            self._plan = PlacementPlan(term, targets, successors, focus)
         return self._plan
 
     def _groups(self, nodes: tuple[PlacementNode, ...]) -> list[GroupFacts]:
@@ -92,11 +94,11 @@ class PlacementPlanner:
         return groups
 
     def _follow_load(self, nodes: tuple[PlacementNode, ...]) -> int:
-        bulletins, before = self._directory.board.bulletins, self._focus.machine_id
+        statuses, before = self._directory.board.statuses, self._focus.machine_id
         rates: Counter[int] = Counter()
         for node in nodes:
-            if node.is_live and node.state == "active" and node.node_id in bulletins:
-                rates[node.machine] += bulletins[node.node_id].statement_rate
+            if node.is_live and node.state == "active" and node.node_id in statuses:
+                rates[node.machine] += statuses[node.node_id].statement_rate
         self._focus.observe(rates, self._now())
         focus = self._focus.machine_id
         if focus and focus != before and len(rates) > 1:

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from nodedb.runtime.clock import Clock
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
 
 _LOGGER: Final = logging.getLogger("nodedb.processor")
 LOOK_SECONDS: Final = 0.5
@@ -42,7 +42,7 @@ class ProcessorWatch:
     def __init__(
         self,
         clock: Clock,
-        schedule: Schedule,
+        timers: Timers,
         used_seconds: Callable[[], float],
         waited_seconds: Callable[[], float | None] | None = None,
     ) -> None:
@@ -53,7 +53,7 @@ class ProcessorWatch:
         self.late_seconds = 0.0
         """How late the loop was at most, in the last full window."""
         self._clock = clock
-        self._schedule = schedule
+        self._timers = timers
         self._used = used_seconds
         self._waited = waited_seconds or run_queue_seconds
         self._late_max = 0.0
@@ -65,7 +65,7 @@ class ProcessorWatch:
     def run(self) -> None:
         """Look again and again."""
         self.step()
-        self._schedule.later(LOOK_SECONDS, self.run)
+        self._timers.later(LOOK_SECONDS, self.run)
 
     def step(self) -> None:
         """Take the time since the last look into account."""

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from nodedb.kv.metadata.state import MetadataState
     from nodedb.runtime.waiter import Interrupts
     from nodedb.server.member.leadership import DataLeadership
-    from nodedb.txn.liveness.process import Lives
+    from nodedb.txn.liveness.process import Liveness
     from nodedb.txn.sequences import Sequences
 
 READ_AT_ONCE: Final = 256
@@ -66,19 +66,19 @@ class SequenceCalls:
         sequences: Sequences,
         metadata: MetadataState,
         leadership: DataLeadership,
-        lives: Lives,
+        liveness: Liveness,
         requests: GroupRequests,
     ) -> None:
         self._sequences = sequences
         self._metadata = metadata
         self._leadership = leadership
-        self._lives = lives
+        self._liveness = liveness
         self._requests = requests
 
     def attach(self) -> None:
         """Begin to ask and to answer."""
         self._sequences.home = self
-        self._lives.on_leader_call(SEQUENCE, self._on_call)
+        self._liveness.on_leader_call(SEQUENCE, self._on_call)
         self._requests.serve(DrawValues, self._on_draw)
 
     # Asking
@@ -93,35 +93,35 @@ class SequenceCalls:
         answer = reply.value if reply.done else await interrupts.wait(reply)
         if isinstance(answer, DrawnValues):
             return answer.first, answer.count
-        asked = started(self._lives.ask_leader(SEQUENCE, _encode(_DrawCall(sequence, wanted))))
+        asked = started(self._liveness.ask_leader(SEQUENCE, _encode(_DrawCall(sequence, wanted))))
         return msgspec.msgpack.decode(await interrupts.wait(asked), type=tuple[int, int])
 
     async def set_value(self, sequence: Sequence, value: int, *, is_called: bool) -> None:
         """Set the value, once: a second time would give out again what was drawn in between."""
         call = _SetCall(sequence, value, is_called)
-        await self._lives.ask_leader(SEQUENCE, _encode(call), is_once=True)
+        await self._liveness.ask_leader(SEQUENCE, _encode(call), is_once=True)
 
     async def read_all(self, sequences: list[Sequence]) -> list[tuple[int, bool]]:
         """Return (last_value, is_called) of each."""
         states: list[tuple[int, bool]] = []
         for start in range(0, len(sequences), READ_AT_ONCE):
             call = _ReadCall(sequences[start : start + READ_AT_ONCE])
-            answer = await self._lives.ask_leader(SEQUENCE, _encode(call))
+            answer = await self._liveness.ask_leader(SEQUENCE, _encode(call))
             states += msgspec.msgpack.decode(answer, type=list[tuple[int, bool]])
         return states
 
     def forget(self, storage_id: int) -> None:
         """Free the memory of a storage that was dropped."""
-        in_background(self._lives.ask_leader(SEQUENCE, _encode(_ForgetCall(storage_id))))
+        in_background(self._liveness.ask_leader(SEQUENCE, _encode(_ForgetCall(storage_id))))
 
     # Answering
 
-    def _on_draw(self, request: DrawValues, life: int) -> r.Answer | Waiter[r.Answer]:
+    def _on_draw(self, request: DrawValues, epoch: int) -> r.Answer | Waiter[r.Answer]:
         sequence = self._metadata.catalog.get(request.sequence_id)
         if not isinstance(sequence, Sequence) or sequence.storage_id != request.storage_id:
             return _NOT_HERE
         # A barred life has lost its lock: ALTER SEQUENCE may have read the value since.
-        if not self._leadership.may_serve or self._lives.has_ended(life):
+        if not self._leadership.may_serve or self._liveness.has_ended(epoch):
             return _NOT_HERE
         drawn = self._sequences.draw_reserved(sequence, request.wanted)
         if drawn is None:
@@ -134,7 +134,7 @@ class SequenceCalls:
         except SqlError:
             return _NOT_HERE
 
-    async def _on_call(self, _node_id: int, _life: int, payload: bytes) -> bytes:
+    async def _on_call(self, _node_id: int, _epoch: int, payload: bytes) -> bytes:
         call = _calls.decode(payload)
         try:
             return _encode(await self._carry_out(call))

@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING
 
 from nodedb.runtime.waiter import Waiter
 from nodedb.txn.leadership import METADATA_LEADER
-from nodedb.txn.liveness.calls import LifeCalls
-from nodedb.txn.liveness.process import Lives
+from nodedb.txn.liveness.calls import EpochCalls
+from nodedb.txn.liveness.process import Liveness
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -18,62 +18,62 @@ if TYPE_CHECKING:
     from nodedb.txn.manager import TransactionManager
 
 
-def lives_of(
+def make_liveness(
     transactions: TransactionManager,
     metadata: MetadataState,
     leadership: DataLeadership,
     transport: Transport,
     address_of: Callable[[int], str | None],
     incarnation: int,
-) -> Lives:
+) -> Liveness:
     """Return a member's lives, which its transactions begin and end with."""
     replicator = transactions.replicator
-    lives = Lives(
+    liveness = Liveness(
         node_id=replicator.node_id,
         incarnation=incarnation,
         host=leadership,
-        calls=LifeCalls(replicator.node_id, transport, address_of, transactions.schedule),
+        calls=EpochCalls(replicator.node_id, transport, address_of, transactions.timers),
         now=replicator.now,
         oldest_snapshot=transactions.oldest_snapshot,
     )
-    lives.on_begin.append(lambda: transactions.begin_life(lives.life))
-    lives.on_end.append(transactions.end_life)
-    metadata.on_cluster_change.insert(0, lambda _: lives.on_applied())
-    return lives
+    liveness.on_begin.append(lambda: transactions.begin_epoch(liveness.epoch))
+    liveness.on_end.append(transactions.end_epoch)
+    metadata.on_cluster_change.insert(0, lambda _: liveness.on_applied())
+    return liveness
 
 
 class Serving:
     """Implements ``nodedb.txn.leadership.Leadership``; with lives nobody else serves them."""
 
     def __init__(
-        self, leadership: DataLeadership, lives: Lives, transactions: TransactionManager
+        self, leadership: DataLeadership, liveness: Liveness, transactions: TransactionManager
     ) -> None:
         self._leadership = leadership
-        self._lives = lives
+        self._liveness = liveness
         self._transactions = transactions
         self._waiting: list[Waiter[None]] = []
-        lives.on_lease.append(self._notify)
-        lives.on_end.append(self._notify)
+        liveness.on_lease.append(self._notify)
+        liveness.on_end.append(self._notify)
 
     @property
     def may_serve(self) -> bool:
         """Tell whether this process may run a strong statement that begins in this very turn."""
-        return self._lives.may_serve if self._lives.is_on else self._leadership.may_serve
+        return self._liveness.may_serve if self._liveness.is_on else self._leadership.may_serve
 
     @property
     def has_lease(self) -> bool:
         """Tell the same, and wake nobody."""
-        return self._lives.has_lease if self._lives.is_on else self._leadership.has_lease
+        return self._liveness.has_lease if self._liveness.is_on else self._leadership.has_lease
 
     @property
     def leader_term(self) -> int:
         """The life or term in which this process coordinates, 0 when it does not."""
-        return self._transactions.life if self._lives.is_on else self._leadership.leader_term
+        return self._transactions.epoch if self._liveness.is_on else self._leadership.leader_term
 
     @property
     def leader_address(self) -> str | None:
         """Where batches are forwarded to."""
-        return None if self._lives.is_on else self._leadership.leader_address
+        return None if self._liveness.is_on else self._leadership.leader_address
 
     @property
     def may_serve_stale(self) -> bool:
@@ -83,11 +83,11 @@ class Serving:
     @property
     def awaited(self) -> str:
         """Who grants the lease of a life, or else who coordinates."""
-        return METADATA_LEADER if self._lives.is_on else self._leadership.awaited
+        return METADATA_LEADER if self._liveness.is_on else self._leadership.awaited
 
     def changed(self) -> Waiter[None]:
         """Return a waiter that is done as soon as something may have changed, in a later turn."""
-        waiter: Waiter[None] = Waiter() if self._lives.is_on else self._leadership.changed()
+        waiter: Waiter[None] = Waiter() if self._liveness.is_on else self._leadership.changed()
         self._waiting = [each for each in self._waiting if not each.done]
         self._waiting.append(waiter)
         return waiter

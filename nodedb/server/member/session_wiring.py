@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from cluster.transport.methods import SCHEDULER_REST, UPKEEP
+from cluster.transport.methods import MAINTENANCE, SCHEDULER_REST
 from nodedb.server.member.global_locks import Booking
 from nodedb.server.member.left_storage import SWEEP_SECONDS, LeftStorage
 from nodedb.server.member.notify_calls import NotifyCalls
@@ -13,7 +13,7 @@ from nodedb.server.member.sequence_calls import SequenceCalls
 from nodedb.server.member.switching import propose_gently
 from nodedb.server.member.written_counts import TELL_SECONDS, WrittenCounts
 from nodedb.session.statements.admin.rebalancing import STEP_SECONDS, Rebalancer
-from nodedb.session.statements.table_maintenance import Upkeep
+from nodedb.session.statements.table_maintenance import MaintenanceServer
 from sql.errors import AdminShutdown
 
 if TYPE_CHECKING:
@@ -28,9 +28,9 @@ def join_sessions(
     sessions: SessionManager, scheduler: Scheduler, member: ClusterMember, groups: DataGroups
 ) -> None:
     """Do so before the member starts."""
-    leadership, lives = member.leadership, member.lives
-    sessions.lives = lives
-    lives.on_call(UPKEEP, Upkeep(sessions).answer)
+    leadership, liveness = member.leadership, member.liveness
+    sessions.liveness = liveness
+    liveness.on_call(MAINTENANCE, MaintenanceServer(sessions).answer)
     sessions.cluster = member.view
     sessions.propose_metadata = member.propose_metadata
     sessions.stale_reads.source = member.follower_reads
@@ -39,26 +39,28 @@ def join_sessions(
     transactions, forwarding = sessions.transactions, sessions.forwarding
     assert forwarding is not None
     member.propose_as_leader = partial(propose_gently, leadership, transactions, forwarding)
-    lives.on_call(SCHEDULER_REST, scheduler.rest)
-    member.supervisor.repeat("written rows", TELL_SECONDS, WrittenCounts(sessions, member).tell)
+    liveness.on_call(SCHEDULER_REST, scheduler.rest)
+    member.tasks.repeat("written rows", TELL_SECONDS, WrittenCounts(sessions, member).tell)
     leadership.on_begin.append(sessions.sequences.forget_all)
     groups.replicas.write_back = sessions.sequences.write_back
-    SequenceCalls(sessions.sequences, sessions.metadata, leadership, lives, groups.calls).attach()
+    SequenceCalls(
+        sessions.sequences, sessions.metadata, leadership, liveness, groups.calls
+    ).attach()
     NotifyCalls(
         sessions.notifications,
-        lives,
+        liveness,
         lambda: leadership.leader_term,
-        sessions.schedule,
+        sessions.timers,
         partial(_end_listeners, sessions),
     ).attach()
     Booking(member, sessions).attach()
     left_storage = LeftStorage(groups.router, sessions.metadata)
-    member.supervisor.repeat("left storage", SWEEP_SECONDS, left_storage.tick)
+    member.tasks.repeat("left storage", SWEEP_SECONDS, left_storage.tick)
     # First: the others make sessions forget what they had.
-    lives.on_end.insert(0, partial(_end_attached_sessions, sessions))
-    for hooks in (leadership.on_begin, leadership.on_end, lives.on_begin, lives.on_end):
+    liveness.on_end.insert(0, partial(_end_attached_sessions, sessions))
+    for hooks in (leadership.on_begin, leadership.on_end, liveness.on_begin, liveness.on_end):
         hooks.append(partial(_follow_lead, scheduler, member))
-    member.supervisor.repeat("rebalancer", STEP_SECONDS, Rebalancer(sessions).step)
+    member.tasks.repeat("rebalancer", STEP_SECONDS, Rebalancer(sessions).step)
 
 
 def _follow_lead(scheduler: Scheduler, member: ClusterMember) -> None:

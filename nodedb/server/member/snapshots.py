@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from nodedb.kv.replication.replica import Replica
     from nodedb.kv.replication.replicator import Replicator
     from nodedb.runtime.clock import Clock
-    from nodedb.runtime.tasks import Supervisor
+    from nodedb.runtime.tasks import BackgroundTasks
     from nodedb.storage.engine import Engine
     from nodedb.storage.snapshot_receive import SnapshotInbox, SnapshotReceiver
     from nodedb.storage.snapshot_source import SnapshotReader, SnapshotSources
@@ -62,7 +62,7 @@ class SnapshotTransfers:
         sources: SnapshotSources,
         inbox: SnapshotInbox,
         transport: Transport,
-        supervisor: Supervisor,
+        tasks: BackgroundTasks,
         clock: Clock,
         address_of: Callable[[int], str | None],
         reload: Callable[[int], None],
@@ -73,7 +73,7 @@ class SnapshotTransfers:
         self._sources = sources
         self._inbox = inbox
         self._transport = transport
-        self._supervisor = supervisor
+        self._tasks = tasks
         self._clock = clock
         self._address_of = address_of
         self._reload = reload
@@ -86,19 +86,19 @@ class SnapshotTransfers:
         """Begin to receive, and to collect what was left behind."""
         self._transport.on_stream(SNAPSHOT, self._on_offer)
         self._collect()
-        self._supervisor.repeat("collect snapshots", COLLECT_SECONDS, self._collect)
-        self._supervisor.repeat("close snapshots", READERS_SECONDS, self._close_readers)
+        self._tasks.repeat("collect snapshots", COLLECT_SECONDS, self._collect)
+        self._tasks.repeat("close snapshots", READERS_SECONDS, self._close_readers)
 
     def _close_readers(self) -> None:
         """End what was not read from for long: it keeps the engine from reusing pages."""
         self._sources.collect(self._clock.monotonic())
         if self._engine.trim_dropped():
-            self._supervisor.start("free old rows", self._trim())
+            self._tasks.start("free old rows", self._trim())
 
     def forget(self, group_id: int) -> None:
         """Free the room of a replica that was removed."""
         self._sources.forget(group_id)
-        self._supervisor.start("free old rows", self._trim())
+        self._tasks.start("free old rows", self._trim())
 
     def _collect(self) -> None:
         self._inbox.collect(self._clock.wall_us() / 1_000_000)
@@ -109,7 +109,7 @@ class SnapshotTransfers:
 
     def start(self, group_id: int, node_id: int) -> None:
         """Send a snapshot in the background; the replicator learns how it ended."""
-        self._supervisor.start(
+        self._tasks.start(
             f"snapshot of group {group_id} to node {node_id}",
             self._send(self._replicator.replicas[group_id], node_id),
         )
@@ -124,11 +124,11 @@ class SnapshotTransfers:
                 group_id, index_min=replica.log.first_index() - 1, now=self._clock.monotonic()
             )
             index = reader.header.index
-            self._replicator.log_room.hold(group_id, index)
+            self._replicator.retention.hold(group_id, index)
             try:
                 await self._transfer(reader, node_id)
             finally:
-                self._replicator.log_room.release(group_id, index)
+                self._replicator.retention.release(group_id, index)
             is_installed = True
             self.sent_count += 1
             _LOGGER.info(

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from cluster.metadata.command import ClusterVersionBump, FoundGroup, flatten
+from cluster.metadata.command import BootstrapGroup, ClusterVersionBump, flatten
 from cluster.metadata.state import ClusterState
 
 if TYPE_CHECKING:
@@ -29,7 +29,7 @@ async def propose_gently(
     command: Command,
 ) -> int:
     """Have a command applied as the leader; one that brings lives, between two transactions."""
-    if not (leadership.leader_term and _brings_lives(leadership.cluster, command)):
+    if not (leadership.leader_term and _makes_distributed(leadership.cluster, command)):
         return await leadership.propose(command)
     now = transactions.replicator.now
     deadline = now() + CLOSING_SECONDS_MAX
@@ -44,13 +44,13 @@ async def propose_gently(
         forwarding.is_closing = False
 
 
-def _brings_lives(cluster: ClusterState, command: Command) -> bool:
-    kinds = ClusterVersionBump, FoundGroup
-    if cluster.has_lives or not any(isinstance(each, kinds) for each in flatten(command)):
+def _makes_distributed(cluster: ClusterState, command: Command) -> bool:
+    kinds = ClusterVersionBump, BootstrapGroup
+    if cluster.is_distributed or not any(isinstance(each, kinds) for each in flatten(command)):
         return False
     after = ClusterState.decode(cluster.encode())
     after.apply(command, cluster.applied_index + 1)
-    return after.has_lives
+    return after.is_distributed
 
 
 def _has_to_lose(transaction: Transaction) -> bool:

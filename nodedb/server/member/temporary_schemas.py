@@ -31,24 +31,24 @@ class TemporarySchemas:
 
     def __init__(self, sessions: SessionManager) -> None:
         self._sessions = sessions
-        self._barred: set[int] = set()
+        self._orphaned: set[int] = set()
         self._known: tuple[int, list[tuple[int, Schema]]] = (0, [])
         self._failed: set[int] = set()
         """The schemas that the last sweep could not drop; the log has said why."""
 
-    def on_barred(self, node_id: int) -> None:
+    def on_fenced(self, node_id: int) -> None:
         """Note that a process's sessions with temporary tables have ended."""
-        if node_id in self._sessions.metadata.cluster.lives:
+        if node_id in self._sessions.metadata.cluster.epochs:
             return  # It sees to them itself, and the catalog may have those of its new life too.
-        self._barred = {
+        self._orphaned = {
             schema.id
             for process_id, schema in self._schemas()
-            if schema.id in self._barred or node_of(process_id) == node_id
+            if schema.id in self._orphaned or node_of(process_id) == node_id
         }
 
     def run(self) -> None:
         """Drop from time to time what nobody has any more."""
-        self._sessions.schedule.later(
+        self._sessions.timers.later(
             SWEEP_SECONDS, lambda: Runner(self._sweep(), self._on_swept).step()
         )
 
@@ -79,16 +79,18 @@ class TemporarySchemas:
 
     def _is_to_drop(self, process_id: int, schema: Schema) -> bool:
         node = self._sessions
-        if node.is_draining or not node.executor_leadership.leader_term:
+        if node.is_draining or not node.forwarded_leadership.leader_term:
             return False
-        if node.transactions.leader_term and schema.id in self._barred:
+        if node.transactions.leader_term and schema.id in self._orphaned:
             return True
         return node_of(process_id) == node.node_id and node.find_session(process_id) is None
 
     async def _drop(self, schema: Schema) -> None:
         if self._sessions.metadata.catalog.get(schema.id) is None:
             return
-        session = self._sessions.open_for_upkeep(schema.database_id, {"lock_timeout": LOCK_TIMEOUT})
+        session = self._sessions.open_for_maintenance(
+            schema.database_id, {"lock_timeout": LOCK_TIMEOUT}
+        )
         try:
             await drop_schema(session.context, schema)
             await session.context.block.commit()

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from cluster.metadata.state import ClusterState
     from nodedb.kv.metadata.state import MetadataState
     from nodedb.runtime.clock import Clock, LineClock
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
     from nodedb.txn.manager import TransactionManager
 
 _LOGGER: Final = logging.getLogger("nodedb.timestamps")
@@ -44,14 +44,14 @@ class Timekeeping:
         metadata: MetadataState,
         real: Clock,
         line_clock: LineClock,
-        schedule: Schedule,
+        timers: Timers,
     ) -> None:
         """``line_clock`` is the one that the transactions' timestamps are made by."""
         self._transactions = transactions
         self._metadata = metadata
         self._real = real
         self._line_clock = line_clock
-        self._schedule = schedule
+        self._timers = timers
         self._known = ""
         self._is_proposing = False
         self._offset_us = self._offset()
@@ -70,7 +70,7 @@ class Timekeeping:
     def run(self) -> None:
         """Look again and again."""
         self.step()
-        self._schedule.later(LOOK_SECONDS, self.run)
+        self._timers.later(LOOK_SECONDS, self.run)
 
     def step(self) -> None:
         """See whether the clock was set, and whether the timestamps have lost it."""

@@ -15,10 +15,10 @@ if TYPE_CHECKING:
     from nodedb.txn.manager import TransactionManager
     from nodedb.txn.router import Router
 
-TOUCH_TICKS: Final = 4
+HEARTBEAT_TICKS: Final = 4
 
 
-class Touching:
+class TransactionHeartbeats:
     """Tells the leaders once a second."""
 
     def __init__(
@@ -41,17 +41,17 @@ class Touching:
     def tick(self) -> None:
         """Tell them when it is due."""
         self._tick_count += 1
-        if self._tick_count % TOUCH_TICKS == 0:
-            self._touch_all()
+        if self._tick_count % HEARTBEAT_TICKS == 0:
+            self._send_all()
 
-    def _touch_all(self) -> None:
+    def _send_all(self) -> None:
         """Tell the leaders which transactions are alive, and which old snapshots are read."""
         names = self._router.names_by_group()
         oldest = self._router.oldest_long_snapshot()
         for group_id in self._router.routing.groups if oldest else names:
             request = r.Touch(names.get(group_id, ()), oldest, self._replicator.node_id)
-            Runner(self._touch(group_id, request), heard).step()
+            Runner(self._send(group_id, request), heard).step()
 
-    async def _touch(self, group_id: int, request: r.Touch) -> None:
+    async def _send(self, group_id: int, request: r.Touch) -> None:
         with contextlib.suppress(r.Unanswered):
             await self._router.coordinator.ask(group_id, request)

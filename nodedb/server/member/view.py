@@ -193,13 +193,13 @@ class LiveClusterView:
         """Return the newest term of a group that is known."""
         return self._directory.term_of(group_id)
 
-    def lack_of_room(self) -> str | None:
+    def space_shortage(self) -> str | None:
         """Say why some group can take no more rows; None where only this node's room counts."""
-        return self._directory.lack_of_room() if self._metadata.cluster.has_lives else None
+        return self._directory.space_shortage() if self._metadata.cluster.is_distributed else None
 
     def used_percents(self) -> dict[int, int]:
         """Return how much of its capacity each store takes; up to date at the metadata leader."""
-        return {node: told.used_percent for node, told in self._directory.board.bulletins.items()}
+        return {node: told.used_percent for node, told in self._directory.board.statuses.items()}
 
     def has_quorum(self) -> bool:
         """Tell whether every group with a replica here has a leader that is heard by a quorum.

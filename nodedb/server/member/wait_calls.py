@@ -30,9 +30,9 @@ class WaitCalls:
         self._running.lock_waits.join(self._deadlocks)
         self._member.transport.on_call(WAITS, self._on_call)
 
-    def living(self) -> dict[int, int]:
+    def live_epochs(self) -> dict[int, int]:
         """Return the lives by node."""
-        return self._member.lives.living()
+        return self._member.liveness.live_epochs()
 
     def leader_id(self) -> int:
         """Return who is taken to lead the metadata group."""

@@ -40,25 +40,25 @@ class WrittenCounts:
 
     def tell(self) -> None:
         """Send the others what they lack."""
-        node, living = self._node, self._member.lives.living()
+        node, living = self._node, self._member.liveness.live_epochs()
         progress = node.latency.count, node.transactions.commit_count
         if living and progress != self._counted_at:
             self._counted_at, self._own = progress, self._written.report()
         before, self._told = self._told, dict.fromkeys(living.values(), self._own)
-        for node_id, life in living.items():
-            known = before.get(life, {})
+        for node_id, epoch in living.items():
+            known = before.get(epoch, {})
             if node_id != node.node_id and known is not self._own:
                 news = {
                     table: each for table, each in self._own.items() if known.get(table) != each
                 }
                 if news and (address := self._member.address_of(node_id)):
-                    in_background(self._send(address, life, msgspec.msgpack.encode(news)))
+                    in_background(self._send(address, epoch, msgspec.msgpack.encode(news)))
 
-    async def _send(self, address: str, life: int, payload: bytes) -> None:
+    async def _send(self, address: str, epoch: int, payload: bytes) -> None:
         try:
             await self._member.transport.call(address, WRITTEN_ROWS, payload, TELL_SECONDS)
         except TransportError:
-            self._told.pop(life, None)
+            self._told.pop(epoch, None)
 
     async def _on_call(self, peer: Peer, payload: bytes) -> bytes:
         self._written.note_report(peer.node_id, _counts.decode(payload))

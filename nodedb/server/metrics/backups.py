@@ -10,16 +10,16 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from nodedb.backup.status import BackupBoard
-    from nodedb.server.cron.backups import BackupKeeper
+    from nodedb.server.cron.backups import BackupScheduler
 
 
-def collect_backups(keeper: BackupKeeper, board: BackupBoard) -> Iterator[Metric]:
+def collect_backups(scheduler: BackupScheduler, board: BackupBoard) -> Iterator[Metric]:
     """Yield the failures since the start, the time of the newest backup, and the log's lag."""
     failures = CounterMetricFamily(
         "nodedb_backup_failures", "Failed attempts of scheduled backups' jobs", labels=["task"]
     )
     for kind in ("backup", "archive", "prune"):
-        failures.add_metric([kind], keeper.failures[kind])
+        failures.add_metric([kind], scheduler.failures[kind])
     yield failures
     newest = GaugeMetricFamily(
         "nodedb_backup_last_success_timestamp_seconds",
@@ -34,6 +34,6 @@ def collect_backups(keeper: BackupKeeper, board: BackupBoard) -> Iterator[Metric
             running.add_metric([], job.status == "running")
             if job.succeeded_us:
                 newest.add_metric([], job.succeeded_us / 1e6)
-    if (seconds := keeper.lag_seconds()) is not None:
+    if (seconds := scheduler.lag_seconds()) is not None:
         lag.add_metric([], seconds)
     yield from (newest, running, lag)

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 def collect_memory(transactions: TransactionManager) -> Iterator[Metric]:
     """Yield the families of the node's memory."""
-    memory, kept = transactions.memory, transactions.group.kept
+    memory, kept = transactions.memory, transactions.group.row_cache
     kept_bytes = kept.byte_count + kept.postings.byte_count
     yield GaugeMetricFamily(
         "nodedb_memory_limit_bytes", "Memory the process may have", value=memory.limit_bytes
@@ -22,7 +22,7 @@ def collect_memory(transactions: TransactionManager) -> Iterator[Metric]:
     yield GaugeMetricFamily(
         "nodedb_memory_room_bytes",
         "Memory that statements may still take, without the reserve",
-        value=max(memory.room_bytes(), 0),
+        value=max(memory.available_bytes(), 0),
     )
     yield GaugeMetricFamily(
         "nodedb_memory_kept_bytes", "Decoded rows that scans have kept", value=kept_bytes

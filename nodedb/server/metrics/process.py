@@ -15,7 +15,7 @@ from nodedb.runtime.version import is_compiled, release_number
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from nodedb.runtime.health.alerts import AlertBook
+    from nodedb.runtime.health.alerts import AlertTracker
     from nodedb.runtime.health.vitals import Vitals
 
 
@@ -38,7 +38,7 @@ def collect_process() -> Iterator[Metric]:
     yield build
 
 
-def collect_vitals(vitals: Vitals, alerts: AlertBook) -> Iterator[Metric]:
+def collect_vitals(vitals: Vitals, alerts: AlertTracker) -> Iterator[Metric]:
     """Yield what SHOW NODE HEALTH and SHOW ALERTS go by, as far as no subsystem has it."""
     gauges = (
         ("ready", "1 while /health/ready says so", not vitals.reasons),

@@ -11,7 +11,7 @@ from nodedb.kv.group import DataGroup
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from nodedb.storage.free_space import Room
+    from nodedb.storage.free_space import FreeSpace
     from nodedb.storage.wal import Wal
     from nodedb.txn.manager import TransactionManager
 
@@ -35,24 +35,36 @@ def collect_storage(transactions: TransactionManager) -> Iterator[Metric]:
     yield GaugeMetricFamily("nodedb_group_bytes", "Bytes of live keys and values", value=size)
 
 
-class RoomView(Protocol):
-    """What is shown of ``nodedb.server.disk_space.RoomKeeper``."""
+class DiskSpaceView(Protocol):
+    """What is shown of ``nodedb.server.disk_space.DiskSpaceMonitor``."""
 
-    room: Room
+    free_space: FreeSpace
 
     @property
     def word(self) -> str:
         """The level: ample, low or full."""
 
 
-def _collect_room(view: RoomView) -> Iterator[Metric]:
+def _collect_free_space(view: DiskSpaceView) -> Iterator[Metric]:
     """Yield the families of the store's room, which are worth an alert before it is gone."""
-    room = view.room
+    free_space = view.free_space
     gauges = (
-        ("nodedb_store_room_bytes", "Bytes that statements may still add", max(room.left_bytes, 0)),
-        ("nodedb_disk_free_bytes", "Free bytes of the store's file system", room.disk_free_bytes),
-        ("nodedb_engine_file_bytes", "Bytes up to the engine's last page", room.file_bytes),
-        ("nodedb_engine_reusable_bytes", "Bytes in it to be written again", room.reusable_bytes),
+        (
+            "nodedb_store_room_bytes",
+            "Bytes that statements may still add",
+            max(free_space.left_bytes, 0),
+        ),
+        (
+            "nodedb_disk_free_bytes",
+            "Free bytes of the store's file system",
+            free_space.disk_free_bytes,
+        ),
+        ("nodedb_engine_file_bytes", "Bytes up to the engine's last page", free_space.file_bytes),
+        (
+            "nodedb_engine_reusable_bytes",
+            "Bytes in it to be written again",
+            free_space.reusable_bytes,
+        ),
     )
     for name, help_text, value in gauges:
         yield GaugeMetricFamily(name, help_text, value=value)
@@ -62,9 +74,9 @@ def _collect_room(view: RoomView) -> Iterator[Metric]:
     yield levels
 
 
-def collect_wal(wal: Wal, room: RoomView) -> Iterator[Metric]:
+def collect_wal(wal: Wal, free_space: DiskSpaceView) -> Iterator[Metric]:
     """Yield the families of the log's files, and of the room for them and the engine's."""
-    yield from _collect_room(room)
+    yield from _collect_free_space(free_space)
     yield GaugeMetricFamily(
         "nodedb_log_disk_bytes", "Bytes of the log's segment files", value=wal.disk_bytes()
     )

@@ -26,7 +26,7 @@ _SHOWN_KINDS: Final = ("bool", "integer", "duration")
 """A value of free text may hold a secret."""
 
 
-class ClusterWitness:
+class ClusterEventRecorder:
     """Compares the cluster with what it was."""
 
     def __init__(self, node: SessionManager) -> None:

@@ -15,8 +15,8 @@ if TYPE_CHECKING:
 
     from nodedb.pgwire.driver import PgWireServer
     from nodedb.runtime.config import NodeConfig
-    from nodedb.runtime.file_descriptors import DescriptorBudget
-    from nodedb.server.disk_space import RoomKeeper
+    from nodedb.runtime.file_descriptors import FileDescriptorBudget
+    from nodedb.server.disk_space import DiskSpaceMonitor
     from nodedb.server.member.processor import ProcessorWatch
     from nodedb.server.metrics.certificates import CertificateFiles
     from nodedb.session.manager import SessionManager
@@ -30,14 +30,14 @@ class VitalsMeter:
         node: SessionManager,
         config: NodeConfig,
         *,
-        room: RoomKeeper,
+        disk_space: DiskSpaceMonitor,
         processor: ProcessorWatch,
-        descriptors: DescriptorBudget,
+        descriptors: FileDescriptorBudget,
         sql: PgWireServer,
         why_not_ready: Callable[[], list[str]],
         flush_seconds: Callable[[], float],
     ) -> None:
-        self.room = room
+        self.disk_space = disk_space
         self.processor = processor
         self.certificates: CertificateFiles | None = None
         if config.certs_dir is not None:
@@ -48,7 +48,7 @@ class VitalsMeter:
         self._sql, self._tls = sql, sql.tls
         self._renewed: list[str] = []
         self._node = node
-        self._store = str((config.machine_store or config.store).absolute())
+        self._store = str((config.node_store or config.store).absolute())
         self._descriptors = descriptors
         self._why_not_ready = why_not_ready
         self._flush_seconds = flush_seconds
@@ -67,7 +67,7 @@ class VitalsMeter:
 
     def measure(self) -> Vitals:
         """Return them as they are now."""
-        node, room = self._node, self.room.room
+        node, disk_space = self._node, self.disk_space.free_space
         memory, now_us = node.transactions.memory, node.clock.wall_us()
         began_at, oldest = self._oldest_transaction(sql_timestamp(now_us))
         waits = node.transactions.lock_waits.waited_seconds()
@@ -93,17 +93,17 @@ class VitalsMeter:
             cpu_trouble=self.processor.trouble,
             memory_bytes=memory.used_bytes(),
             memory_limit_bytes=memory.limit_bytes,
-            memory_room_bytes=max(memory.room_bytes(), 0),
+            memory_room_bytes=max(memory.available_bytes(), 0),
             query_memory_bytes=memory.query_bytes(),
             disk_total_bytes=self._disk_bytes(),
-            disk_free_bytes=room.disk_free_bytes,
-            store_bytes=self.room.store_bytes(),
-            store_room_bytes=max(room.left_bytes, 0),
-            room_level=self.room.word,
-            descriptors=self._open_descriptors(),
+            disk_free_bytes=disk_space.disk_free_bytes,
+            store_bytes=self.disk_space.store_bytes(),
+            store_room_bytes=max(disk_space.left_bytes, 0),
+            room_level=self.disk_space.word,
+            descriptors=self._open_file_descriptors(),
             descriptors_limit=self._descriptors.limit,
             connections=len(node.sessions),
-            connections_elsewhere=node.census.sessions_elsewhere(),
+            connections_elsewhere=node.shared_counts.sessions_elsewhere(),
             connections_limit=self._descriptors.sessions,
             active_statements=sum(each.is_running for each in node.sessions.values()),
             longest_transaction_seconds=(sql_timestamp(now_us) - began_at) / 1e6,
@@ -134,7 +134,7 @@ class VitalsMeter:
             return 0
         return found.f_blocks * found.f_frsize
 
-    def _open_descriptors(self) -> int:
+    def _open_file_descriptors(self) -> int:
         try:
             return len(os.listdir("/proc/self/fd")) - 1
         except OSError:

@@ -16,14 +16,14 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.runtime.clock import processor_seconds
 from nodedb.runtime.health.history import SAMPLE_SECONDS, HistorySample
-from nodedb.server.monitoring.event_recorder import ClusterWitness
+from nodedb.server.monitoring.event_recorder import ClusterEventRecorder
 from nodedb.server.monitoring.ring_file import RingFile
 
 if TYPE_CHECKING:
     from pathlib import Path
 
     from nodedb.runtime.health.events import EventSeverity
-    from nodedb.runtime.schedule import Timer
+    from nodedb.runtime.timers import Timer
     from nodedb.server.monitoring.measuring import VitalsMeter
     from nodedb.session.manager import SessionManager
 
@@ -32,7 +32,7 @@ LOOK_SECONDS: Final = 1.0
 _SAMPLE_US: Final = SAMPLE_SECONDS * 1_000_000
 _STARTED: Final = "node started"
 _STOPPED: Final = "node stopped"
-_ROOM: Final[dict[str, tuple[str, EventSeverity, str]]] = {
+_SPACE_EVENTS: Final[dict[str, tuple[str, EventSeverity, str]]] = {
     "ample": ("disk has room", "info", "has room on its disk again"),
     "low": ("disk low", "warning", "has little room left on its disk"),
     "full": ("disk full", "error", "has no room for more rows"),
@@ -59,9 +59,9 @@ class NodeMonitor:
         node.events.ring.keep_in(RingFile(store / "events"))
         node.history.ring.keep_in(RingFile(store / "history"))
         node.vitals = meter.measure
-        self._witness = ClusterWitness(node)
+        self._recorder = ClusterEventRecorder(node)
         self._counters = self._count()
-        self._room_level = "ample"
+        self._space_level = "ample"
         self._is_starved = False
         self._has_failed = False
         self._timer: Timer | None = None
@@ -69,13 +69,13 @@ class NodeMonitor:
     def run(self, *, has_joined: bool) -> None:
         """Record the start, and begin to look."""
         if has_joined:
-            self._witness.note_own_join()
+            self._recorder.note_own_join()
         ends = [each.kind for each in self._node.events.all() if each.kind in (_STARTED, _STOPPED)]
         if ends and ends[-1] == _STARTED:
             words = "has started; its last run did not end in order"
-            self._witness.tell(_STARTED, words, severity="warning")
+            self._recorder.tell(_STARTED, words, severity="warning")
         else:
-            self._witness.tell(_STARTED, "has started")
+            self._recorder.tell(_STARTED, "has started")
         self._look()
 
     def stop(self, reason: str, failure: object = None) -> None:
@@ -83,18 +83,18 @@ class NodeMonitor:
         if self._timer is not None:
             self._timer.cancel()
         if failure:
-            self._witness.tell(_STOPPED, f"has stopped: {failure}", severity="error")
+            self._recorder.tell(_STOPPED, f"has stopped: {failure}", severity="error")
         else:
-            self._witness.tell(_STOPPED, f"has stopped: {reason}")
+            self._recorder.tell(_STOPPED, f"has stopped: {reason}")
             self._step(is_last=True)
 
     def _look(self) -> None:
-        self._timer = self._node.schedule.later(LOOK_SECONDS, self._look)
+        self._timer = self._node.timers.later(LOOK_SECONDS, self._look)
         self._step()
 
     def _step(self, *, is_last: bool = False) -> None:
         try:
-            self._witness.look()
+            self._recorder.look()
             self._look_at_resources()
             # By the wall clock, so that the samples of all nodes are of the same seconds.
             slot = self._node.clock.wall_us() // _SAMPLE_US
@@ -107,17 +107,17 @@ class NodeMonitor:
             self._has_failed = True
 
     def _look_at_resources(self) -> None:
-        level, is_starved = self.meter.room.word, bool(self.meter.processor.trouble)
-        if level != self._room_level:
-            kind, severity, words = _ROOM[level]
-            self._witness.tell(kind, words, severity=severity)
+        level, is_starved = self.meter.disk_space.word, bool(self.meter.processor.trouble)
+        if level != self._space_level:
+            kind, severity, words = _SPACE_EVENTS[level]
+            self._recorder.tell(kind, words, severity=severity)
         if is_starved and not self._is_starved:
-            self._witness.tell("cpu starved", "is starved of CPU", severity="warning")
+            self._recorder.tell("cpu starved", "is starved of CPU", severity="warning")
         elif self._is_starved and not is_starved:
-            self._witness.tell("cpu enough", "gets enough CPU again")
-        self._room_level, self._is_starved = level, is_starved
+            self._recorder.tell("cpu enough", "gets enough CPU again")
+        self._space_level, self._is_starved = level, is_starved
         for file in self.meter.renewed_files():
-            self._witness.tell("certificate renewed", f"uses a new {file}")
+            self._recorder.tell("certificate renewed", f"uses a new {file}")
 
     def _count(self) -> _Counters:
         node = self._node

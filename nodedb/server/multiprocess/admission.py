@@ -11,7 +11,7 @@ import logging
 from typing import TYPE_CHECKING, Final
 
 from cluster.metadata.command import NodeLeave, StartDecommission
-from cluster.metadata.machines import MACHINES_VERSION
+from cluster.metadata.machines import MULTIPROCESS_VERSION
 from cluster.metadata.topology import check_decommission
 from cluster.transport.api import TransportError
 from nodedb.runtime.tasks import loop_result
@@ -26,14 +26,14 @@ if TYPE_CHECKING:
     from nodedb.kv.metadata.state import MetadataState
     from nodedb.server.http.services import IssueToken
     from nodedb.server.member.member import ClusterMember
-    from nodedb.server.multiprocess.message import Note, Staffing
+    from nodedb.server.multiprocess.message import AdmissionOrder, SupervisorMessage
 
 _LOGGER: Final = logging.getLogger("nodedb.machine")
 STEP_SECONDS: Final = 1.0
 TOKEN_SECONDS: Final = 600.0
 
 
-class Staffer:
+class ProcessAdmitter:
     """The first process's part. ``issue_token`` is None in a cluster without a secret."""
 
     def __init__(
@@ -41,48 +41,50 @@ class Staffer:
         member: ClusterMember,
         metadata: MetadataState,
         issue_token: IssueToken | None,
-        tell: Callable[[Note], object],
+        tell: Callable[[SupervisorMessage], object],
     ) -> None:
         self._member = member
         self._metadata = metadata
         self._issue_token = issue_token
         self._tell = tell
         self._said: set[str] = set()
-        self._staffing: Staffing | None = None
-        member.supervisor.repeat("staffing", STEP_SECONDS, self._step)
+        self._admission_order: AdmissionOrder | None = None
+        member.tasks.repeat("process admission", STEP_SECONDS, self._step)
 
-    def follow(self, staffing: Staffing) -> None:
+    def follow(self, admission_order: AdmissionOrder) -> None:
         """Take what the supervisor has and wants."""
-        is_first, self._staffing = self._staffing is None, staffing
+        is_first, self._admission_order = self._admission_order is None, admission_order
         if is_first:
-            self._member.supervisor.start("staffing", self._step())
+            self._member.tasks.start("process admission", self._step())
 
     async def _step(self) -> None:
-        staffing = self._staffing
-        if staffing is None:
+        admission_order = self._admission_order
+        if admission_order is None:
             return
         own = self._metadata.cluster.nodes.get(self._member.node_id)
         if own is None or own.state not in ("learner", "active"):
             self._tell(JoinsPostponed())  # The whole machine is leaving.
             return
         with contextlib.suppress(TransportError, SqlError, TokenRefused):
-            await self._retire(staffing)
-            for store_id in staffing.joining:
+            await self._retire(admission_order)
+            for store_id in admission_order.joining:
                 await self._invite(store_id)
 
     async def _invite(self, store_id: str) -> None:
         cluster, token = self._metadata.cluster, ""
-        if cluster.cluster_version < MACHINES_VERSION:
-            self._say(f"further processes start when the cluster has version {MACHINES_VERSION}")
+        if cluster.cluster_version < MULTIPROCESS_VERSION:
+            self._say(
+                f"further processes start when the cluster has version {MULTIPROCESS_VERSION}"
+            )
             self._tell(JoinsPostponed())
             return
         if self._issue_token is not None and cluster.setting("require_join_token") == "on":
             token = (await self._issue_token(0, TOKEN_SECONDS)).token
         self._tell(Invitation(store_id, self._member.node_id, token))
 
-    async def _retire(self, staffing: Staffing) -> None:
+    async def _retire(self, admission_order: AdmissionOrder) -> None:
         cluster, machine_id = self._metadata.cluster, self._member.node_id
-        for store_id in staffing.stores:
+        for store_id in admission_order.stores:
             if store_id in cluster.removed.values():
                 self._tell(StoreRetired(store_id))
         for node_id, node in sorted(cluster.nodes.items()):
@@ -90,12 +92,12 @@ class Staffer:
                 continue
             if node.state == "decommissioned":
                 await self._order(NodeLeave(node_id))
-            elif node.store_id not in staffing.stores:
+            elif node.store_id not in admission_order.stores:
                 self._say(
                     f"the store of this node's member {node_id} is missing: bring it back, or run "
                     f"`nodedb node forget {node_id}`"
                 )
-            elif node.store_id in staffing.surplus and node.state != "draining":
+            elif node.store_id in admission_order.surplus and node.state != "draining":
                 refused = check_decommission(cluster, StartDecommission(node_id))
                 if refused is None:
                     await self._order(StartDecommission(node_id))

@@ -14,7 +14,7 @@ import os
 import tempfile
 from typing import Final
 
-from nodedb.session.context.client import SessionCensus
+from nodedb.session.context.client import SharedSessionCounts
 
 ENDED: Final = 0
 """Connections that were handed to the process and are over."""
@@ -28,7 +28,7 @@ _PLACES_MAX: Final = 1 << 20
 _PART_WORDS: Final = _PLACES + 2 * _PLACES_MAX
 
 
-def make_census(count: int) -> int:
+def make_shared_counts(count: int) -> int:
     """Return the descriptor of empty memory for so many processes."""
     if hasattr(os, "memfd_create"):
         descriptor = os.memfd_create("nodedb-census")
@@ -39,7 +39,7 @@ def make_census(count: int) -> int:
     return descriptor
 
 
-class Census:
+class ConnectionCounts:
     """All parts, by process number."""
 
     def __init__(self, descriptor: int) -> None:
@@ -52,12 +52,12 @@ class Census:
             self.parts[number][field] = 0
 
 
-class OwnCensus(SessionCensus):
+class OwnConnectionCounts(SharedSessionCounts):
     """The census as one process keeps it."""
 
-    def __init__(self, census: Census, number: int) -> None:
-        self.own = census.parts[number]
-        self._others = census.parts[:number] + census.parts[number + 1 :]
+    def __init__(self, shared_counts: ConnectionCounts, number: int) -> None:
+        self.own = shared_counts.parts[number]
+        self._others = shared_counts.parts[:number] + shared_counts.parts[number + 1 :]
         self._places: dict[int, int] = {}
         self._free: list[int] = []
 

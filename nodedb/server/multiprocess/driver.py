@@ -27,14 +27,14 @@ from nodedb.runtime.memory import process_limits
 from nodedb.server.http.starting import listen
 from nodedb.server.multiprocess import layout
 from nodedb.server.multiprocess import message as m
-from nodedb.server.multiprocess.channel import NoteChannel
-from nodedb.server.multiprocess.connection_counts import Census, make_census
+from nodedb.server.multiprocess.channel import SupervisorChannel
+from nodedb.server.multiprocess.connection_counts import ConnectionCounts, make_shared_counts
 from nodedb.server.multiprocess.dispatch import WAITING_MAX, Arrival
 from nodedb.server.multiprocess.http_front import HttpFront
 from nodedb.server.multiprocess.layout import FIRST_PROCESS
 from nodedb.server.multiprocess.ports import SocketAcceptor, Switchboard, reserve
-from nodedb.server.multiprocess.process_slot import SEAT_VARIABLE, Seat
-from nodedb.server.multiprocess.process_table import Roster
+from nodedb.server.multiprocess.process_slot import SLOT_VARIABLE, ProcessSlot
+from nodedb.server.multiprocess.process_table import ProcessTable
 from nodedb.storage.local_socket import open_local_socket, remove_local_socket
 
 if TYPE_CHECKING:
@@ -51,10 +51,10 @@ _PORT_MAX: Final = 65535
 
 class _Child(NamedTuple):
     process: subprocess.Popen[bytes]
-    channel: NoteChannel
+    channel: SupervisorChannel
 
 
-class MachineSupervisor:
+class NodeSupervisor:
     """A running node of several processes; made on its loop."""
 
     def __init__(
@@ -70,16 +70,16 @@ class MachineSupervisor:
         self._announce = announce
         self._loop = asyncio.get_running_loop()
         self._numbers = sorted({*range(count), *layout.further_numbers(config.store)})
-        self._roster = Roster(count)
+        self._process_table = ProcessTable(count)
         self._children: dict[int, _Child] = {}
-        self._census_descriptor = make_census(self._numbers[-1] + 1)
-        self._census = Census(self._census_descriptor)
-        self._switchboard = Switchboard(self._census)
-        self._front = HttpFront(self._roster, self._switchboard, self._pids)
+        self._shared_counts_fd = make_shared_counts(self._numbers[-1] + 1)
+        self._shared_counts = ConnectionCounts(self._shared_counts_fd)
+        self._switchboard = Switchboard(self._shared_counts)
+        self._front = HttpFront(self._process_table, self._switchboard, self._pids)
         self._sql = SocketAcceptor(self._take_sql)
         self._changed = asyncio.Event()
         self._closers = contextlib.ExitStack()
-        self._staffing: m.Staffing | None = None
+        self._admission_order: m.AdmissionOrder | None = None
         self._ready_line = ""
         self._overdue: asyncio.TimerHandle | None = None
 
@@ -92,18 +92,18 @@ class MachineSupervisor:
             self._loop.add_signal_handler(signal_number, self._drain)
         self._loop.add_signal_handler(signal.SIGHUP, self._reload)
         raise_limit()
-        roster = self._roster
+        process_table = self._process_table
         with self._closers:
             self._closers.callback(self._kill_all)
             self._open_ports()
             self._open_stores()
-            while not roster.is_over and not roster.failure:
+            while not process_table.is_over and not process_table.failure:
                 self._changed.clear()
-                self._follow_roster()
+                self._follow_process_table()
                 await self._changed.wait()
-        if roster.failure:
-            _LOGGER.critical("%s: the node stops", roster.failure)
-        return 1 if roster.failure else 0
+        if process_table.failure:
+            _LOGGER.critical("%s: the node stops", process_table.failure)
+        return 1 if process_table.failure else 0
 
     # Start
 
@@ -138,7 +138,7 @@ class MachineSupervisor:
             if store.node_id
         }
         for number, store in stores.items():
-            self._roster.add(number, store)
+            self._process_table.add(number, store)
 
     def _rpc_addresses(self, number: int) -> tuple[Address, Address]:
         """Return where a process listens for other members, and what they are told."""
@@ -152,22 +152,22 @@ class MachineSupervisor:
         own = own._replace(port=bound.getsockname()[1])
         return own, own if told is None else told._replace(port=told.port + number)
 
-    def _follow_roster(self) -> None:
-        roster, root = self._roster, self._config.store
-        for number in roster.take_retired():
+    def _follow_process_table(self) -> None:
+        process_table, root = self._process_table, self._config.store
+        for number in process_table.take_retired():
             layout.remove_store(root, number)
             self._neighbours.pop(number, None)
             _LOGGER.info("process %d is retired, and its store removed", number)
-            if number < roster.count and not roster.is_stopping:
-                roster.add(number, layout.open_store(root, number))
-        for number in roster.take_due(self._loop.time()):
+            if number < process_table.count and not process_table.is_stopping:
+                process_table.add(number, layout.open_store(root, number))
+        for number in process_table.take_due(self._loop.time()):
             self._spawn(number)
-        if roster.posts[FIRST_PROCESS].state != "serving":
-            self._staffing = None
-        elif self._staffing != roster.staffing():
-            self._staffing = roster.staffing()
-            self._children[FIRST_PROCESS].channel.send(self._staffing)
-        if roster.is_ready and not self._front.is_started:
+        if process_table.entries[FIRST_PROCESS].state != "serving":
+            self._admission_order = None
+        elif self._admission_order != process_table.admission_order():
+            self._admission_order = process_table.admission_order()
+            self._children[FIRST_PROCESS].channel.send(self._admission_order)
+        if process_table.is_ready and not self._front.is_started:
             self._serve()
 
     def _serve(self) -> None:
@@ -193,28 +193,30 @@ class MachineSupervisor:
     def _spawn(self, number: int) -> None:
         ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
         with theirs:
-            seat = msgspec.json.encode(self._seat(number, theirs.fileno())).decode()
+            slot = msgspec.json.encode(self._slot(number, theirs.fileno())).decode()
             # The code that runs here, whatever lies in the current directory.
             path = os.pathsep.join(sys.path)
             process = subprocess.Popen(  # noqa: S603  this very command
                 [sys.executable, "-P", "-m", "nodedb", *self._arguments],
                 stdin=subprocess.DEVNULL,
-                env={**os.environ, SEAT_VARIABLE: seat, "PYTHONPATH": path},
-                pass_fds=(theirs.fileno(), self._census_descriptor),
+                env={**os.environ, SLOT_VARIABLE: slot, "PYTHONPATH": path},
+                pass_fds=(theirs.fileno(), self._shared_counts_fd),
             )
-        self._children[number] = _Child(process, NoteChannel(ours, partial(self._on_note, number)))
+        self._children[number] = _Child(
+            process, SupervisorChannel(ours, partial(self._on_message, number))
+        )
         threading.Thread(target=self._wait, args=(number, process), daemon=True).start()
         _LOGGER.info("process %d has pid %d", number, process.pid)
 
-    def _seat(self, number: int, channel: int) -> Seat:
-        invitation = self._roster.posts[number].invitation
+    def _slot(self, number: int, channel: int) -> ProcessSlot:
+        invitation = self._process_table.entries[number].invitation
         machine_id, _ = self._neighbours.get(FIRST_PROCESS, (0, ""))
-        return Seat(
+        return ProcessSlot(
             number=number,
-            count=self._roster.count,
+            count=self._process_table.count,
             supervisor_pid=os.getpid(),
             channel=channel,
-            census=self._census_descriptor,
+            shared_counts=self._shared_counts_fd,
             sql_port=self._sql_port,
             http_port=self._http_port,
             rpc=self._rpc[number][0],
@@ -230,36 +232,38 @@ class MachineSupervisor:
     def _pids(self) -> dict[int, int]:
         return {number: child.process.pid for number, child in self._children.items()}
 
-    def _on_note(self, number: int, note: m.Note, _connection: socket.socket | None) -> None:
-        roster, switchboard = self._roster, self._switchboard
-        match note:
+    def _on_message(
+        self, number: int, message: m.SupervisorMessage, _connection: socket.socket | None
+    ) -> None:
+        process_table, switchboard = self._process_table, self._switchboard
+        match message:
             case m.Present():
                 switchboard.on_present(number)
                 return
             case m.ReachedPhase():
-                self._front.phase = note.phase
+                self._front.phase = message.phase
             case m.BeganServing():
-                roster.on_serving(number)
+                process_table.on_serving(number)
                 channel = self._children[number].channel
-                switchboard.add_process(number, channel, takes_sql=number < roster.count)
+                switchboard.add_process(number, channel, takes_sql=number < process_table.count)
                 if number == FIRST_PROCESS:
-                    self._ready_line = note.ready_line
-            case m.BeganDrain() if note.is_alone or roster.posts[number].is_retired:
+                    self._ready_line = message.ready_line
+            case m.BeganDrain() if message.is_alone or process_table.entries[number].is_retired:
                 switchboard.dispatcher.remove_process(number)
             case m.BeganDrain():
                 self._drain()
             case m.StoppedListening():
-                if roster.is_stopping:
+                if process_table.is_stopping:
                     self._sql.close()
             case m.Invitation():
-                roster.on_invitation(note)
+                process_table.on_invitation(message)
             case m.JoinsPostponed():
-                roster.are_joins_postponed = True
+                process_table.are_joins_postponed = True
             case m.StoreRetired():
-                if (retired := roster.on_retired(note.store_id)) is not None:
+                if (retired := process_table.on_retired(message.store_id)) is not None:
                     self._children[retired].process.terminate()
             case _:
-                raise AssertionError(note)
+                raise AssertionError(message)
         self._changed.set()
 
     def _wait(self, number: int, process: subprocess.Popen[bytes]) -> None:
@@ -271,14 +275,16 @@ class MachineSupervisor:
         self._children[number].channel.close()
         del self._children[number]
         self._switchboard.dispatcher.remove_process(number)
-        self._census.clear(number)
-        post = self._roster.posts[number]
-        has_drained = status == 0 and post.state == "serving" and number < self._roster.count
-        delay = self._roster.on_exit(number, status, self._loop.time())
+        self._shared_counts.clear(number)
+        entry = self._process_table.entries[number]
+        has_drained = (
+            status == 0 and entry.state == "serving" and number < self._process_table.count
+        )
+        delay = self._process_table.on_exit(number, status, self._loop.time())
         if delay is not None:
             _LOGGER.error("process %d was killed by signal %d, and starts again", number, -status)
             self._loop.call_later(delay + _TIMER_SLACK_SECONDS, self._changed.set)
-        if self._roster.is_stopping and has_drained and self._overdue is None:
+        if self._process_table.is_stopping and has_drained and self._overdue is None:
             # Each waits for the clients of all, so the others have only leads left to hand over.
             seconds = self._config.drain_leases_seconds + CLOSING_SECONDS
             self._overdue = self._loop.call_later(seconds, self._kill_overdue)
@@ -288,12 +294,12 @@ class MachineSupervisor:
 
     def _reload(self) -> None:
         for number, child in self._children.items():
-            if self._roster.posts[number].state == "serving":
+            if self._process_table.entries[number].state == "serving":
                 child.process.send_signal(signal.SIGHUP)
 
     def _drain(self) -> None:
-        if not self._roster.is_stopping:
-            self._roster.stop()
+        if not self._process_table.is_stopping:
+            self._process_table.stop()
             for child in self._children.values():
                 child.process.terminate()
             self._changed.set()
@@ -303,7 +309,7 @@ class MachineSupervisor:
         self._kill_all()
 
     def _kill_all(self) -> None:
-        self._roster.stop()
+        self._process_table.stop()
         for child in self._children.values():
             child.process.kill()
         for child in self._children.values():

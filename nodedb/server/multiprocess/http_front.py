@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from nodedb.server.multiprocess.ports import Switchboard
-    from nodedb.server.multiprocess.process_table import Roster
+    from nodedb.server.multiprocess.process_table import ProcessTable
 
 ANSWER_SECONDS: Final = 3.0
 """How long a process is waited for. Who has signed in to the console is known to one only."""
@@ -42,9 +42,12 @@ class HttpFront:
     """Takes the connections of the HTTP port; each is good for one request."""
 
     def __init__(
-        self, roster: Roster, switchboard: Switchboard, pids: Callable[[], dict[int, int]]
+        self,
+        process_table: ProcessTable,
+        switchboard: Switchboard,
+        pids: Callable[[], dict[int, int]],
     ) -> None:
-        self._roster = roster
+        self._process_table = process_table
         self._switchboard = switchboard
         self._pids = pids
         self._loop = asyncio.get_running_loop()
@@ -104,7 +107,7 @@ class HttpFront:
         if not self.is_started or not takers:
             if path == "/health/live":
                 return json_response(live())
-            status = "draining" if self._roster.is_stopping else "starting"
+            status = "draining" if self._process_table.is_stopping else "starting"
             return _unavailable(status=status, phase=self.phase)
         if named := _PROCESS.search(query):
             if int(named[1]) not in takers:
@@ -120,12 +123,14 @@ class HttpFront:
         return Arrival(is_sql=False, patience_seconds=patience)
 
     async def _sum_up(self, path: str, query: str) -> bytes:
-        numbers = self._roster.expected
+        numbers = self._process_table.expected
         target = f"{path}?{_WITHOUT_QUORUM}" if _WITHOUT_QUORUM in query.split("&") else path
         bodies = await asyncio.gather(*(self._ask(number, target) for number in numbers))
         answers = dict(zip(numbers, bodies, strict=True))
         if path == "/metrics":
-            restarts = {number: post.restart_count for number, post in self._roster.posts.items()}
+            restarts = {
+                number: entry.restart_count for number, entry in self._process_table.entries.items()
+            }
             return whole_response(HTTPStatus.OK, b"text/plain", summary.metrics(answers, restarts))
         if path == "/health":
             return json_response(summary.health(answers, self._pids()))

@@ -20,7 +20,7 @@ class TakeClient(_Note, frozen=True):
     is_sql: bool
 
 
-class Staffing(_Note, frozen=True):
+class AdmissionOrder(_Note, frozen=True, tag="Staffing"):
     """To the first process: the others' stores, and which of them are to join or to retire."""
 
     stores: tuple[str, ...]
@@ -75,10 +75,10 @@ class StoreRetired(_Note, frozen=True):
     store_id: str
 
 
-Note = (
+SupervisorMessage = (
     Knock
     | TakeClient
-    | Staffing
+    | AdmissionOrder
     | Present
     | ReachedPhase
     | BeganServing

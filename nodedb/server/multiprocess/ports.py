@@ -17,8 +17,8 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from nodedb.runtime.config.node_config import Address
-    from nodedb.server.multiprocess.channel import NoteChannel
-    from nodedb.server.multiprocess.connection_counts import Census
+    from nodedb.server.multiprocess.channel import SupervisorChannel
+    from nodedb.server.multiprocess.connection_counts import ConnectionCounts
     from nodedb.server.multiprocess.dispatch import Arrival
 
 _LOOK_SECONDS: Final = 0.1
@@ -64,15 +64,15 @@ class SocketAcceptor(Acceptor):
 class Switchboard:
     """Carries out what ``nodedb.server.multiprocess.dispatch`` decides."""
 
-    def __init__(self, census: Census) -> None:
-        self._census = census
+    def __init__(self, shared_counts: ConnectionCounts) -> None:
+        self._shared_counts = shared_counts
         self._loop = asyncio.get_running_loop()
-        self._channels: dict[int, NoteChannel] = {}
+        self._channels: dict[int, SupervisorChannel] = {}
         self._handed: Counter[int] = Counter()
         self._timer: asyncio.TimerHandle | None = None
         self.dispatcher: Dispatcher[socket.socket] = Dispatcher(self._load_of)
 
-    def add_process(self, number: int, channel: NoteChannel, *, takes_sql: bool) -> None:
+    def add_process(self, number: int, channel: SupervisorChannel, *, takes_sql: bool) -> None:
         """Hand connections to a process that has just started."""
         self._channels[number], self._handed[number] = channel, 0
         self.dispatcher.add_process(number, takes_sql=takes_sql)
@@ -101,7 +101,7 @@ class Switchboard:
         self._knock()
 
     def _load_of(self, number: int) -> int:
-        return self._handed[number] - self._census.parts[number][ENDED]
+        return self._handed[number] - self._shared_counts.parts[number][ENDED]
 
     def _knock(self) -> None:
         for number in self.dispatcher.knocks(self._loop.time()):

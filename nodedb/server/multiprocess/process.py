@@ -8,11 +8,17 @@ import socket
 from typing import TYPE_CHECKING, Final
 
 from nodedb.pgwire.driver import PgWireServer
-from nodedb.runtime.tasks import Supervisor
+from nodedb.runtime.tasks import BackgroundTasks
 from nodedb.server.multiprocess import message as m
-from nodedb.server.multiprocess.admission import Staffer
-from nodedb.server.multiprocess.channel import NoteChannel
-from nodedb.server.multiprocess.connection_counts import ADMITTED, ENDED, OPEN, Census, OwnCensus
+from nodedb.server.multiprocess.admission import ProcessAdmitter
+from nodedb.server.multiprocess.channel import SupervisorChannel
+from nodedb.server.multiprocess.connection_counts import (
+    ADMITTED,
+    ENDED,
+    OPEN,
+    ConnectionCounts,
+    OwnConnectionCounts,
+)
 from nodedb.server.multiprocess.layout import FIRST_PROCESS
 from nodedb.server.node.client_port import offer_tls
 from nodedb.server.node.node import NodeServer
@@ -25,25 +31,25 @@ if TYPE_CHECKING:
     from nodedb.pgwire.driver import _ClientProtocol
     from nodedb.pgwire.outbox import ClientOutbox
     from nodedb.runtime.config import NodeConfig
-    from nodedb.server.multiprocess.process_slot import Seat
+    from nodedb.server.multiprocess.process_slot import ProcessSlot
     from nodedb.session.context.api import SessionFactory
 
 _LOGGER: Final = logging.getLogger("nodedb.machine")
 
 
-class MachineProcess(NodeServer):
+class SupervisedProcess(NodeServer):
     """One process of a node; made on its loop."""
 
     def __init__(
-        self, seat: Seat, config: NodeConfig, read_config: Callable[[], NodeConfig]
+        self, slot: ProcessSlot, config: NodeConfig, read_config: Callable[[], NodeConfig]
     ) -> None:
         super().__init__(config, read_config=read_config)
-        self._seat = seat
-        self._census = OwnCensus(Census(seat.census), seat.number)
-        self._channel = NoteChannel(socket.socket(fileno=seat.channel), self._on_note)
-        self._tasks = Supervisor("clients")
+        self._slot = slot
+        self._shared_counts = OwnConnectionCounts(ConnectionCounts(slot.shared_counts), slot.number)
+        self._channel = SupervisorChannel(socket.socket(fileno=slot.channel), self._on_message)
+        self._tasks = BackgroundTasks("clients")
         self._has_left = False
-        self._http.port = seat.http_port
+        self._http.port = slot.http_port
         self._phases.on_enter = lambda phase: self._channel.send(m.ReachedPhase(phase))
 
     async def serve(self) -> int:
@@ -57,21 +63,21 @@ class MachineProcess(NodeServer):
         assert self._member is not None
         machine_id = self.metadata.cluster.machine_of(self.node_id)
         self._services.node_id = lambda: machine_id
-        if self._seat.number == FIRST_PROCESS:
+        if self._slot.number == FIRST_PROCESS:
             issue = self._services.issue_token if self._config.cluster_secret_file else None
-            self._staffer = Staffer(self._member, self.metadata, issue, self._channel.send)
+            self._admitter = ProcessAdmitter(self._member, self.metadata, issue, self._channel.send)
         self._channel.send(m.BeganServing(line))
 
-    def _on_note(self, note: m.Note, connection: socket.socket | None) -> None:
-        match note:
+    def _on_message(self, message: m.SupervisorMessage, connection: socket.socket | None) -> None:
+        match message:
             case m.Knock():
                 self._channel.send(m.Present())
             case m.TakeClient():
-                self._tasks.start("client", self._take(connection, is_sql=note.is_sql))
-            case m.Staffing():
-                self._staffer.follow(note)
+                self._tasks.start("client", self._take(connection, is_sql=message.is_sql))
+            case m.AdmissionOrder():
+                self._admitter.follow(message)
             case _:
-                raise AssertionError(note)
+                raise AssertionError(message)
 
     async def _take(self, connection: socket.socket | None, *, is_sql: bool) -> None:
         """Serve a connection; None if this process had no descriptor left for it."""
@@ -80,7 +86,7 @@ class MachineProcess(NodeServer):
                 return await (self.sql if is_sql else self._http).take(connection)
             except OSError:
                 connection.close()
-        self._census.own[ENDED] += is_sql
+        self._shared_counts.own[ENDED] += is_sql
         return None
 
     # The ports are the supervisor's.
@@ -90,10 +96,12 @@ class MachineProcess(NodeServer):
         yield
 
     async def _open_sql(self) -> None:
-        self.sessions.census = self._census
-        self.sql = _CountedServer(self.sessions, self._sql_settings(), self._outbox, self._census)
+        self.sessions.shared_counts = self._shared_counts
+        self.sql = _CountedServer(
+            self.sessions, self._sql_settings(), self._outbox, self._shared_counts
+        )
         offer_tls(self.sql, self._config, self._clock)
-        self.sql.start_behind(self._seat.sql_port)
+        self.sql.start_behind(self._slot.sql_port)
 
     # The end
 
@@ -103,7 +111,7 @@ class MachineProcess(NodeServer):
 
     def _on_foreign(self, sentence: str) -> None:
         """Leave it to the first process whether the node stops: this one may have been retired."""
-        if self._seat.number == FIRST_PROCESS:
+        if self._slot.number == FIRST_PROCESS:
             super()._on_foreign(sentence)
         else:
             _LOGGER.warning("%s", sentence)
@@ -121,7 +129,9 @@ class MachineProcess(NodeServer):
 
     def connection_count(self) -> int:
         """Count the whole node's clients: their transactions need the groups that are led here."""
-        return super().connection_count() + (0 if self._has_left else self._census.elsewhere(OPEN))
+        return super().connection_count() + (
+            0 if self._has_left else self._shared_counts.elsewhere(OPEN)
+        )
 
 
 class _CountedServer(PgWireServer):
@@ -132,10 +142,10 @@ class _CountedServer(PgWireServer):
         factory: SessionFactory,
         settings: PgWireSettings,
         outbox: ClientOutbox,
-        census: OwnCensus,
+        shared_counts: OwnConnectionCounts,
     ) -> None:
         super().__init__(factory, settings, outbox)
-        self._census = census
+        self._shared_counts = shared_counts
 
     def enter(self, protocol: _ClientProtocol) -> None:
         super().enter(protocol)
@@ -143,18 +153,21 @@ class _CountedServer(PgWireServer):
 
     def admit(self, protocol: _ClientProtocol) -> None:
         # Written before the others are read: of two that want the last place one sees the other.
-        wanted = self._census.own[ADMITTED] = self.connection_count + 1
+        wanted = self._shared_counts.own[ADMITTED] = self.connection_count + 1
         try:
-            if wanted + self._census.elsewhere(ADMITTED) > self.settings.max_connections:
+            if wanted + self._shared_counts.elsewhere(ADMITTED) > self.settings.max_connections:
                 raise TooManyConnections("sorry, too many clients already")
             super().admit(protocol)
         finally:
             self._publish()
 
     def forget(self, protocol: _ClientProtocol, *, was_admitted: bool) -> None:
-        self._census.own[ENDED] += protocol in self.protocols
+        self._shared_counts.own[ENDED] += protocol in self.protocols
         super().forget(protocol, was_admitted=was_admitted)
         self._publish()
 
     def _publish(self) -> None:
-        self._census.own[OPEN], self._census.own[ADMITTED] = self.open_count, self.connection_count
+        self._shared_counts.own[OPEN], self._shared_counts.own[ADMITTED] = (
+            self.open_count,
+            self.connection_count,
+        )

@@ -14,18 +14,18 @@ import msgspec
 from nodedb.runtime.config.node_config import Address, NodeConfig
 from nodedb.server.multiprocess.layout import FIRST_PROCESS, secret_path, store_of
 
-SEAT_VARIABLE: Final = "NODEDB_SEAT"
+SLOT_VARIABLE: Final = "NODEDB_SEAT"
 _PR_SET_PDEATHSIG: Final = 1
 
 
-class Seat(msgspec.Struct, frozen=True, kw_only=True):
-    """One process's place on its machine. ``channel`` and ``census`` are inherited descriptors."""
+class ProcessSlot(msgspec.Struct, frozen=True, kw_only=True):
+    """One process's place in its node. ``channel`` and ``shared_counts`` are file descriptors."""
 
     number: int
     count: int
     supervisor_pid: int
     channel: int
-    census: int
+    shared_counts: int = msgspec.field(name="census")
     sql_port: int
     http_port: int
     rpc: Address
@@ -42,7 +42,7 @@ class Seat(msgspec.Struct, frozen=True, kw_only=True):
         own = dataclasses.replace(
             node,
             store=store_of(node.store, self.number),
-            machine_store=node.store,
+            node_store=node.store,
             of_node=node,
             processes=self.count,
             sql_addr=node.sql_addr._replace(port=self.sql_port),
@@ -74,13 +74,13 @@ class Seat(msgspec.Struct, frozen=True, kw_only=True):
         )
 
 
-def take_seat() -> Seat | None:
+def take_slot() -> ProcessSlot | None:
     """Return this process's seat if a supervisor has started it; it then dies with that one."""
-    text = os.environ.pop(SEAT_VARIABLE, None)
+    text = os.environ.pop(SLOT_VARIABLE, None)
     if text is None:
         return None
-    seat = msgspec.json.decode(text, type=Seat)
+    slot = msgspec.json.decode(text, type=ProcessSlot)
     ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, ctypes.c_ulong(signal.SIGKILL))
-    if os.getppid() != seat.supervisor_pid:
+    if os.getppid() != slot.supervisor_pid:
         raise SystemExit(1)
-    return seat
+    return slot

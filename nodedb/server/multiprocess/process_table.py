@@ -16,14 +16,14 @@ import dataclasses
 from typing import Final, Literal
 
 from nodedb.server.multiprocess.layout import FIRST_PROCESS, StoreFacts
-from nodedb.server.multiprocess.message import Invitation, Staffing
+from nodedb.server.multiprocess.message import AdmissionOrder, Invitation
 
 FAILED_STARTS_MAX: Final = 5
 BACK_OFF_SECONDS: Final = 0.25
 
 
 @dataclasses.dataclass(slots=True)
-class Post:
+class ProcessEntry:
     """A store, and the process that has it open or is to."""
 
     store_id: str
@@ -40,12 +40,12 @@ class Post:
         return self.state in ("starting", "serving")
 
 
-class Roster:
+class ProcessTable:
     """All posts by number; those from ``count`` on are emptied and retired."""
 
     def __init__(self, count: int) -> None:
         self.count = count
-        self.posts: dict[int, Post] = {}
+        self.entries: dict[int, ProcessEntry] = {}
         self.is_stopping = False
         self.are_joins_postponed = False
         self.failure = ""
@@ -54,89 +54,89 @@ class Roster:
     def add(self, number: int, store: StoreFacts) -> None:
         """Have a process run on a store."""
         may_start = number == FIRST_PROCESS or store.node_id
-        self.posts[number] = Post(store.store_id, "due" if may_start else "uninvited")
+        self.entries[number] = ProcessEntry(store.store_id, "due" if may_start else "uninvited")
 
-    def staffing(self) -> Staffing:
+    def admission_order(self) -> AdmissionOrder:
         """Return what the first process has to see to."""
-        further = [each for each in self.posts.items() if each[0] != FIRST_PROCESS]
-        return Staffing(
-            tuple(post.store_id for _, post in further),
-            tuple(post.store_id for _, post in further if post.state == "uninvited"),
-            tuple(post.store_id for number, post in further if number >= self.count),
+        further = [each for each in self.entries.items() if each[0] != FIRST_PROCESS]
+        return AdmissionOrder(
+            tuple(entry.store_id for _, entry in further),
+            tuple(entry.store_id for _, entry in further if entry.state == "uninvited"),
+            tuple(entry.store_id for number, entry in further if number >= self.count),
         )
 
     def take_due(self, now: float) -> list[int]:
         """Return the processes to start now."""
-        due = [n for n, post in self.posts.items() if post.state == "due" and post.due_at <= now]
+        due = [n for n, entry in self.entries.items() if entry.state == "due" and entry.due_at <= now]
         for number in due:
-            self.posts[number].state = "starting"
+            self.entries[number].state = "starting"
         return due
 
     def take_retired(self) -> list[int]:
         """Return the stores to remove now."""
-        gone = [n for n, post in self.posts.items() if post.is_retired and not post.is_running]
+        gone = [n for n, entry in self.entries.items() if entry.is_retired and not entry.is_running]
         for number in gone:
-            del self.posts[number]
+            del self.entries[number]
         return gone
 
     @property
     def expected(self) -> list[int]:
         """The processes that have to serve for the node to be ready."""
         excused = ("ended", "uninvited") if self.are_joins_postponed else ("ended",)
-        return sorted(n for n, post in self.posts.items() if post.state not in excused)
+        return sorted(n for n, entry in self.entries.items() if entry.state not in excused)
 
     @property
     def is_ready(self) -> bool:
         """Tell whether they all do."""
-        states = {self.posts[number].state for number in self.expected}
+        states = {self.entries[number].state for number in self.expected}
         return states == {"serving"} and not self.is_stopping
 
     @property
     def is_over(self) -> bool:
         """Tell whether no process runs, and none will."""
-        return all(post.state in ("ended", "uninvited") for post in self.posts.values())
+        return all(entry.state in ("ended", "uninvited") for entry in self.entries.values())
 
     def on_invitation(self, invitation: Invitation) -> None:
         """Let a new store start."""
-        for post in self.posts.values():
-            if post.store_id == invitation.store_id and post.state == "uninvited":
-                post.state, post.invitation = "due", invitation
+        for entry in self.entries.values():
+            if entry.store_id == invitation.store_id and entry.state == "uninvited":
+                entry.state, entry.invitation = "due", invitation
 
     def on_retired(self, store_id: str) -> int | None:
         """Note that a store is of no use any more; returns a process that is to be ended."""
-        for number, post in self.posts.items():
-            if post.store_id == store_id and not post.is_retired:
-                post.is_retired = True
-                return number if post.is_running else None
+        for number, entry in self.entries.items():
+            if entry.store_id == store_id and not entry.is_retired:
+                entry.is_retired = True
+                return number if entry.is_running else None
         return None
 
     def on_serving(self, number: int) -> None:
         """Note that a start has succeeded."""
-        post = self.posts[number]
-        post.state, post.failed_starts = "serving", 0
+        entry = self.entries[number]
+        entry.state, entry.failed_starts = "serving", 0
 
     def on_exit(self, number: int, status: int, now: float) -> float | None:
         """Take a process's exit status, negative for a signal; returns the delay of a restart."""
-        post = self.posts[number]
-        post.failed_starts += post.state == "starting"
-        post.state = "ended"
-        if status == 0 or post.is_retired:
+        entry = self.entries[number]
+        entry.failed_starts += entry.state == "starting"
+        entry.state = "ended"
+        if status == 0 or entry.is_retired:
             return None
         if status > 0:
             self.stop(f"process {number} has failed")
-        elif post.failed_starts >= FAILED_STARTS_MAX:
+        elif entry.failed_starts >= FAILED_STARTS_MAX:
             self.stop(f"process {number} was killed in {FAILED_STARTS_MAX} starts in a row")
         if self.is_stopping:
             return None
-        delay = BACK_OFF_SECONDS * ((1 << post.failed_starts) - 1)
-        post.state, post.due_at = "due", now + delay
-        post.restart_count += 1
+        delay = BACK_OFF_SECONDS * ((1 << entry.failed_starts) - 1)
+        entry.state, entry.due_at = "due", now + delay
+        entry.restart_count += 1
         return delay
 
     def stop(self, failure: str = "") -> None:
         """Start nothing any more."""
         self.is_stopping = True
         self.failure = self.failure or failure
-        for post in self.posts.values():
-            if not post.is_running:
-                post.state = "ended"
+        for entry in self.entries.values():
+            if not entry.is_running:
+                entry.state = "ended"

@@ -18,9 +18,9 @@ from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP, VSHARD_COUNT
 from cluster.membership.catalog import Identity
 from cluster.metadata.command import (
     Batch,
+    BootstrapCluster,
     CatalogCommand,
     ClusterVersionBump,
-    FoundCluster,
     GroupReplicas,
     NodeJoin,
     PromoteToActive,
@@ -66,13 +66,13 @@ def standalone_identity(
     """
     last = wal.last_index(METADATA_GROUP)
     saved = MembershipFile(store).load().identity
-    if not last or (saved is not None and not saved.is_founder):
+    if not last or (saved is not None and not saved.is_bootstrap_node):
         return None
     if stored_cluster(engine).cluster_id:
         return None
     first = max(engine.applied(METADATA_GROUP)[0] + 1, wal.first_index(METADATA_GROUP))
     for _, _, payload in wal.entries(METADATA_GROUP, first, last + 1):
-        if payload and payload[0] != CONF_CHANGE and _founds(decode_command(payload)):
+        if payload and payload[0] != CONF_CHANGE and _is_bootstrap(decode_command(payload)):
             return None
     if not store.manifest.cluster_id:  # It was killed during its first start.
         store.set_cluster_id(secrets.token_hex(8))
@@ -82,19 +82,19 @@ def standalone_identity(
         _LOGGER.warning(
             "the store is that of node %d: --node-id %d is ignored", node_id, config.node_id
         )
-    return Identity(store.manifest.cluster_id, node_id, is_founder=True)
+    return Identity(store.manifest.cluster_id, node_id, is_bootstrap_node=True)
 
 
-def _founds(command: Command) -> bool:
+def _is_bootstrap(command: Command) -> bool:
     members = command.members if isinstance(command, Batch) else (command,)
-    return any(isinstance(member, FoundCluster) for member in members)
+    return any(isinstance(member, BootstrapCluster) for member in members)
 
 
-def needs_founding(metadata: MetadataState, started: Started | None) -> bool:
+def needs_bootstrap(metadata: MetadataState, started: Started | None) -> bool:
     """Tell whether ``first_command`` has to be ordered before the node goes on."""
     if started is None:
         return not metadata.catalog.schema_version
-    return started.identity.is_founder and not metadata.cluster.cluster_id
+    return started.identity.is_bootstrap_node and not metadata.cluster.cluster_id
 
 
 def first_command(
@@ -131,7 +131,7 @@ def first_command(
     groups = tuple(GroupReplicas(group_id, (node_id,)) for group_id in entrance.group_ids)
     return Batch(
         (
-            FoundCluster(started.identity.cluster_id),
+            BootstrapCluster(started.identity.cluster_id),
             join,
             PromoteToActive(node_id),
             ClusterVersionBump(metadata.cluster.cluster_version, node.wire_version),

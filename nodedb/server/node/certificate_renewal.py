@@ -66,7 +66,7 @@ class CertificateRenewal:
     def watch(self, read_at_start: FileStamps) -> None:
         """Look again and again. A start may take minutes, and the files change meanwhile."""
         self._seen = self._tried = read_at_start
-        self._sessions.schedule.later(LOOK_SECONDS, self._look)
+        self._sessions.timers.later(LOOK_SECONDS, self._look)
 
     def reload(self, *, is_ordered: bool = True) -> str:
         """Take the files over for clients and between nodes: all of them, or none.
@@ -86,7 +86,7 @@ class CertificateRenewal:
     def _look(self) -> None:
         if self._sessions.is_draining:
             return
-        self._sessions.schedule.later(LOOK_SECONDS, self._look)
+        self._sessions.timers.later(LOOK_SECONDS, self._look)
         before, self._seen = self._seen, file_stamps(self._directory)
         self._looks += 1
         is_new = self._seen != self._tried
@@ -123,7 +123,7 @@ class CertificateRenewal:
             await change_key(member, self._sessions.metadata, credentials)
             self._is_key_pending = is_new_key(member, credentials)
 
-        member.supervisor.start("new key", tell())
+        member.tasks.start("new key", tell())
         return "; the cluster is told of this node's new key"
 
     def _note(self, refusal: str) -> None:

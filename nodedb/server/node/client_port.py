@@ -25,14 +25,14 @@ if TYPE_CHECKING:
     from nodedb.runtime.certificates.client_tls import ClientTls
     from nodedb.runtime.clock import Clock
     from nodedb.runtime.config import NodeConfig
-    from nodedb.runtime.file_descriptors import DescriptorBudget
+    from nodedb.runtime.file_descriptors import FileDescriptorBudget
 
 _LOGGER: Final = logging.getLogger("nodedb")
 LOOPBACK_NETWORKS: Final = ("127.0.0.0/8", "::1/128")
 
 
 def port_settings(
-    config: NodeConfig, descriptors: DescriptorBudget, buffers: ClientBuffers, secret: bytes
+    config: NodeConfig, descriptors: FileDescriptorBudget, buffers: ClientBuffers, secret: bytes
 ) -> PgWireSettings:
     """Return the port's settings.
 

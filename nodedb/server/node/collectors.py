@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from nodedb.derived.vectors.graphs import VectorGraphs
     from nodedb.pgwire.driver import PgWireServer
     from nodedb.server.cron.scheduler import Scheduler
-    from nodedb.server.disk_space import RoomKeeper
+    from nodedb.server.disk_space import DiskSpaceMonitor
     from nodedb.server.member.member import ClusterMember
     from nodedb.server.member.processor import ProcessorWatch
     from nodedb.server.metrics import MetricsRegistry
@@ -37,7 +37,7 @@ def add_collectors(
     workers: tuple[ColumnWorkers, VectorGraphs],
     scheduler: Scheduler,
     wal: Wal,
-    room: RoomKeeper,
+    disk_space: DiskSpaceMonitor,
     processor: ProcessorWatch,
     sql: PgWireServer,
     member: ClusterMember | None,
@@ -53,7 +53,7 @@ def add_collectors(
     metrics.add("backups", lambda: collect_backups(scheduler.backups, sessions.backups))
     metrics.add("sql", lambda: collect_sql(sessions))
     metrics.add("storage", lambda: collect_storage(sessions.transactions))
-    metrics.add("wal", lambda: collect_wal(wal, room))
+    metrics.add("wal", lambda: collect_wal(wal, disk_space))
     metrics.add("memory", lambda: collect_memory(sessions.transactions))
     metrics.add("processor", lambda: collect_processor(processor))
     if member is not None:

@@ -22,13 +22,13 @@ from nodedb.runtime.clock import (
 from nodedb.runtime.memory import (
     node_memory,
 )
-from nodedb.server.member.first_groups import founding_configuration
+from nodedb.server.member.first_groups import initial_configuration
 from nodedb.server.member.tuning import agreed_config, raft_config
 from nodedb.session.variables.settings import node_setting
 from nodedb.storage.long_values import LONG_VALUES_VERSION
 from nodedb.txn.checks import ALL_CHECKS, checks_of
 from nodedb.txn.manager import TransactionManager
-from nodedb.txn.mvcc_gc import REPLICATED_TTL_SECONDS_MIN, Collection, Horizon, LeaderVersions
+from nodedb.txn.mvcc_gc import REPLICATED_TTL_SECONDS_MIN, GarbageCollector, Horizon, LeaderVersions
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from nodedb.kv.leader.leaseholder import Leaseholder
     from nodedb.runtime.config import NodeConfig
     from nodedb.runtime.errors import StorageError
-    from nodedb.runtime.tasks import LoopSchedule
+    from nodedb.runtime.tasks import LoopTimers
     from nodedb.server.http.phases import StartPhases
     from nodedb.server.member.links import RaftLinks
     from nodedb.storage.lmdb_engine import LmdbEngine
@@ -54,7 +54,7 @@ class NodeData:
         wal: Wal,
         engine: LmdbEngine,
         clock: Clock,
-        schedule: LoopSchedule,
+        timers: LoopTimers,
         *,
         node_id: int,
         started: Started | None,
@@ -69,14 +69,14 @@ class NodeData:
         self._wal = wal
         self._engine = engine
         self._clock = clock
-        self._schedule = schedule
+        self._timers = timers
         self._started = started
-        self._collection_of: dict[int, Collection] = {}
+        self._collection_of: dict[int, GarbageCollector] = {}
         self.metadata = MetadataState(engine)
         self.replicator = Replicator(
             wal,
             engine,
-            schedule,
+            timers,
             on_fatal,
             pass_place,
             node_id=node_id,
@@ -90,10 +90,10 @@ class NodeData:
         )
         self.group = DataGroup(FIRST_DATA_GROUP, engine)
         self.groups: dict[int, DataGroup] = {FIRST_DATA_GROUP: self.group}
-        founding = None if started is None else founding_configuration(started)
-        self.replicator.start_group(METADATA_GROUP, self.metadata, founding)
+        initial = None if started is None else initial_configuration(started)
+        self.replicator.start_group(METADATA_GROUP, self.metadata, initial)
         phases.enter("data_groups_replay")
-        self.replicator.start_group(FIRST_DATA_GROUP, self.group, founding)
+        self.replicator.start_group(FIRST_DATA_GROUP, self.group, initial)
         if started is not None:
             for group_id in sorted(self._groups_at_start(started)):
                 if group_id > FIRST_DATA_GROUP:
@@ -107,7 +107,7 @@ class NodeData:
             replicator=self.replicator,
             oracle=oracle,
             clock=clock,
-            schedule=schedule,
+            timers=timers,
             checks=checks_of(os.environ) if config.fault_injection else ALL_CHECKS,
             memory=memory,
             bytes_max=memory.transaction_bytes,
@@ -120,12 +120,12 @@ class NodeData:
         self.transactions.timestamps.follow(self.line_clock)
         ttl_seconds = config.gc_ttl_seconds
         self.horizon = Horizon()
-        self._amid_round: set[Collection] = set()
+        self._amid_round: set[GarbageCollector] = set()
         self.collections = [
-            Collection(
+            GarbageCollector(
                 self.transactions,
                 clock,
-                schedule,
+                timers,
                 ttl_seconds,
                 line_at=self._line_at,
                 horizon=self.horizon,
@@ -136,9 +136,9 @@ class NodeData:
     def _groups_at_start(self, started: Started) -> set[int]:
         """Return the groups that this node had; others are opened when it hears of them."""
         cluster = self.metadata.cluster
-        if cluster.has_lives:
+        if cluster.is_distributed:
             return set(filter(self.has_log, cluster.groups))
-        if cluster.groups or not started.identity.is_founder:
+        if cluster.groups or not started.identity.is_bootstrap_node:
             return set(cluster.groups)
         return {group.group_id for group in started.routing.groups}
 
@@ -150,13 +150,13 @@ class NodeData:
         """Start this node's replica of a data group that is not the first one."""
         assert self._started is not None
         record = self.metadata.cluster.groups.get(group_id)
-        configuration = founding_configuration(self._started)
+        configuration = initial_configuration(self._started)
         if floor_of(self._engine, group_id).index:
             configuration = Configuration((), ())
-        elif record is not None and record.founders:
+        elif record is not None and record.initial_voters:
             # All who are to vote begin alike; others hear from the log who is in the group.
-            is_founder = self.replicator.node_id in record.founders
-            configuration = Configuration(record.founders if is_founder else (), ())
+            is_voter = self.replicator.node_id in record.initial_voters
+            configuration = Configuration(record.initial_voters if is_voter else (), ())
         machine = self.groups[group_id] = DataGroup(group_id, self._engine)
         self.replicator.start_group(group_id, machine, configuration)
         return machine
@@ -164,7 +164,7 @@ class NodeData:
     def close_group(self, group_id: int) -> None:
         """Let go of a group whose replica was removed."""
         group = self.groups.pop(group_id)
-        group.kept.clear()
+        group.row_cache.clear()
         group.watermark = TIMESTAMP_MAX  # Whoever still reads it must not take it for empty.
         collection = self._collection_of.pop(group_id)
         collection.stop()
@@ -180,10 +180,10 @@ class NodeData:
         """Collect garbage in a group as far as nobody reads it; the first one has that already."""
         if leader.group.group_id == FIRST_DATA_GROUP:
             return
-        collection = self._collection_of[leader.group.group_id] = Collection(
+        collection = self._collection_of[leader.group.group_id] = GarbageCollector(
             LeaderVersions(leader.group, self.replicator, leader.readable_from),
             self._clock,
-            self._schedule,
+            self._timers,
             max(self._config.gc_ttl_seconds, REPLICATED_TTL_SECONDS_MIN),
             line_at=self._line_at,
             horizon=self.horizon,

@@ -36,7 +36,7 @@ from nodedb.kv.replication.fault_log import FaultDirectory, FaultFlusher
 from nodedb.pgwire.auth import make_scram_secret
 from nodedb.pgwire.buffers import ClientBuffers
 from nodedb.pgwire.driver import PgWireServer
-from nodedb.pgwire.executor import FAULT_FORWARD, ExecutorHost, forward_to_itself
+from nodedb.pgwire.forwarded_session import FAULT_FORWARD, ForwardedSessions, forward_to_itself
 from nodedb.pgwire.outbox import ClientOutbox
 from nodedb.runtime import preemption, stack
 from nodedb.runtime.clock import (
@@ -56,10 +56,10 @@ from nodedb.runtime.memory import (
     memory_releaser,
     private_bytes,
 )
-from nodedb.runtime.tasks import LoopSchedule, loop_result
+from nodedb.runtime.tasks import LoopTimers, loop_result
 from nodedb.runtime.tracing import Tracer
 from nodedb.server.cron.scheduler import Scheduler
-from nodedb.server.disk_space import RoomKeeper
+from nodedb.server.disk_space import DiskSpaceMonitor
 from nodedb.server.drain import Drain, DrainSettings, drain_settings
 from nodedb.server.http.health import why_not_ready
 from nodedb.server.http.phases import StartPhases
@@ -72,7 +72,7 @@ from nodedb.server.member.timekeeping import Timekeeping
 from nodedb.server.metrics import MetricsRegistry
 from nodedb.server.monitoring.measuring import VitalsMeter
 from nodedb.server.monitoring.monitor import NodeMonitor
-from nodedb.server.node.bootstrap import first_command, needs_founding, standalone_identity
+from nodedb.server.node.bootstrap import first_command, needs_bootstrap, standalone_identity
 from nodedb.server.node.client_port import listen_to_clients, port_settings
 from nodedb.server.node.data import NodeData
 from nodedb.server.node.faults import NodeFaults
@@ -169,7 +169,7 @@ class NodeServer:
         try:
             stack.widen()
             preemption.start()
-            if await self._start_unless_stopped(LoopSchedule(loop)):
+            if await self._start_unless_stopped(LoopTimers(loop)):
                 announce(self._ready_line())
                 await self._drain.run()
                 await self._stop()
@@ -190,10 +190,10 @@ class NodeServer:
         """Begin to drain; harmless when repeated."""
         self._drain.start("asked to stop")
 
-    async def _start_unless_stopped(self, schedule: LoopSchedule) -> bool:
+    async def _start_unless_stopped(self, timers: LoopTimers) -> bool:
         """Start; False when a signal ended the start, which may wait for other nodes."""
         loop = asyncio.get_running_loop()
-        starting = loop.create_task(self._start(schedule))
+        starting = loop.create_task(self._start(timers))
         stopping = loop.create_task(self._drain.started())
         await asyncio.wait((starting, stopping), return_when=asyncio.FIRST_COMPLETED)
         stopping.cancel()
@@ -205,13 +205,13 @@ class NodeServer:
 
     # Start
 
-    async def _start(self, schedule: LoopSchedule) -> None:
-        self._outbox = ClientOutbox(schedule.first, self._clock.monotonic)
+    async def _start(self, timers: LoopTimers) -> None:
+        self._outbox = ClientOutbox(timers.first, self._clock.monotonic)
         config = self._config
         with self._answering_http():
             self._phases.enter("wal_recovery")
             pass_place = fault_points(os.environ) if config.fault_injection else None
-            self._open_storage(schedule, pass_place)
+            self._open_storage(timers, pass_place)
             self._standalone = standalone_identity(config, self.store, self.engine, self.wal)
             if self._standalone is not None:
                 self.node_id = self._standalone.node_id
@@ -219,20 +219,20 @@ class NodeServer:
                 self._standalone is not None or not self._is_member()
             )
             if is_alone:
-                self._open_groups(schedule, pass_place)
+                self._open_groups(timers, pass_place)
         await self._http.start()
         if not is_alone:
             await self._enter_cluster()
-            self._open_groups(schedule, pass_place)
-        self._open_sessions(schedule)
+            self._open_groups(timers, pass_place)
+        self._open_sessions(timers)
         timekeeping = Timekeeping(
-            self.transactions, self.metadata, self._clock, self.data.line_clock, schedule
+            self.transactions, self.metadata, self._clock, self.data.line_clock, timers
         )
         timekeeping.run()
-        self._processor = ProcessorWatch(self._clock, schedule, processor_seconds)
+        self._processor = ProcessorWatch(self._clock, timers, processor_seconds)
         self._processor.run()
         if self._entrance is not None:
-            await self._take_part(schedule, timekeeping)
+            await self._take_part(timers, timekeeping)
         else:
             self.sessions.schema_changes.resume()
             self._scheduler.resume()
@@ -244,14 +244,14 @@ class NodeServer:
             assert self._entrance is not None
             self._member.serve(self._entrance.addresses(self.sql.port, self._http.port))
         self.data.collections[0].schedule_rounds()
-        self.room.run(self.data.collections, self._member)
+        self.disk_space.run(self.data.collections, self._member)
         self.sessions.load.run()
         self._scheduler.backups.run()
         self.sessions.auto_analyze.run()
-        self.transactions.memory.watch(schedule)
+        self.transactions.memory.watch(timers)
         release = memory_releaser()
         if release is not None:
-            MemoryReturn(schedule, private_bytes, self.data.group.kept.idle_first(release)).run()
+            MemoryReturn(timers, private_bytes, self.data.group.row_cache.idle_first(release)).run()
         self._register_reloads()
         self._start_monitor()
         if config.has_http:
@@ -267,7 +267,7 @@ class NodeServer:
             workers=self._workers,
             scheduler=self._scheduler,
             wal=self.wal,
-            room=self.room,
+            disk_space=self.disk_space,
             processor=self._processor,
             sql=self.sql,
             member=self._member,
@@ -278,7 +278,7 @@ class NodeServer:
         meter = VitalsMeter(
             self.sessions,
             self._config,
-            room=self.room,
+            disk_space=self.disk_space,
             processor=self._processor,
             descriptors=self._descriptors,
             sql=self.sql,
@@ -314,7 +314,7 @@ class NodeServer:
         self._started = await entrance.find()
         self.node_id = self._started.identity.node_id
 
-    def _open_groups(self, schedule: LoopSchedule, pass_place: PassPlace | None) -> None:
+    def _open_groups(self, timers: LoopTimers, pass_place: PassPlace | None) -> None:
         """Read the log back into the groups, and make the first catalog of an empty store."""
         set_node(self.node_id)
         self._phases.enter("raft_metadata_replay")
@@ -329,7 +329,7 @@ class NodeServer:
             self.wal,
             self.engine,
             self._clock,
-            schedule,
+            timers,
             node_id=self.node_id,
             started=started,
             links=self._links,
@@ -341,16 +341,18 @@ class NodeServer:
         self.metadata, self.replicator = self.data.metadata, self.data.replicator
         self.transactions = self.data.transactions
         self._closers.append(self.replicator.close)
-        self.room = RoomKeeper(self.engine, self.wal, self.replicator, schedule, self._config)
-        if needs_founding(self.metadata, started):
-            self._found()
+        self.disk_space = DiskSpaceMonitor(
+            self.engine, self.wal, self.replicator, timers, self._config
+        )
+        if needs_bootstrap(self.metadata, started):
+            self._bootstrap()
         if not self.store.manifest.cluster_id:
             self.store.set_cluster_id(secrets.token_hex(8))
 
     def _address_of(self, node_id: int) -> str | None:
         return None if self._member is None else self._member.address_of(node_id)
 
-    def _open_sessions(self, schedule: LoopSchedule) -> None:
+    def _open_sessions(self, timers: LoopTimers) -> None:
         config = self._config
         tracer = None
         if config.otlp_endpoint:
@@ -364,7 +366,7 @@ class NodeServer:
             transactions=self.transactions,
             metadata=self.metadata,
             virtual_tables=virtual_tables(),
-            schedule=schedule,
+            timers=timers,
             clock=self._clock,
             make_scram_secret=make_scram_secret,
             collect_garbage=self.data.collect_garbage,
@@ -375,16 +377,16 @@ class NodeServer:
             connections_reserved=config.superuser_reserved_connections,
             tracer=tracer,
             temporary_files=TemporaryFiles(config.store, config.disk_reserve_bytes, self.node_id),
-            room=self.room,
+            disk_space=self.disk_space,
         )
-        self._workers = attach_workers(self.sessions, config, schedule, memory)
+        self._workers = attach_workers(self.sessions, config, timers, memory)
         self._closers += [each.close for each in self._workers]
         self._scheduler = Scheduler(self.sessions)
         self.sessions.store_cluster_id = self.store.manifest.cluster_id
         self._services.cluster = self.sessions.cluster
-        self._services.room = self.room.report
+        self._services.disk_space = self.disk_space.report
 
-    async def _take_part(self, schedule: LoopSchedule, timekeeping: Timekeeping) -> None:
+    async def _take_part(self, timers: LoopTimers, timekeeping: Timekeeping) -> None:
         """Become an active member: replicate, elect, and wait for the catalog."""
         from nodedb.server.member.activity import TRY_PERIOD_SECONDS, Activity
         from nodedb.server.member.data_groups import DataGroups
@@ -413,7 +415,7 @@ class NodeServer:
                 disk_reserve_bytes=self._config.disk_reserve_bytes,
             ),
             clock=self._clock,
-            schedule=schedule,
+            timers=timers,
             faults=None if self._faults is None else self._faults.policy,
             reload_group=self.data.reload_group,
             on_foreign=self._on_foreign,
@@ -426,14 +428,14 @@ class NodeServer:
             self.data,
             self.transactions,
             self.metadata,
-            schedule,
+            timers,
             lambda: sessions.latency.count,
             sessions.stale_reads.reach_newest_by,
             member.follower_reads.closed_in,
             pass_no_step if self._faults is None else self._faults.pass_step,
         )
         join_sessions(sessions, self._scheduler, member, groups)
-        self.data.horizon.lives = member.lives
+        self.data.horizon.liveness = member.liveness
         groups.start()
         if self._faults is not None:
             self._faults.transfer = member.placing.transfer
@@ -449,9 +451,9 @@ class NodeServer:
         self._activity = Activity(
             sessions, member.transport, member.address_of, member.view.leaving
         )
-        member.supervisor.repeat("lost peers", TRY_PERIOD_SECONDS, self._activity.try_lost_peers)
-        self.executors = ExecutorHost(sessions, self._sql_settings())
-        member.transport.on_stream(EXECUTE, self.executors.serve)
+        member.tasks.repeat("lost peers", TRY_PERIOD_SECONDS, self._activity.try_lost_peers)
+        self.forwarded_sessions = ForwardedSessions(sessions, self._sql_settings())
+        member.transport.on_stream(EXECUTE, self.forwarded_sessions.serve)
         await member.start()
         self._phases.enter("health_loop_start")
         await member.catalog_is_there()
@@ -482,9 +484,9 @@ class NodeServer:
         self._exit_reason = sentence
         self._drain.stop_now()
 
-    def _open_storage(self, schedule: LoopSchedule, pass_place: PassPlace | None) -> None:
+    def _open_storage(self, timers: LoopTimers, pass_place: PassPlace | None) -> None:
         config = self._config
-        threads = DiskThread("log", schedule.post), DiskThread("engine", schedule.post)
+        threads = DiskThread("log", timers.post), DiskThread("engine", timers.post)
         self._closers += [thread.close for thread in threads]
         self.store = StoreDirectory(str(config.store))
         self._closers.append(self.store.close)
@@ -515,7 +517,7 @@ class NodeServer:
         self._closers.append(self.engine.close)
         self.wal.jobs.errands, self.engine.jobs.errands = threads
 
-    def _found(self) -> None:
+    def _bootstrap(self) -> None:
         """Give a store its first catalog, or member, durably, before anybody connects."""
         command = first_command(self._config, self._entrance, self._started, self.metadata)
         waiter = self.replicator.propose(METADATA_GROUP, encode_command(command), command)
@@ -676,7 +678,7 @@ class NodeServer:
             self.sessions.sequences.write_back()
         await self.sql.close()
         if self._member is not None and self._fatal is None:
-            await loop_result(self._member.lives.resign())
+            await loop_result(self._member.liveness.resign())
 
     async def _leave(self) -> None:
         """Stop listening and talking, also after a start that failed."""

@@ -12,26 +12,26 @@ from nodedb.derived.vectors.graphs import VectorGraphs
 if TYPE_CHECKING:
     from nodedb.runtime.config import NodeConfig
     from nodedb.runtime.memory import NodeMemory
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
     from nodedb.session.manager import SessionManager
 
 
 def attach_workers(
     sessions: SessionManager,
     config: NodeConfig,
-    schedule: Schedule,
+    timers: Timers,
     memory: NodeMemory,
 ) -> tuple[ColumnWorkers, VectorGraphs]:
     """Let sessions have them started; the node closes both at its end."""
     workers = ColumnWorkers(
-        schedule,
+        timers,
         count_max=config.column_workers,
         node_memory_bytes=memory.limit_bytes,
         start=start_worker,
     )
     sessions.column_workers = workers if workers.count_max else None
     graphs = sessions.vector_graphs = VectorGraphs(
-        schedule,
+        timers,
         node_memory_bytes=memory.limit_bytes,
         start=start_graph,
         catalog=lambda: sessions.metadata.catalog,

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Hashable
 
     from nodedb.kv.locks.table import LockOwner
-    from nodedb.txn.global_locks.message import BookResource
+    from nodedb.txn.global_locks.message import GlobalResource
     from nodedb.txn.manager import TransactionManager
     from nodedb.txn.transaction import Transaction
 
@@ -87,7 +87,7 @@ class AdvisoryLocks:
         return True
 
     def _check_count(
-        self, running: Transaction, owner: LockOwner, lock: tuple[BookResource, int]
+        self, running: Transaction, owner: LockOwner, lock: tuple[GlobalResource, int]
     ) -> None:
         """Raise OutOfMemory (53200) unless the session may have one more lock."""
         if self._counted_in != running.started:
@@ -134,6 +134,6 @@ class AdvisoryLocks:
         self._manager.locks.forget(self._owner)
         self.release_all()
 
-    def _place(self, key: tuple[int, ...], *, shared: bool) -> tuple[BookResource, int]:
+    def _place(self, key: tuple[int, ...], *, shared: bool) -> tuple[GlobalResource, int]:
         mode = ADVISORY_SHARE if shared else ADVISORY_EXCLUSIVE
         return ("advisory", self._database_id, *key), mode

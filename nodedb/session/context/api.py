@@ -259,7 +259,7 @@ class FrontEndSession(Protocol):
     async def give_way(self) -> None:
         """Let others run between two messages; raises what interrupts a request that has begun."""
 
-    def check_room(self, byte_count: int) -> None:
+    def check_memory(self, byte_count: int) -> None:
         """Raise OutOfMemory (53200) unless one value may take so much while it is computed."""
 
     def index_caller(self, table: Table, /) -> RoutineCaller:

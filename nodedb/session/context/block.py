@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from nodedb.session.context.foreign_work import ForeignWork
     from nodedb.session.variables.settings import Settings
     from nodedb.txn.manager import TransactionManager
-    from nodedb.txn.participants import Part
+    from nodedb.txn.participants import Participants
     from nodedb.txn.rows.store import StatementStore
     from nodedb.txn.transaction import Transaction
     from sql.catalog.descriptor import Index, Table
@@ -85,9 +85,9 @@ class TransactionBlock:
         "catalog_index",
         "completes",
         "deferred",
-        "executor_state",
         "first_catalog",
         "foreign",
+        "forwarded_state",
         "gateway_timestamp",
         "has_snapshot",
         "is_handed_over",
@@ -134,7 +134,7 @@ class TransactionBlock:
         self.statistics = statistics or DatabaseStatistics()
         self.times = SessionTimes(self.statistics)
         self.state: BlockState = "idle"
-        self.executor_state: BlockState = "idle"
+        self.forwarded_state: BlockState = "idle"
         """The state of the block that the session has open at another node."""
         self.transaction: Transaction | None = None
         self.point_store: StatementStore | None = None
@@ -191,8 +191,8 @@ class TransactionBlock:
             self.has_snapshot = self.is_handed_over = False
             if self.state == "idle":
                 self.state = "implicit"
-        elif transaction.life != self._manager.life:
-            self._follow_life(transaction)
+        elif transaction.epoch != self._manager.epoch:
+            self._follow_epoch(transaction)
         transaction.lock_timeout_ms = settings.lock_timeout_ms
         transaction.log_waits_ms = settings.log_waits_ms
         if transaction.bytes_max != settings.transaction_bytes_max:
@@ -243,27 +243,27 @@ class TransactionBlock:
     @property
     def client_state(self) -> BlockState:
         """The state of the block that the client is in, wherever that runs."""
-        return self.state if self.executor_state == "idle" else self.executor_state
+        return self.state if self.forwarded_state == "idle" else self.forwarded_state
 
     @property
     def is_placed(self) -> bool:
         """Tell whether the transaction has a timestamp that another node has given."""
         return self.read_timestamp > 0 or self.gateway_timestamp > 0
 
-    def _follow_life(self, transaction: Transaction) -> None:
+    def _follow_epoch(self, transaction: Transaction) -> None:
         """Let a transaction that has done nothing go on in another life; 40001 for others.
 
         What reads in the past needs no leader.
         """
         if self.is_touched and not self.read_timestamp:
-            self._manager.check_life(transaction)
-        transaction.life = self._manager.life
+            self._manager.check_epoch(transaction)
+        transaction.epoch = self._manager.epoch
         self.point_store = None
 
     @property
-    def part(self) -> Part | None:
+    def participants(self) -> Participants | None:
         """What the transaction has in the data groups, where there are several."""
-        return None if self.transaction is None else self.transaction.part
+        return None if self.transaction is None else self.transaction.participants
 
     @property
     def may_repeat(self) -> bool:
@@ -403,8 +403,8 @@ class TransactionBlock:
                 is_numbered_here = (has_rows or change is not None) and not transaction.is_gateway
                 if is_numbered_here and self._manager.timestamps.is_ahead:
                     await self._manager.timestamps.ready(self._interrupts)
-                if transaction.life != self._manager.life:
-                    self._follow_life(transaction)
+                if transaction.epoch != self._manager.epoch:
+                    self._follow_epoch(transaction)
                 if self.completes is not None:
                     transaction.completion = self.completes()
                 if self.announce is not None:
@@ -636,11 +636,11 @@ class TransactionBlock:
             raise NoActiveSqlTransaction("RELEASE SAVEPOINT can only be used in transaction blocks")
         self.end_subtransaction(self._find(name), keep=True)
 
-    async def undo_in_turns(self, name: str) -> None:
+    async def undo_incrementally(self, name: str) -> None:
         """Take back many of the writes since a savepoint, if there is one, for ``rollback_to``."""
         marks = [each.mark for each in self._savepoints if each.name == name]
         if marks and self.state == "open" and self.transaction is not None:
-            await self._manager.undo_in_turns(self.transaction, marks[-1])
+            await self._manager.undo_incrementally(self.transaction, marks[-1])
 
     def rollback_to(self, name: str) -> None:
         """ROLLBACK TO SAVEPOINT: the savepoint stays."""

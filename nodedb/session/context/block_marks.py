@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from nodedb.txn.counts import CountKey
-    from nodedb.txn.transaction import Mark
+    from nodedb.txn.transaction import UndoMark
     from sql.catalog.changes import OverlayMark
     from sql.executor.foreign_keys import DeferredMark
 
@@ -15,7 +15,7 @@ class SavepointMark(NamedTuple):
     """Where all parts of a transaction stood at a savepoint."""
 
     name: str
-    mark: Mark
+    mark: UndoMark
     overlay: OverlayMark | None
     settings: int
     cleared: int

@@ -32,7 +32,7 @@ class ClientIdentity(NamedTuple):
         return int(port) if port.isdigit() else -1
 
 
-class SessionCensus:
+class SharedSessionCounts:
     """The sessions of the node's other processes, for limits on connections: here, of none."""
 
     def sessions_elsewhere(self, *, role_id: int = 0, database_id: int = 0) -> int:

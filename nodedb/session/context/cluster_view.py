@@ -115,7 +115,7 @@ class ClusterView(Protocol):
     def term_of_group(self, group_id: int) -> int:
         """Return the newest term of a group that is known."""
 
-    def lack_of_room(self) -> str | None:
+    def space_shortage(self) -> str | None:
         """Say why some group can take no more rows; None where only this node's room counts."""
 
     def used_percents(self) -> dict[int, int]:
@@ -225,13 +225,13 @@ class SoloClusterView:
         """Return a group's term."""
         return self._transactions.replicator.term(group_id)
 
-    def lack_of_room(self) -> str | None:
+    def space_shortage(self) -> str | None:
         """Tell that only this node's room counts."""
         return None
 
     def used_percents(self) -> dict[int, int]:
         """Return how much of its capacity the store takes."""
-        return {self.node_id: self._transactions.replicator.log_room.store_use.percent}
+        return {self.node_id: self._transactions.replicator.retention.store_use.percent}
 
     def has_quorum(self) -> bool:
         """Tell that it has: one of one."""

@@ -71,7 +71,6 @@ class SessionContext:
         "database_id",
         "end_without_client",
         "ends_batch",
-        "executor",
         "explained",
         "foreign_sides",
         "has_on_commit_tables",
@@ -102,6 +101,7 @@ class SessionContext:
         "query_text",
         "random",
         "reads_newest",
+        "remote_front_end",
         "restriction",
         "row_count",
         "seen_timestamp",
@@ -129,10 +129,10 @@ class SessionContext:
         make_services: Callable[[SessionContext], SessionServices],
         statistics: DatabaseStatistics,
         leadership: Leadership,
-        executor: FrontEnd | None = None,
+        remote_front_end: FrontEnd | None = None,
         interrupts: Interrupts | None = None,
     ) -> None:
-        """Begin with what the client has proved; ``executor`` for a client of another node.
+        """Begin with what the client has proved; ``remote_front_end`` for a client of another node.
 
         Then it is the way to that client. ``defaults`` are the variables to begin with,
         ``make_services`` gives what SQL functions reach.
@@ -140,7 +140,7 @@ class SessionContext:
         self.node = node
         self.client = client
         self.leadership = leadership
-        self.executor = executor
+        self.remote_front_end = remote_front_end
         self.process_id = client.process_id
         self.database_id = client.database_id
         self.session_user_id = client.user_id
@@ -161,7 +161,7 @@ class SessionContext:
             author=self._author,
             statistics=statistics,
         )
-        is_shared = executor is not None or node.forwarding is not None
+        is_shared = remote_front_end is not None or node.forwarding is not None
         self.prepared: dict[str, PreparedStatement] = PreparedNames() if is_shared else {}
         self.advisory_locks = AdvisoryLocks(
             node.transactions, client.database_id, client.process_id
@@ -173,9 +173,9 @@ class SessionContext:
         self.held_snapshots: dict[object, tuple[int, float]] = {}
         """By open large object: the timestamp that it reads at, and since when (monotonic)."""
         self.random = random.Random(client.secret_key)
-        self.timeouts = Timeouts(node.schedule, self.interrupts, self.end)
+        self.timeouts = Timeouts(node.timers, self.interrupts, self.end)
         self.time_slice = TimeSlice(
-            node.clock, node.schedule, self.interrupts, node.transactions.memory
+            node.clock, node.timers, self.interrupts, node.transactions.memory
         )
         self.checkpoint = self.time_slice.checkpoint
         """To be awaited every now and then by what takes long."""
@@ -257,7 +257,7 @@ class SessionContext:
     @property
     def forwarding(self) -> Forwarding | None:
         """The way to the node that serves the rows, None if this one always does."""
-        return None if self.executor is not None else self.node.forwarding
+        return None if self.remote_front_end is not None else self.node.forwarding
 
     @property
     def is_in_block(self) -> bool:
@@ -274,7 +274,7 @@ class SessionContext:
     @property
     def front_end(self) -> FrontEnd | None:
         """The way to the client."""
-        return self.node.front_end if self.executor is None else self.executor
+        return self.node.front_end if self.remote_front_end is None else self.remote_front_end
 
     def notice(
         self, severity: str, sqlstate: str, message: str, detail: str = "", hint: str = ""
@@ -390,7 +390,7 @@ class SessionContext:
                 f"cannot execute {what} in a transaction that reads from a replica"
             )
 
-    def check_room(self, byte_count: int) -> None:
+    def check_memory(self, byte_count: int) -> None:
         """Raise OutOfMemory (53200) unless one value may take so much while it is computed."""
         MemoryBudget(self.settings.query_memory_bytes, self.node.transactions.memory).check(
             byte_count
@@ -447,8 +447,8 @@ class SessionContext:
     def trace_transaction(self) -> None:
         """Have what the transaction asks data groups for be parts of the running request."""
         transaction = self.block.transaction
-        if transaction is not None and transaction.part is not None:
-            transaction.part.trace = self.trace
+        if transaction is not None and transaction.participants is not None:
+            transaction.participants.trace = self.trace
 
     def _author(self) -> Author:
         """Return who commits, for the audit of catalog changes: the role that logged in."""

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from cluster.transport.api import Stream, Transport
     from nodedb.kv.metadata.state import MetadataState
     from nodedb.runtime.clock import Clock
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
     from nodedb.runtime.waiter import Interrupts
     from nodedb.session.context.client import ClientIdentity
     from nodedb.session.peers.message import SessionState
@@ -41,15 +41,15 @@ class Forwarding:
         leadership: Leadership,
         transport: Transport,
         metadata: MetadataState,
-        schedule: Schedule,
+        timers: Timers,
         clock: Clock,
     ) -> None:
         self.leadership = leadership
         self.transport = transport
-        self.schedule = schedule
+        self.timers = timers
         self.clock = clock
         self.watch = LeadershipWatch(leadership)
-        self.retry = Retry(leadership, self.watch, schedule, clock)
+        self.retry = Retry(leadership, self.watch, timers, clock)
         self.is_closing = False
         """No transaction begins at this leader: every process is about to coordinate."""
         self.batch_count = 0
@@ -108,7 +108,7 @@ class Forwarding:
         key = self._next_key
         self._next_key += 1
         self._waiting[key] = waiter
-        timer = self.schedule.later(seconds, lambda: _wake(waiter))
+        timer = self.timers.later(seconds, lambda: _wake(waiter))
         try:
             await interrupts.wait(waiter)
         finally:

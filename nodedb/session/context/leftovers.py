@@ -11,10 +11,10 @@ import sys
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
 
 LONG_TEXT_CHARACTERS: Final = 64 * 1024
-ITEMS_PER_TURN: Final = 8192
+ITEMS_PER_ITERATION: Final = 8192
 
 
 class _Portion(list[object]):
@@ -23,7 +23,7 @@ class _Portion(list[object]):
     __slots__ = ()
 
 
-def free_gradually(schedule: Schedule, root: object) -> None:
+def free_gradually(timers: Timers, root: object) -> None:
     """Keep an object until the next turn, then let go of it and its parts some at a time.
 
     Nothing is changed, so whoever else still has any of it is not affected.
@@ -31,13 +31,13 @@ def free_gradually(schedule: Schedule, root: object) -> None:
     held = [root]
 
     def free_some() -> None:
-        left = ITEMS_PER_TURN
+        left = ITEMS_PER_ITERATION
         while held and left > 0:
             left -= _free_last(held)
         if held:
-            schedule.soon(free_some)
+            timers.soon(free_some)
 
-    schedule.soon(free_some)
+    timers.soon(free_some)
 
 
 def _free_last(held: list[object]) -> int:
@@ -48,9 +48,9 @@ def _free_last(held: list[object]) -> int:
     if sys.getrefcount(last) > 2:  # This function's, and the argument.
         return 1
     parts = gc.get_referents(last)
-    if len(parts) <= ITEMS_PER_TURN:
+    if len(parts) <= ITEMS_PER_ITERATION:
         held += parts
     else:
-        starts = range(0, len(parts), ITEMS_PER_TURN)
-        held += [_Portion(parts[at : at + ITEMS_PER_TURN]) for at in starts]
+        starts = range(0, len(parts), ITEMS_PER_ITERATION)
+        held += [_Portion(parts[at : at + ITEMS_PER_ITERATION]) for at in starts]
     return 1

@@ -18,9 +18,9 @@ from nodedb.derived.feed.slots import Slots
 from nodedb.derived.feed.source import JournalSource
 from nodedb.derived.index_build.build import BuildServices
 from nodedb.derived.index_build.manager import SchemaChanges
-from nodedb.kv.replication.log_retention import no_room
+from nodedb.kv.replication.log_retention import no_space
 from nodedb.runtime.clock import sql_timestamp
-from nodedb.runtime.health.alerts import AlertBook
+from nodedb.runtime.health.alerts import AlertTracker
 from nodedb.runtime.health.events import EventLog
 from nodedb.runtime.health.history import History
 from nodedb.runtime.health.vitals import Vitals
@@ -54,7 +54,7 @@ if TYPE_CHECKING:
     from nodedb.runtime.clock import Clock
     from nodedb.runtime.config import NodeConfig
     from nodedb.runtime.fibers import BackgroundRoutines
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
     from nodedb.runtime.tracing import Tracer
     from nodedb.runtime.waiter import Interrupts, Waiter
     from nodedb.session.context.client import ClientIdentity
@@ -64,7 +64,7 @@ if TYPE_CHECKING:
     from nodedb.session.peers.signals import Signals
     from nodedb.storage.temporary_files import TemporaryFiles
     from nodedb.txn.leadership import Leadership
-    from nodedb.txn.liveness.process import Lives
+    from nodedb.txn.liveness.process import Liveness
     from nodedb.txn.manager import TransactionManager
     from sql.access.session_catalog import VirtualTables
     from sql.catalog.descriptor import Table
@@ -77,9 +77,9 @@ if TYPE_CHECKING:
 
 DROPPED_DATABASES_MAX: Final = 64
 """Left to the garbage collector, which by itself seldom looks at what has lived as long."""
-ROOM_CHECK_SECONDS: Final = 0.1
+SPACE_CHECK_SECONDS: Final = 0.1
 """What is written meanwhile fits into the reserves that the check keeps."""
-BULLETIN_CHECK_SECONDS: Final = 0.01
+STATUS_CHECK_SECONDS: Final = 0.01
 """For the word of other nodes, which takes ten times as long to come."""
 WRITTEN_BYTES_MAX: Final = 64 * 1024 * 1024
 """What clients write between two checks at the most."""
@@ -98,7 +98,7 @@ class FrontEnd(SocketOwner, Protocol):
         """Return which sessions wait for their clients: ClientRead or ClientWrite by session."""
 
 
-class StoreRoom(Protocol):
+class StoreSpace(Protocol):
     """The room of the node's store (``nodedb.server.disk_space``)."""
 
     def describe(self) -> str:
@@ -112,7 +112,7 @@ class ListedSession(ChannelUser, Protocol):
     """What it takes to find the session that works for a client, and to cancel its statement."""
 
     client: ClientIdentity
-    executor: FrontEnd | None
+    remote_front_end: FrontEnd | None
     is_running: bool
 
     def cancel(self) -> None:
@@ -131,8 +131,8 @@ class NodeServices(Generic[SessionT]):
     __slots__ = (
         "_database_ids",
         "_dropped_count",
+        "_has_space_until",
         "_process_ids",
-        "_room_until",
         "alerts",
         "allocate_id",
         "backups",
@@ -144,17 +144,18 @@ class NodeServices(Generic[SessionT]):
         "column_workers",
         "config",
         "decoded",
+        "disk_space",
         "error_count",
         "events",
-        "executor_leadership",
-        "executors",
+        "forwarded_leadership",
+        "forwarded_sessions",
         "forwarding",
         "front_end",
         "history",
         "is_draining",
         "latency",
         "leadership",
-        "lives",
+        "liveness",
         "load",
         "log_zeros",
         "make_scram_secret",
@@ -164,9 +165,7 @@ class NodeServices(Generic[SessionT]):
         "plans",
         "propose_metadata",
         "restart_count",
-        "room",
         "rpc_address",
-        "schedule",
         "schema_changes",
         "sequences",
         "sessions",
@@ -178,6 +177,7 @@ class NodeServices(Generic[SessionT]):
         "statistics",
         "store_cluster_id",
         "temporary_files",
+        "timers",
         "tls_facts",
         "tracer",
         "transactions",
@@ -192,7 +192,7 @@ class NodeServices(Generic[SessionT]):
         transactions: TransactionManager,
         metadata: MetadataState,
         virtual_tables: VirtualTables,
-        schedule: Schedule,
+        timers: Timers,
         clock: Clock,
         make_scram_secret: Callable[[str], str],
         collect_garbage: Callable[[], Awaitable[None]],
@@ -200,17 +200,17 @@ class NodeServices(Generic[SessionT]):
         rpc_address: str,
         tracer: Tracer | None,
         temporary_files: TemporaryFiles | None,
-        room: StoreRoom | None,
+        disk_space: StoreSpace | None,
     ) -> None:
         """Begin without sessions, clients and other nodes.
 
         ``tracer`` is there where statements are traced, ``temporary_files`` where queries may put
-        what does not fit in their memory, ``room`` where the store has a file.
+        what does not fit in their memory, ``disk_space`` where the store has a file.
         """
         self.transactions = transactions
         self.metadata = metadata
         self.virtual_tables = virtual_tables
-        self.schedule = schedule
+        self.timers = timers
         self.clock = clock
         self.started_us = clock.wall_us()
         self.make_scram_secret = make_scram_secret
@@ -236,12 +236,12 @@ class NodeServices(Generic[SessionT]):
         """A node by itself has the id in its store only; it keeps it when it founds a cluster."""
         self.leadership: Leadership = AlwaysLeader()
         """Whether this node serves rows; see ``forward_by``."""
-        self.executor_leadership: Leadership = self.leadership
-        self.lives: Lives | None = None
-        """Of a member of a cluster; in use where ``transactions.has_lives``."""
+        self.forwarded_leadership: Leadership = self.leadership
+        self.liveness: Liveness | None = None
+        """Of a member of a cluster; in use where ``transactions.is_distributed``."""
         self.stale_reads = StaleReads(transactions.group, metadata)
         self.forwarding: Forwarding | None = None
-        self.executors: dict[int, SessionT] = {}
+        self.forwarded_sessions: dict[int, SessionT] = {}
         """Sessions that run statements for clients of other nodes, by process id."""
         self.signals: Signals | None = None
         """The way to sessions of other nodes, to cancel or end them; None without a cluster."""
@@ -252,7 +252,7 @@ class NodeServices(Generic[SessionT]):
         self.cluster_secret = b""
         self.column_workers: ColumnWorkers | None = None
         self.vector_graphs: VectorGraphs | None = None
-        self.room = room
+        self.disk_space = disk_space
         self.temporary_files = temporary_files
         self.cluster: ClusterView = SoloClusterView(transactions, metadata, node_id, rpc_address)
         """What SHOW tells of the cluster; a member's node puts its own view here."""
@@ -262,11 +262,11 @@ class NodeServices(Generic[SessionT]):
         self.slots = Slots(source, lambda command: self.propose_metadata(command))  # noqa: PLW0108
         self.is_draining = False
         self.latency = Latency()
-        self.load = VshardCounters(self.latency, clock, schedule)
+        self.load = VshardCounters(self.latency, clock, timers)
         self.decoded: dict[tuple[str, int], DecodedCounts] = {}
         """What was read here of slots, by their ``name`` and ``created``."""
         self.events = EventLog(clock, node_id)
-        self.alerts = AlertBook(clock, node_id)
+        self.alerts = AlertTracker(clock, node_id)
         self.backups = BackupBoard()
         self.history = History(node_id)
         self.vitals: Callable[[], Vitals] = lambda: Vitals(
@@ -277,13 +277,13 @@ class NodeServices(Generic[SessionT]):
         self.restart_count = 0
         self.front_end: FrontEnd | None = None
         self.tls_facts: Callable[[], dict[int, Row]] = dict  # columns of pg_stat_ssl by session
-        self._room_until = 0.0
+        self._has_space_until = 0.0
         self._process_ids = ProcessIds(node_id)
         self.schema_changes = SchemaChanges(
             BuildServices(
                 transactions,
                 metadata,
-                schedule,
+                timers,
                 self._access_of,
                 lambda: sql_timestamp(clock.wall_us()),
                 self.background_routines,
@@ -304,10 +304,10 @@ class NodeServices(Generic[SessionT]):
             self._dropped_count += len(dropped)
             if self._dropped_count >= DROPPED_DATABASES_MAX:
                 self._dropped_count = 0
-                self.schedule.soon(_collect_all)
+                self.timers.soon(_collect_all)
             for session in self.sessions.values():
                 if session.client.database_id in dropped:
-                    self.schedule.soon(session.terminate)
+                    self.timers.soon(session.terminate)
 
     def take_process_id(self) -> int:
         """Return the number of a new session, or of what works like one in the background."""
@@ -317,17 +317,15 @@ class NodeServices(Generic[SessionT]):
         self,
         leadership: Leadership,
         transport: Transport,
-        executor_leadership: Leadership | None = None,
+        forwarded_leadership: Leadership | None = None,
     ) -> None:
         """Have sessions that begin from now on forward to the leader what this node may not serve.
 
-        ``executor_leadership`` is what this node's executors go by; another one only in tests.
+        ``forwarded_leadership`` is what this node's executors go by; another one only in tests.
         """
         self.leadership = leadership
-        self.executor_leadership = executor_leadership or leadership
-        self.forwarding = Forwarding(
-            leadership, transport, self.metadata, self.schedule, self.clock
-        )
+        self.forwarded_leadership = forwarded_leadership or leadership
+        self.forwarding = Forwarding(leadership, transport, self.metadata, self.timers, self.clock)
 
     def _access_of(self, table: Table) -> TableAccess:
         """Compile a table's index expressions for work that no session does."""
@@ -348,44 +346,47 @@ class NodeServices(Generic[SessionT]):
             virtual_tables=self.virtual_tables,
         )
 
-    def ensure_room(self) -> None:
+    def ensure_free_space(self) -> None:
         """Refuse what needs space when the disk or the map is full (53100).
 
         Asks the system but ten times a second while there is more than may be written meanwhile.
         """
         now = self.clock.monotonic()
-        if now >= self._room_until:
-            lack = self.cluster.lack_of_room()
+        if now >= self._has_space_until:
+            lack = self.cluster.space_shortage()
             if lack:
-                raise no_room(lack)
+                raise no_space(lack)
             if lack is not None:
-                self._room_until = now + BULLETIN_CHECK_SECONDS
+                self._has_space_until = now + STATUS_CHECK_SECONDS
                 return
-            left = self.transactions.replicator.ensure_room(0)
+            left = self.transactions.replicator.ensure_free_space(0)
             if left > WRITTEN_BYTES_MAX:
-                self._room_until = now + ROOM_CHECK_SECONDS
+                self._has_space_until = now + SPACE_CHECK_SECONDS
 
     def find_session(self, process_id: int) -> SessionT | None:
         """Return who works for a client: the session itself, or the executor for one elsewhere."""
-        executor, session = self.executors.get(process_id), self.sessions.get(process_id)
-        if executor is None or session is None:
-            return session if executor is None else executor
-        is_engaged = executor.is_running or executor.block.state != "idle"
-        return executor if is_engaged or executor.query_start >= session.query_start else session
+        forwarded, session = self.forwarded_sessions.get(process_id), self.sessions.get(process_id)
+        if forwarded is None or session is None:
+            return session if forwarded is None else forwarded
+        is_engaged = forwarded.is_running or forwarded.block.state != "idle"
+        return forwarded if is_engaged or forwarded.query_start >= session.query_start else session
 
     def all_sessions(self) -> list[SessionT]:
         """Return who works for each client that is known here, as ``find_session``."""
-        process_ids = dict.fromkeys((*self.sessions, *self.executors))
+        process_ids = dict.fromkeys((*self.sessions, *self.forwarded_sessions))
         found = [self.find_session(process_id) for process_id in process_ids]
         return [session for session in found if session is not None]
 
     def client_waits(self) -> dict[int, str]:
         """Return which sessions wait for their clients: ClientRead or ClientWrite by session."""
         waits = {} if self.front_end is None else self.front_end.client_waits()
-        for process_id, executor in self.executors.items():
-            if executor.executor is not None and self.find_session(process_id) is executor:
+        for process_id, forwarded in self.forwarded_sessions.items():
+            if (
+                forwarded.remote_front_end is not None
+                and self.find_session(process_id) is forwarded
+            ):
                 waits.pop(process_id, None)
-                waits |= executor.executor.client_waits()
+                waits |= forwarded.remote_front_end.client_waits()
         return waits
 
     def cancel(self, process_id: int, secret_key: int) -> None:
@@ -400,7 +401,7 @@ class NodeServices(Generic[SessionT]):
 
     def forget(self, session: SessionT) -> None:
         """Forget a session that is over."""
-        known = self.sessions if session.executor is None else self.executors
+        known = self.sessions if session.remote_front_end is None else self.forwarded_sessions
         if known.get(session.process_id) is session:
             del known[session.process_id]
             self.slots.end_session(session.process_id)

@@ -70,7 +70,7 @@ class SystemDefaults:
         if changed:
             self._tell_all(changed)
             # An executor may give a session back as it was.
-            self._node.schedule.later(AGAIN_SECONDS, partial(self._tell_all, changed))
+            self._node.timers.later(AGAIN_SECONDS, partial(self._tell_all, changed))
 
     def _tell_all(self, names: list[str]) -> None:
         for session in list(self._node.sessions.values()):
@@ -86,7 +86,7 @@ class SystemDefaults:
             self._tell(session, names)
         if session.is_running or session.block.state != "idle":
             again = partial(self._tell_until_idle, session, names)
-            self._node.schedule.later(AGAIN_SECONDS, again)
+            self._node.timers.later(AGAIN_SECONDS, again)
 
     def _tell(self, session: SessionContext, names: list[str]) -> None:
         settings = session.settings

@@ -10,7 +10,7 @@ from sql.errors import QueryCanceled
 
 if TYPE_CHECKING:
     from nodedb.runtime.clock import Clock
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
     from nodedb.runtime.waiter import Interrupts
 
 SLICE_SECONDS: Final = 0.01
@@ -20,17 +20,17 @@ SLICE_SECONDS: Final = 0.01
 class TimeSlice:
     """The present slice of one session's statement."""
 
-    __slots__ = ("_interrupts", "_last_pause", "_memory", "_monotonic", "_schedule", "start")
+    __slots__ = ("_interrupts", "_last_pause", "_memory", "_monotonic", "_timers", "start")
 
     def __init__(
         self,
         clock: Clock,
-        schedule: Schedule,
+        timers: Timers,
         interrupts: Interrupts,
         memory: NodeMemory = UNLIMITED,
     ) -> None:
         self._monotonic = clock.monotonic
-        self._schedule = schedule
+        self._timers = timers
         self._interrupts = interrupts
         self._memory = memory
         self._last_pause = -1.0, 0
@@ -58,7 +58,7 @@ class TimeSlice:
         no memory, so it ends here (53200) if it is what grows into the node's reserve.
         """
         start, room = self._last_pause
-        if start == self.start and self._memory.room_bytes() < min(room, 0):
+        if start == self.start and self._memory.available_bytes() < min(room, 0):
             self._memory.ensure(STEP_BYTES)
         try:
             self._interrupts.check()
@@ -69,17 +69,17 @@ class TimeSlice:
             # has to stop them.
             self._interrupts.pending = error
             raise
-        self._last_pause = self.start, self._memory.room_bytes()
+        self._last_pause = self.start, self._memory.available_bytes()
 
     async def give_way(self) -> None:
         """Let all else that is ready run. Raises what has interrupted the statement."""
-        await self._interrupts.wait(self.next_turn())
+        await self._interrupts.wait(self.next_iteration())
         self.start = self._monotonic()
 
-    def next_turn(self) -> Waiter[None]:
+    def next_iteration(self) -> Waiter[None]:
         """Return what is done when all else that is ready has run."""
         waiter: Waiter[None] = Waiter()
-        self._schedule.soon(lambda: _wake(waiter))
+        self._timers.soon(lambda: _wake(waiter))
         return waiter
 
 

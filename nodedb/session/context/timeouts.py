@@ -9,7 +9,7 @@ from sql.errors import IdleInTransactionSessionTimeout, IdleSessionTimeout, Quer
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from nodedb.runtime.schedule import Schedule, Timer
+    from nodedb.runtime.timers import Timer, Timers
     from nodedb.runtime.waiter import Interrupts
     from sql.errors import SqlError
 
@@ -17,15 +17,15 @@ if TYPE_CHECKING:
 class Timeouts:
     """One session's timers: one for its statement, one for its client's silence."""
 
-    __slots__ = ("_end_session", "_idle", "_interrupts", "_schedule", "_statement", "waited_ms")
+    __slots__ = ("_end_session", "_idle", "_interrupts", "_statement", "_timers", "waited_ms")
 
     def __init__(
         self,
-        schedule: Schedule,
+        timers: Timers,
         interrupts: Interrupts,
         end_session: Callable[[SqlError], None],
     ) -> None:
-        self._schedule = schedule
+        self._timers = timers
         self._interrupts = interrupts
         self._end_session = end_session
         self._statement: Timer | None = None
@@ -38,7 +38,7 @@ class Timeouts:
         self.stop_statement()
         milliseconds = max(milliseconds - self.waited_ms, 1)
         self.waited_ms = 0
-        self._statement = self._schedule.later(milliseconds / 1000, self._cancel)
+        self._statement = self._timers.later(milliseconds / 1000, self._cancel)
 
     def _cancel(self) -> None:
         self._interrupts.interrupt(QueryCanceled("canceling statement due to statement timeout"))
@@ -59,7 +59,7 @@ class Timeouts:
             )
         else:
             error = IdleSessionTimeout("terminating connection due to idle-session timeout")
-        self._idle = self._schedule.later(milliseconds / 1000, lambda: self._end_session(error))
+        self._idle = self._timers.later(milliseconds / 1000, lambda: self._end_session(error))
 
     def stop_idle(self) -> None:
         """Disarm it."""

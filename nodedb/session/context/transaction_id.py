@@ -38,6 +38,6 @@ def has_transaction_id(session: SessionContext) -> bool:
         or (
             transaction.waiting is not None and isinstance(transaction.waiting.lock.resource, bytes)
         )
-        or (transaction.part is not None and transaction.part.wait is not None)
+        or (transaction.participants is not None and transaction.participants.wait is not None)
         or any(isinstance(resource, bytes) for resource in transaction.held)
     )

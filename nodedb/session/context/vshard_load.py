@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
     from nodedb.runtime.clock import Clock
     from nodedb.runtime.latency import Latency
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
 
 PERIOD_SECONDS: Final = 5.0
 EXACT_PER_SECOND: Final = 200
@@ -44,19 +44,19 @@ class VshardCounters:
         "_latency",
         "_marks",
         "_random",
-        "_schedule",
         "_seen",
         "_stride",
+        "_timers",
         "next_count",
     )
 
-    def __init__(self, latency: Latency, clock: Clock, schedule: Schedule) -> None:
+    def __init__(self, latency: Latency, clock: Clock, timers: Timers) -> None:
         """``latency`` counts every statement of the node."""
         self.next_count = 0
         """Which of the node's statements is looked at next; all before it are passed over."""
         self._latency = latency
         self._clock = clock
-        self._schedule = schedule
+        self._timers = timers
         self._random = random.Random(0).random
         self._stride = 1
         self._seen = 0
@@ -66,7 +66,7 @@ class VshardCounters:
 
     def run(self) -> None:
         """Begin to mark the time; before that everything is exact, and recent."""
-        self._schedule.later(PERIOD_SECONDS, self._mark)
+        self._timers.later(PERIOD_SECONDS, self._mark)
 
     def _mark(self) -> None:
         count = self._latency.count
@@ -76,7 +76,7 @@ class VshardCounters:
         self.next_count = min(self.next_count, count + self._stride)
         mark = self._clock.monotonic(), self._counts.copy(), processor_seconds()
         self._marks = self._marks[1], mark
-        self._schedule.later(PERIOD_SECONDS, self._mark)
+        self._timers.later(PERIOD_SECONDS, self._mark)
 
     def add(self, vshard: int, bucket: int) -> int:
         """Count the statement that ``next_count`` has asked for; vshard -1: it has none.

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_SHARE
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.session.peers.retry import HERE, budget_seconds
+from nodedb.session.plans.execution_site import ExecutionSite
 from nodedb.session.plans.key_relations import written_tables
-from nodedb.session.plans.placement import Placement
 from nodedb.txn.global_locks.message import CATALOG_COMMIT
 from sql.errors import ObjectInUse, ObjectNotInPrerequisiteState, SerializationFailure
 
@@ -48,20 +48,20 @@ async def new_context(
             plan.check_privileges(session.catalog())
         if not plan.is_read_only and will_run:
             if plan.bound.kind != "delete":
-                session.node.ensure_room()
+                session.node.ensure_free_space()
             if session.settings.is_read_only and not plan.writes_only_temporary(session.catalog()):
                 session.check_writable(plan.written_name)
         # COPY has the plan of an INSERT, but no values for it.
         has_values = len(parameters) >= len(plan.bound.parameters)
         await lock_relations(session, plan, parameters if has_values else None)
-    if session.node.transactions.has_lives and _needs_timestamp(session, transaction, plan):
+    if session.node.transactions.is_distributed and _needs_timestamp(session, transaction, plan):
         if plan is not None and plan.reads_rows_and_catalog:
             await _catch_up_between_changes(session, transaction)
         else:
             await session.node.transactions.catch_up(session.interrupts)
     if plan is not None:
         # Asked after every wait, in the turn that takes the snapshot (PROTOCOL rule 37).
-        if plan.placement is not Placement.HERE and not session.leadership.may_serve:
+        if plan.site is not ExecutionSite.HERE and not session.leadership.may_serve:
             await wait_until_served(session)
         if session.block.read_timestamp:
             check_definitions(session, plan)
@@ -99,7 +99,7 @@ def _needs_timestamp(
         return True
     if transaction.is_snapshot:
         return not transaction.snapshot
-    return plan.placement is not Placement.HERE
+    return plan.site is not ExecutionSite.HERE
 
 
 def check_not_in_use(session: SessionContext, table: Table, command: str) -> None:
@@ -154,7 +154,7 @@ async def wait_until_served(session: SessionContext) -> None:
     forwarding = session.forwarding
     while not session.leadership.may_serve:
         transaction, manager = session.block.transaction, session.node.transactions
-        if not manager.life or (transaction and transaction.life != manager.life):
+        if not manager.epoch or (transaction and transaction.epoch != manager.epoch):
             raise LeaderChanged
         if forwarding is None:
             # For another node's client: the leases ran out while the groups slept, or a change
@@ -218,8 +218,8 @@ async def lock_relations(
     Tells whether it had to wait: who held them may have changed them. A statement whose
     ``parameters`` are known does not lock the partitions that these rule out.
     """
-    if plan.placement is Placement.HERE and not (
-        session.leadership.leader_term or session.node.transactions.has_lives
+    if plan.site is ExecutionSite.HERE and not (
+        session.leadership.leader_term or session.node.transactions.is_distributed
     ):
         return False  # The locks are the leader's; one here would tie the block to this node.
     has_waited, reach, relations = False, plan.plan.reach, plan.lock_relations

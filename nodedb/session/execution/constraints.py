@@ -134,7 +134,7 @@ async def forget_settled(session: SessionContext) -> None:
     transaction, manager = session.block.transaction, session.node.transactions
     if transaction is None:
         return
-    keys = keys_to_check(transaction, lambda check: check.is_presumed)
+    keys = keys_to_check(transaction, lambda check: check.is_optimistic)
     for start in range(0, len(keys), _KEYS_PER_SLICE):
         part = keys[start : start + _KEYS_PER_SLICE]
         await manager.load_keys(transaction, part)

@@ -60,7 +60,7 @@ async def snapshot_rows(
 async def _next_store(session: SessionContext) -> StatementStore:
     transaction = session.block.ensure_transaction(session.query_start)
     manager = session.node.transactions
-    if manager.has_lives and not session.block.read_timestamp:
+    if manager.is_distributed and not session.block.read_timestamp:
         await manager.catch_up(session.interrupts)
     await admission.wait_until_served(session)
     session.block.has_snapshot = True

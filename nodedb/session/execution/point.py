@@ -17,11 +17,11 @@ from nodedb.runtime.waiter import Waiter
 from nodedb.session.context.api import Result
 from nodedb.session.execution import admission
 from nodedb.txn.counts import FOUND_KEYS, SCANS
-from nodedb.txn.local_groups import NotAtHand
+from nodedb.txn.local_groups import NotLocal
 from nodedb.txn.table_codec import TableCodec, codec_of
 from sql.errors import SqlError
 from sql.executor.scan_counts import by_index
-from sql.functions.long_calls import TakesLong, gives_up
+from sql.functions.long_calls import TakesLong, falls_back
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext as Session
@@ -100,7 +100,7 @@ def _store(session: Session) -> StatementStore | None:
     transaction = session.block.ensure_transaction(session.query_start)
     try:
         store = session.node.transactions.point_store(transaction)
-    except NotAtHand:
+    except NotLocal:
         return None
     if session.trace is not None:
         session.trace_transaction()
@@ -124,7 +124,7 @@ async def _fetch(session: Session, codec: TableCodec, key: Row) -> Row | None:
     manager, transaction = session.node.transactions, session.block.transaction
     assert manager.router is not None
     assert transaction is not None
-    if manager.has_lives and not transaction.is_snapshot and session.trace is None:
+    if manager.is_distributed and not transaction.is_snapshot and session.trace is None:
         routing, encoded = manager.router.routing, codec.rows.key(key)
         version, vshard = routing.version, codec.vshard(encoded, key)
         asked: Waiter[r.Answer | None] = Waiter()
@@ -139,7 +139,7 @@ async def _fetch(session: Session, codec: TableCodec, key: Row) -> Row | None:
     return await (store or await _fresh_store(session)).get(codec.table, key)
 
 
-@gives_up()
+@falls_back()
 async def _get(
     session: Session, plan: PreparedPlan, point: Any, parameters: tuple[Datum, ...]
 ) -> Result | None:
@@ -166,7 +166,7 @@ async def _get(
         try:
             payload = manager.read_row(transaction, codec, encoded, key)
             row = None if payload is None else codec.decode(payload)
-        except NotAtHand:
+        except NotLocal:
             transaction = session.block.ensure_transaction(session.query_start)
             if not locks.try_acquire(transaction, table_id, ACCESS_SHARE):
                 return None
@@ -186,13 +186,13 @@ async def _get(
     return result
 
 
-@gives_up()
+@falls_back()
 async def _write(
     session: Session, plan: PreparedPlan, point: Any, parameters: tuple[Datum, ...]
 ) -> Result | None:
     manager = session.node.transactions
     if point.kind != "delete":
-        session.node.ensure_room()
+        session.node.ensure_free_space()
     transaction = session.block.ensure_transaction(session.query_start)
     locks = manager.locks
     if not locks.try_acquire(transaction, point.table.id, ROW_EXCLUSIVE):
@@ -214,7 +214,7 @@ async def _write(
         _note_vshard(session, point, key)
         try:
             row = None if key is None else await _change(store, point, key, context)
-        except NotAtHand:
+        except NotLocal:
             return None
         if row is None:
             result.tag = f"{kind.upper()} 0"
@@ -229,7 +229,7 @@ async def _write(
     return result
 
 
-@gives_up()
+@falls_back()
 async def write_row(store: StatementStore, point: Any, context: Any) -> Row | None:
     """Write the row of a statement that is admitted already; see ``_change``."""
     if point.kind == "insert":
@@ -247,7 +247,7 @@ def _note_vshard(session: Session, point: Any, key: tuple[Datum, ...] | None) ->
         session.point_vshard = codec.vshard(codec.rows.key(key), key)
 
 
-@gives_up()
+@falls_back()
 def _note_unrun(session: Session, point: Any, parameters: tuple[Datum, ...]) -> None:
     """Note where the row of a statement is that takes the general path; see ``note_inserted``."""
     if point.kind != "insert":
@@ -267,7 +267,7 @@ def note_inserted(session: Session, transaction: Transaction) -> None:
         session.point_vshard = vshard
 
 
-@gives_up()
+@falls_back()
 def lock_mode(point: Any, row: Row, context: Any) -> int:
     """Return how an UPDATE or DELETE has to lock a row, which depends on whether its keys change.
 
@@ -288,18 +288,18 @@ def purpose_of(point: Any) -> str:
     return "deleting" if point.kind == "delete" else "updating"
 
 
-@gives_up()
+@falls_back()
 def lock_row(
     store: StatementStore, point: Any, codec: TableCodec, encoded: bytes, key: Row, context: Any
 ) -> Row | None:
     """Find and lock the row of an UPDATE or DELETE; () if there is none to change.
 
     None: ``store.contended`` has to be waited for. After that it is asked again, for the newest
-    version counts, which may need a stronger lock. Raises NotAtHand, SerializationFailure (40001).
+    version counts, which may need a stronger lock. Raises NotLocal, SerializationFailure (40001).
     """
     try:
         payload = store.read_now(codec, encoded, key)
-    except NotAtHand:
+    except NotLocal:
         mode = blind_mode(point)
         if mode and store.is_being_committed(encoded) and not store.try_lock(encoded, mode):
             return None
@@ -322,11 +322,11 @@ def blind_mode(point: Any) -> int:
     return ROW_UPDATE if point.kind == "delete" else ROW_NO_KEY_UPDATE
 
 
-@gives_up()
+@falls_back()
 async def _change(store: StatementStore, point: Any, key: Row, context: Any) -> Row | None:
     """Update or delete one row; returns the new (deleted: the old) one, None if there was none.
 
-    Raises NotAtHand where operators have to do it: nothing but locks has been taken then.
+    Raises NotLocal where operators have to do it: nothing but locks has been taken then.
     """
     codec, purpose = codec_of(point.table), purpose_of(point)
     encoded = codec.rows.key(key)
@@ -334,7 +334,7 @@ async def _change(store: StatementStore, point: Any, key: Row, context: Any) -> 
     while old is None:
         try:
             old = lock_row(store, point, codec, encoded, key, context)
-        except NotAtHand:
+        except NotLocal:
             mode = blind_mode(point)
             if not mode or not await store.fetch_locked(codec, key, mode):
                 raise

@@ -36,10 +36,9 @@ class FastStatement(OwnMethods):
     __slots__ = (
         "_decode",
         "_entry",
-        "_epoch",
         "_format",
         "_formats",
-        "_has_lives",
+        "_is_distributed",
         "_key",
         "_latency",
         "_leadership",
@@ -49,6 +48,7 @@ class FastStatement(OwnMethods):
         "_plan",
         "_prepared",
         "_row_count",
+        "_search_path_version",
         "_session",
         "_snapshot",
         "_started",
@@ -70,8 +70,8 @@ class FastStatement(OwnMethods):
         self._prepared = prepared
         self._plan = plan
         self._snapshot = session.node.metadata.catalog
-        self._epoch = session.settings.search_path_version
-        self._has_lives = session.node.transactions.has_lives
+        self._search_path_version = session.settings.search_path_version
+        self._is_distributed = session.node.transactions.is_distributed
         self._started = 0.0
         self._times = session.block.times
         self._row_count = 0
@@ -121,9 +121,9 @@ class FastStatement(OwnMethods):
         """Tell whether it goes on declining what one that is made anew would run."""
         return self._plan is not None and not (
             self._snapshot is self._node.metadata.catalog
-            and self._epoch == self._session.settings.search_path_version
+            and self._search_path_version == self._session.settings.search_path_version
             and self._prepared.plan is self._plan
-            and self._has_lives == self._node.transactions.has_lives
+            and self._is_distributed == self._node.transactions.is_distributed
         )
 
     def _stands(self) -> bool:
@@ -132,7 +132,7 @@ class FastStatement(OwnMethods):
         settings = session.settings
         return (
             self._snapshot is self._node.metadata.catalog
-            and self._epoch == settings.search_path_version
+            and self._search_path_version == settings.search_path_version
             and self._prepared.plan is self._plan
             and not settings.is_watched
             and session.interrupts.pending is None
@@ -217,8 +217,10 @@ class _FastControl(FastStatement):
     def _is_free(self, parameters: tuple[Datum, ...]) -> bool:
         """Tell whether nothing has to be timed, reported or refused."""
         session = self._session
-        if self._epoch != session.settings.search_path_version:  # Another role, or other tracking.
-            self._epoch = session.settings.search_path_version
+        if (
+            self._search_path_version != session.settings.search_path_version
+        ):  # Another role, or other tracking.
+            self._search_path_version = session.settings.search_path_version
             self._entry = counts_for(session, self._prepared.text)
         return (
             not parameters
@@ -262,7 +264,11 @@ class FastRollback(_FastControl):
         session = self._session
         if session.block.state not in _BLOCK_STATES or not self._is_free(parameters):
             return None
-        if (part := session.block.part) is not None and part.life and part.lock_leases:
+        if (
+            (participants := session.block.participants) is not None
+            and participants.epoch
+            and participants.lock_leases
+        ):
             return None  # It waits for the rows' leaders.
         self._times.end_block(self._begin() - session.block.started_at)
         session.rollback()

@@ -64,10 +64,10 @@ def fast_path_of(session: Session, prepared: PreparedStatement) -> FastStatement
         return None
     point, route = plan.plan.point, plan.plan.route
     if route is not None and plan.is_read_only and plan.checked_privileges:
-        read = RoutedPartitionRead if node.transactions.has_lives else FastPartitionRead
+        read = RoutedPartitionRead if node.transactions.is_distributed else FastPartitionRead
         return read(session, prepared, plan, route.sample)
     if route is not None and plan.checked_privileges:
-        kind = _POINT_CLASSES[route.sample.kind][node.transactions.has_lives]
+        kind = _POINT_CLASSES[route.sample.kind][node.transactions.is_distributed]
         return PartitionWrite(session, prepared, plan, kind)
     if point is None or point.needs_foreign_keys or not plan.checked_privileges:
         return None
@@ -75,5 +75,7 @@ def fast_path_of(session: Session, prepared: PreparedStatement) -> FastStatement
         return None
     if point.kind == "insert" and (point.make_row is None or point.make_row_async is not None):
         return None
-    at_hand, routed = _POINT_CLASSES[point.kind]
-    return (routed if node.transactions.has_lives else at_hand)(session, prepared, plan, point)
+    is_local, routed = _POINT_CLASSES[point.kind]
+    return (routed if node.transactions.is_distributed else is_local)(
+        session, prepared, plan, point
+    )

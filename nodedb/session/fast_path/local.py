@@ -8,12 +8,12 @@ from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE
 from nodedb.session.execution.point import lock_row, purpose_of
 from nodedb.session.fast_path.base import NO_ROWS, FastStatement
 from nodedb.txn.counts import FOUND_KEYS, SCANS, WRITE_KINDS, write_key
-from nodedb.txn.local_groups import NotAtHand
+from nodedb.txn.local_groups import NotLocal
 from nodedb.txn.table_codec import codec_of
 from nodedb.txn.transaction import COMMAND_STEP
 from sql.errors import SerializationFailure, SqlError
 from sql.executor.scan_counts import by_index
-from sql.functions.long_calls import gives_up
+from sql.functions.long_calls import falls_back
 
 if TYPE_CHECKING:
     from nodedb.runtime.waiter import Waiter
@@ -62,7 +62,7 @@ class FastPoint(FastStatement):
         if overlay is not None and overlay.is_changed:
             return None
         transaction: Transaction = block.transaction
-        return transaction if transaction.life == self._manager.life else None
+        return transaction if transaction.epoch == self._manager.epoch else None
 
 
 class FastRead(FastPoint):
@@ -92,7 +92,7 @@ class FastRead(FastPoint):
             row = self._read(context, transaction)
         except SerializationFailure:
             raise  # Only in a block, which has failed.
-        except (SqlError, NotAtHand):
+        except (SqlError, NotLocal):
             return None
         if transaction is not None:
             block.has_snapshot = True
@@ -106,7 +106,7 @@ class FastRead(FastPoint):
             self._note(1)
         return True
 
-    @gives_up()
+    @falls_back()
     def _read(self, context: Any, transaction: Transaction | None) -> Row | None:
         point = self._point
         key = self._key = point.make_key(context)
@@ -186,7 +186,7 @@ class FastWrite(FastPoint):
         self._note(count)
         return True
 
-    def _decline(self, transaction: Transaction) -> None:
+    def _fall_back(self, transaction: Transaction) -> None:
         """Leave no transaction of the statement's own behind."""
         if self._session.block.state == "implicit":
             transaction.is_active = False  # It is not counted: the statement runs again.
@@ -195,8 +195,8 @@ class FastWrite(FastPoint):
     def _queue(self, transaction: Transaction, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         """Wait for a row that another transaction has locked; ``finish`` goes on with it."""
         taken, manager = self._taken, self._manager
-        if self._session.block.state == "implicit" or manager.has_lives:
-            self._decline(transaction)
+        if self._session.block.state == "implicit" or manager.is_distributed:
+            self._fall_back(transaction)
             return None
         # Who sees an old snapshot mostly fails then, which the ordinary path words.
         if taken is None or transaction.is_snapshot or not manager.checks.looks_again:
@@ -250,7 +250,7 @@ class FastWrite(FastPoint):
             block.follow_isolation()
             try:
                 store = block.point_store = self._manager.point_store(transaction)
-            except NotAtHand:
+            except NotLocal:
                 return None
         context = self._context(parameters, now, block.started_at)
         before = len(transaction.undo)
@@ -260,7 +260,7 @@ class FastWrite(FastPoint):
                 self._manager.validate(transaction)
             if row and self.columns is not None:
                 self.rows = (self._point.project(row, context),)
-        except (SqlError, NotAtHand) as error:
+        except (SqlError, NotLocal) as error:
             if isinstance(error, SerializationFailure) and self._session.block.state == "open":
                 raise  # The block has failed; outside one the statement may be run again.
             if len(transaction.undo) != before:
@@ -292,9 +292,9 @@ class FastInsert(FastWrite):
 
     __slots__ = ()
 
-    @gives_up()
+    @falls_back()
     def _write_row(self, store: StatementStore, context: Any) -> Row | None:
-        self._node.ensure_room()
+        self._node.ensure_free_space()
         point = self._point
         row: Row = point.make_row(None, context)
         self._key = self._codec.clustering_of(row) if self._codec.rowid_position < 0 else None
@@ -306,12 +306,12 @@ class FastChange(FastWrite):
 
     __slots__ = ()
 
-    @gives_up()
+    @falls_back()
     def _write_row(self, store: StatementStore, context: Any) -> Row | None:
         point = self._point
         is_delete = point.kind == "delete"
         if not is_delete:
-            self._node.ensure_room()
+            self._node.ensure_free_space()
         key = self._key = point.make_key(context)
         if key is None:
             return ()

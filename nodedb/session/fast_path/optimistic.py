@@ -19,10 +19,10 @@ from nodedb.runtime.waiter import Waiter
 from nodedb.session.fast_path.base import FastStatement
 from nodedb.session.fast_path.local import FastWrite
 from nodedb.txn.leader_requests import FRESH_SECONDS
-from nodedb.txn.preconditions import PresumedKeys
+from nodedb.txn.preconditions import Preconditions
 from nodedb.txn.rows.store import StatementStore
 from sql.errors import SqlError
-from sql.functions.long_calls import gives_up
+from sql.functions.long_calls import falls_back
 
 if TYPE_CHECKING:
     from nodedb.session.context.api import FastPathOutcome
@@ -30,25 +30,25 @@ if TYPE_CHECKING:
     from nodedb.session.context.prepared import PreparedStatement
     from nodedb.session.plans.plan_cache import PreparedPlan
     from nodedb.txn.transaction import Transaction
-    from sql.planner.physical import PointEdit, PointPlan
+    from sql.planner.physical import PointModification, PointPlan
     from sql.types.base import Datum, Row
 
 LOCKING_RUNS_MAX: Final = 256
-EDIT_TEXT_MAX: Final = 4096
+MODIFICATION_TEXT_MAX: Final = 4096
 """Of a statement that is compiled as an edit, which nobody may interrupt."""
 ROW_BYTES_MAX: Final = 1 << 14
 """Of what is presumed, which travels twice, and of what is written."""
 
 
-class LoneWrite(FastWrite):
+class OptimisticWrite(FastWrite):
     """INSERT and edits are nothing but a commit, others a read and a commit; subclasses lock."""
 
     __slots__ = (
         "_committing",
-        "_edit",
         "_given",
         "_locking_runs",
-        "_may_presume",
+        "_may_be_optimistic",
+        "_modification",
         "_penalty",
         "_reading",
         "_router",
@@ -61,13 +61,15 @@ class LoneWrite(FastWrite):
         super().__init__(session, prepared, plan, point)
         assert self._manager.router is not None
         self._router = self._manager.router
-        self._may_presume = (
+        self._may_be_optimistic = (
             self._codec.rowid_position < 0
             and not point.changes_key
             and all(index.is_public and not index.is_deferrable for index in self._codec.indexes)
         )
-        may_edit = self._may_presume and len(prepared.text) <= EDIT_TEXT_MAX
-        self._edit = point.make_edit() if point.make_edit and may_edit else None
+        may_modify = self._may_be_optimistic and len(prepared.text) <= MODIFICATION_TEXT_MAX
+        self._modification = (
+            point.make_modification() if point.make_modification and may_modify else None
+        )
         self._locking_runs = self._penalty = 0
         """So many executions are still to lock, and so many after the next failure."""
         self._given: tuple[Datum, ...] = ()
@@ -78,12 +80,12 @@ class LoneWrite(FastWrite):
     def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         """Ask for the row, or begin the commit."""
         session = self._session
-        if session.block.state != "idle" or not self._may_presume:
+        if session.block.state != "idle" or not self._may_be_optimistic:
             return FastWrite.run_with(self, parameters)
         cluster, leaders = self._node.metadata.cluster, self._router.coordinator
         if (
             self._locking_runs
-            or len(cluster.lives) == 1  # It commits in all its groups by one flush.
+            or len(cluster.epochs) == 1  # It commits in all its groups by one flush.
             or cluster.wanted
             or session.portals
             or session.has_on_commit_tables
@@ -98,10 +100,10 @@ class LoneWrite(FastWrite):
         now = self._begin()
         context = self._context(parameters, now, now)
         if self._point.kind == "insert":
-            return self._presume(None, context)
+            return self._begin_optimistic(None, context)
         return self._find(context)
 
-    @gives_up()
+    @falls_back()
     def _find(self, context: Any) -> FastPathOutcome:
         try:
             key = self._key = self._point.make_key(context)
@@ -110,8 +112,8 @@ class LoneWrite(FastWrite):
             encoded = self._row_key = self._encode_key(key)
         except SqlError:
             return None
-        if self._edit is not None:
-            return self._presume(NEVER_HELD, context)
+        if self._modification is not None:
+            return self._begin_optimistic(NEVER_HELD, context)
         router, vshard = self._router, self._codec.vshard(encoded, key)
         reading = self._reading = Waiter()
         request = r.Get(encoded, vshard)
@@ -149,7 +151,7 @@ class LoneWrite(FastWrite):
         may_go_on = self._stands() and self._leadership.may_serve
         if not payload or len(payload) > ROW_BYTES_MAX or not may_go_on:
             return self._lock_instead()
-        return self._presume(payload, session.point_context)
+        return self._begin_optimistic(payload, session.point_context)
 
     def _lock_instead(self) -> FastPathOutcome:
         self._locking_runs = self._penalty
@@ -157,42 +159,42 @@ class LoneWrite(FastWrite):
         parameters, self._given = self._given, ()
         return FastWrite.run_with(self, parameters)
 
-    def _presume(self, payload: bytes | None, context: Any) -> FastPathOutcome:
+    def _begin_optimistic(self, payload: bytes | None, context: Any) -> FastPathOutcome:
         """Write the row that has this payload, or a new one, and begin the commit."""
         session = self._session
         transaction = session.block.ensure_transaction(session.query_start)
         try:
-            row = self._write_presuming(transaction, payload, context)
+            row = self._write_optimistically(transaction, payload, context)
         except SqlError:
             row = None  # It may be of a row that is not the newest, or is waited for.
         if row is None or transaction.byte_count > ROW_BYTES_MAX:
-            self._decline(transaction)
+            self._fall_back(transaction)
             return self._lock_instead()
         self.tag, self._row_count = self._tags[1], 1
         committing = self._committing = session.block.commit_rows()
         session.is_running = True
         return committing
 
-    @gives_up()
-    def _write_presuming(
+    @falls_back()
+    def _write_optimistically(
         self, transaction: Transaction, payload: bytes | None, context: Any
     ) -> Row | None:
         manager, point, codec = self._manager, self._point, self._codec
-        keys = PresumedKeys(self._router.batches.take_name(), transaction.life)
+        keys = Preconditions(self._router.batches.take_name(), transaction.epoch)
         if not keys.id or not manager.locks.try_acquire(transaction, self._table_id, ROW_EXCLUSIVE):
             return None
         if point.kind != "delete":
-            self._node.ensure_room()
-        if self._edit is not None:
-            return self._write_edit(transaction, keys, self._edit, context)
+            self._node.ensure_free_space()
+        if self._modification is not None:
+            return self._write_modification(transaction, keys, self._modification, context)
         row: Row | None
         if payload is None and not codec.table.has_unordered_indexes:
             row = point.make_row(None, context)
-            transaction.presumed = keys
+            transaction.preconditions = keys
             self._key = keys.insert(transaction.put, codec, self._makers, row)
         else:
             store = StatementStore(manager, transaction, 0, transaction.command)
-            store.presume(keys)
+            store.use_preconditions(keys)
             if payload is not None:
                 keys.payloads[self._row_key] = payload
             row = self._write_through(store, payload, context)
@@ -219,13 +221,21 @@ class LoneWrite(FastWrite):
         store.update_row(codec, self._makers, old, new, self._row_key)
         return new
 
-    def _write_edit(
-        self, transaction: Transaction, keys: PresumedKeys, edit: PointEdit, context: Any
+    def _write_modification(
+        self,
+        transaction: Transaction,
+        keys: Preconditions,
+        modification: PointModification,
+        context: Any,
     ) -> Row | None:
-        operands = edit.make_operands(context)
+        operands = modification.make_operands(context)
         if operands is not None:
             assert self._key is not None
             codec, key = self._codec, self._row_key
-            keys.payloads[key], keys.edits, transaction.presumed = NEVER_HELD, edit.changes, keys
+            keys.payloads[key], keys.modifications, transaction.preconditions = (
+                NEVER_HELD,
+                modification.changes,
+                keys,
+            )
             transaction.put(key, codec.encode(operands), codec.vshard(key, self._key))
         return operands

@@ -16,11 +16,11 @@ from nodedb.runtime.waiter import Waiter
 from nodedb.session.execution.point import blind_mode, lock_row, purpose_of
 from nodedb.session.fast_path.base import NO_ROWS
 from nodedb.session.fast_path.local import FastRead
-from nodedb.session.fast_path.optimistic import LoneWrite
+from nodedb.session.fast_path.optimistic import OptimisticWrite
 from nodedb.txn.large_buffer import PAYLOAD
 from nodedb.txn.transaction import COMMAND_STEP
 from sql.errors import SqlError
-from sql.functions.long_calls import gives_up
+from sql.functions.long_calls import falls_back
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -70,7 +70,7 @@ class RoutedRead(FastRead):
         except SqlError:
             return None
 
-    @gives_up()
+    @falls_back()
     def _find(self, context: Any, transaction: Transaction | None) -> FastPathOutcome:
         key = self._key = self._point.make_key(context)
         if key is None:
@@ -119,7 +119,7 @@ class RoutedRead(FastRead):
         except SqlError:
             return None
 
-    @gives_up()
+    @falls_back()
     def _show(self, payload: bytes | None, context: Any) -> FastPathOutcome:
         point, block = self._point, self._session.block
         row = self._codec.decode(payload) if payload else None
@@ -138,7 +138,7 @@ class RoutedRead(FastRead):
         return True
 
 
-class RoutedWrite(LoneWrite):
+class RoutedWrite(OptimisticWrite):
     """A write that stops where it has asked for locks, and is begun again when they are there."""
 
     __slots__ = ("_locking", "_parameters", "_row", "_was_stopped")
@@ -166,7 +166,7 @@ class RoutedWrite(LoneWrite):
         """Wait for the locks that were asked for; decline if it is something else."""
         locking = self._locking
         if locking is None:
-            self._decline(transaction)
+            self._fall_back(transaction)
             return None
         self._parameters = parameters
         if locking.done:
@@ -194,8 +194,8 @@ class RoutedWrite(LoneWrite):
         assert transaction is not None
         if error is not None and not (is_alone and isinstance(error, SurelyNotCommitted)):
             raise error
-        if error is not None or transaction.life != self._manager.life or not self._stands():
-            self._decline(transaction)
+        if error is not None or transaction.epoch != self._manager.epoch or not self._stands():
+            self._fall_back(transaction)
             return None
         count = self._write(transaction, parameters, session.query_start)
         if count is None:
@@ -214,11 +214,11 @@ class RoutedInsert(RoutedWrite):
 
     __slots__ = ()
 
-    @gives_up()
+    @falls_back()
     def _write_row(self, store: StatementStore, context: Any) -> Row | None:
         codec, row = self._codec, self._row
         if row is None:
-            self._node.ensure_room()
+            self._node.ensure_free_space()
             row = self._point.make_row(None, context)
             self._key = codec.clustering_of(row) if codec.rowid_position < 0 else None
             if self._key is not None and not self._lock_keys(store, (), (row,)):
@@ -256,12 +256,12 @@ class RoutedChange(RoutedWrite):
                     return locking
         return RoutedWrite.finish(self, failure)
 
-    @gives_up()
+    @falls_back()
     def _write_row(self, store: StatementStore, context: Any) -> Row | None:
         point = self._point
         if not self._was_stopped:
             if point.kind != "delete":
-                self._node.ensure_room()
+                self._node.ensure_free_space()
             self._key = point.make_key(context)
             if self._key is None:
                 return ()

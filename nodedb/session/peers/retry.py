@@ -35,7 +35,7 @@ class RetryTimer(Protocol):
         """Do not call back."""
 
 
-class RetrySchedule(Protocol):
+class RetryTimers(Protocol):
     """The loop's timers."""
 
     def later(self, seconds: float, callback: Callable[[], None]) -> RetryTimer:
@@ -54,11 +54,11 @@ class Retry:
     """What the retries of one node have in common."""
 
     def __init__(
-        self, leadership: Leadership, watch: LeadershipWatch, schedule: RetrySchedule, clock: Clock
+        self, leadership: Leadership, watch: LeadershipWatch, timers: RetryTimers, clock: Clock
     ) -> None:
         self._leadership = leadership
         self._watch = watch
-        self._schedule = schedule
+        self._timers = timers
         self._clock = clock
         self.retry_count = 0
 
@@ -98,7 +98,7 @@ class Retry:
     async def _wait(self, seconds: float, interrupts: Interrupts) -> bool:
         """Wait for another leader, but not for ever: this node may learn of it late."""
         waiter: Waiter[bool] = Waiter()
-        timer = self._schedule.later(seconds, lambda: _wake(waiter, has_changed=False))
+        timer = self._timers.later(seconds, lambda: _wake(waiter, has_changed=False))
         unsubscribe = self._watch.subscribe(lambda: _wake(waiter, has_changed=True))
         try:
             return await interrupts.wait(waiter)

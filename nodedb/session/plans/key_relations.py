@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.catalog.hierarchy import Hierarchy
-from sql.catalog.partitioned_indexes import family_of
+from sql.catalog.partitioned_indexes import partition_tree_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -29,7 +29,7 @@ def cascaded_relations(bound: BoundStatement, snapshot: CatalogSnapshot) -> list
                 and not {key.on_delete, key.on_update} <= _CHECKS_ONLY
                 for key in child.foreign_keys
             ):
-                members = list(family_of(snapshot, child))
+                members = list(partition_tree_of(snapshot, child))
                 found.update((each.id, None) for each in members)
                 pending += members
     return list(found)
@@ -46,7 +46,7 @@ def checked_relations(
         ends.update(key.referenced_table_id for key in table.foreign_keys if not key.only_acts)
         ends.update(table.referenced_by)
     for table in filter(None, map(snapshot.table, ends)):
-        found.update(each.id for each in family_of(snapshot, table))
+        found.update(each.id for each in partition_tree_of(snapshot, table))
     for table in cascaded_tables:
         # A partition's bounds are in its parent.
         above: Table | None = table

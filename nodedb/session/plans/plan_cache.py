@@ -14,19 +14,19 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, cast
 
 from nodedb.session.plans.asked_catalog import Answers, AskedCatalog
+from nodedb.session.plans.execution_site import (
+    ExecutionSite,
+    checks_call_routines,
+    made_user_types,
+    needs_leader_beside_rows,
+    reads_rows_and_catalog,
+    site_of_bound,
+)
 from nodedb.session.plans.key_relations import (
     bounding_relations,
     cascaded_relations,
     checked_relations,
     written_tables,
-)
-from nodedb.session.plans.placement import (
-    Placement,
-    checks_call_routines,
-    made_user_types,
-    needs_leader_beside_rows,
-    place_bound,
-    reads_rows_and_catalog,
 )
 from nodedb.session.plans.process_ids import node_of
 from sql.ast.query import (
@@ -98,8 +98,8 @@ class PreparedPlan:
         "_bounding",
         "_checks_by_routines",
         "_may_be_gateway",
-        "_placement",
         "_reads_rows_and_catalog",
+        "_site",
         "_variants",
         "bound",
         "checked_privileges",
@@ -126,7 +126,7 @@ class PreparedPlan:
         """What PostgreSQL calls it where writing is refused."""
         self.bound = bound
         self.plan = plan
-        self._placement: Placement | None = None
+        self._site: ExecutionSite | None = None
         self._reads_rows_and_catalog: bool | None = None
         self._may_be_gateway: bool | None = None
         self._checks_by_routines: bool | None = None
@@ -165,11 +165,11 @@ class PreparedPlan:
         return self._variants.choose(context, catalog)
 
     @property
-    def placement(self) -> Placement:
+    def site(self) -> ExecutionSite:
         """Where it may run."""
-        if self._placement is None:
-            self._placement = place_bound(self.bound)
-        return self._placement
+        if self._site is None:
+            self._site = site_of_bound(self.bound)
+        return self._site
 
     @property
     def reads_rows_and_catalog(self) -> bool:
@@ -180,7 +180,7 @@ class PreparedPlan:
 
     def look_ahead(self) -> None:
         """Find out now what admission asks where it must not be suspended."""
-        is_here = self.placement is Placement.HERE
+        is_here = self.site is ExecutionSite.HERE
         self._reads_rows_and_catalog = not is_here and reads_rows_and_catalog(self.bound)
 
     def is_good_in(self, later: CatalogSnapshot, planned_in: CatalogSnapshot) -> bool:

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 from nodedb.kv.locks.table import ACCESS_SHARE
 from nodedb.session.execution import constraints, point, preparing
 from nodedb.storage.long_values import HasLongValues
-from nodedb.txn.local_groups import NotAtHand
+from nodedb.txn.local_groups import NotLocal
 from nodedb.txn.table_codec import codec_of
 from sql.binder.bound import OneRow, ProjectPlan, SubqueryExpr
 from sql.binder.tree import walk
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from sql.programs.host import RowReceiver
     from sql.types.base import Row
 
-_DECLINED_MAX: Final = 4
+_FALLBACKS_MAX: Final = 4
 """A write of one row that has needed operators so often in a row always gets them."""
 
 
@@ -64,7 +64,7 @@ class NestedPlan:
         if self._point is not None and self._point.needs_foreign_keys:
             self._point = None
         self._route = plan.plan.route
-        self._declined_count = 0
+        self._fallback_count = 0
         self._paced: tuple[PhysicalPlan, int, PlanNode] | None = None
 
     def read_at_once(self, context: ExecutionContext) -> Sequence[Row] | None:
@@ -76,7 +76,7 @@ class NestedPlan:
         if (
             key is None
             or transaction is None
-            or transaction.life != manager.life
+            or transaction.epoch != manager.epoch
             or block.is_placed
             or not session.leadership.may_serve
             or session.catalog() is not context.catalog
@@ -89,7 +89,7 @@ class NestedPlan:
             store = manager.point_store(transaction)
             payload = store.read_now(codec, codec.rows.key(key), key)
             row = codec.decode(payload) if payload else None
-        except (NotAtHand, HasLongValues):
+        except (NotLocal, HasLongValues):
             return None
         if row is None:
             return ()
@@ -138,14 +138,14 @@ class NestedPlan:
             context.may_wait = False
             try:
                 row = await point.write_row(store, plan, context)
-            except (TakesLong, NotAtHand):
-                self._declined_count += 1
-                if self._declined_count == _DECLINED_MAX:
+            except (TakesLong, NotLocal):
+                self._fallback_count += 1
+                if self._fallback_count == _FALLBACKS_MAX:
                     self._point = self._route = None
                 return None
             finally:
                 context.may_wait = True
-            self._declined_count = 0
+            self._fallback_count = 0
         rows = () if row is None or self.fields is None else (plan.project(row, context),)
         if take is not None and self.fields is not None:
             take(self.fields, rows)

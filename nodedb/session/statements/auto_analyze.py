@@ -60,7 +60,7 @@ from sql.planner.tables import statistics_makers
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from nodedb.runtime.schedule import Timer
+    from nodedb.runtime.timers import Timer
     from nodedb.session.context.context import NodeContext
     from nodedb.storage.row_codec import BatchDecoder
     from nodedb.txn.written_rows import Written
@@ -115,7 +115,7 @@ class AutoAnalyze:
         """Begin with the rounds."""
         if not self._is_stopped:
             pause = float(self._setting("autovacuum_naptime"))
-            self._timer = self._node.schedule.later(pause, self._begin_round)
+            self._timer = self._node.timers.later(pause, self._begin_round)
 
     def stop(self) -> None:
         """End a round amid its work, and begin no other."""
@@ -144,7 +144,7 @@ class AutoAnalyze:
         routines = self._node.background_routines(0, self._interrupts)
         runner = FiberRunner(self._round(), partial(self._on_end, routines))
         runner.index_caller = routines.for_table
-        runner.on_pause = partial(pause_for, self._node.schedule, self._interrupts, 0)
+        runner.on_pause = partial(pause_for, self._node.timers, self._interrupts, 0)
         runner.step()
 
     def _on_end(self, routines: BackgroundRoutines, error: BaseException | None) -> None:
@@ -297,7 +297,7 @@ class AutoAnalyze:
         clock = self._node.clock
         if clock.monotonic() < self._step_ends:
             return
-        await pause_for(self._node.schedule, self._interrupts, REST_SECONDS)
+        await pause_for(self._node.timers, self._interrupts, REST_SECONDS)
         if self._node.transactions.leader_term != self._leader_term:
             raise AnalyzeStopped
         self._step_ends = clock.monotonic() + STEP_SECONDS

@@ -128,10 +128,10 @@ async def explain(session: SessionContext, statement: u.Explain, portal: Portal)
         await as_of.enter(session, statement)
     context = await admission.new_context(session, parameters, plan, will_run=options.analyze)
     transaction = session.block.transaction
-    part = None if transaction is None else transaction.part
+    participants = None if transaction is None else transaction.participants
     traffic: dict[int, Traffic] = {}
-    if part is not None and options.analyze:
-        part.traffic = traffic
+    if participants is not None and options.analyze:
+        participants.traffic = traffic
     suited = preparing.suited_plan(session, plan, context)
     if options.analyze and session.settings.explain_min_duration_ms >= 0:
         types = prepared.parameter_types
@@ -145,8 +145,8 @@ async def explain(session: SessionContext, statement: u.Explain, portal: Portal)
         lines = ["\n".join(lines)]
     elif options.analyze and (where := _replica_line(session)):
         lines.append(where)
-    if part is not None:
-        part.traffic = None
+    if participants is not None:
+        participants.traffic = None
         if options.format == "text":
             lines += _group_lines(session, traffic, timing=options.timing)
     if options.analyze and session.block.transaction is not None:

@@ -37,7 +37,7 @@ from sql.planner.tables import statistics_makers
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
-    from nodedb.txn.global_locks.message import BookResource
+    from nodedb.txn.global_locks.message import GlobalResource
     from sql.access.session_catalog import SessionCatalog
     from sql.ast.indexes import StorageOption
     from sql.ast.query import QualifiedName
@@ -87,7 +87,7 @@ class _Skipping(NamedTuple):
 
 
 async def _is_free(
-    session: SessionContext, resource: BookResource, mode: int, *, keeps: bool
+    session: SessionContext, resource: GlobalResource, mode: int, *, keeps: bool
 ) -> bool:
     """Tell whether a lock can be had without waiting; with ``keeps`` it is held from now on."""
     transaction = session.block.ensure_transaction(session.query_start)

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import msgspec
 
 from cluster.ids import VSHARD_COUNT
-from cluster.transport.methods import UPKEEP
+from cluster.transport.methods import MAINTENANCE
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import HEADER
 from nodedb.kv.sampling import Reservoir, sample_range
@@ -70,7 +70,7 @@ async def sample_table(
     cluster, view = node.metadata.cluster, node.cluster
     places: dict[int, list[int]] = {}
     for group_id in sorted({each.group_id for each in cluster.vshards}):
-        is_here = not cluster.has_lives or node.node_id in view.replicas_of_group(group_id)
+        is_here = not cluster.is_distributed or node.node_id in view.replicas_of_group(group_id)
         place = node.node_id if is_here else view.leader_of_group(group_id)
         places.setdefault(place, []).append(group_id)
     samples = []
@@ -78,8 +78,8 @@ async def sample_table(
         order = SampleOrder(tuple(groups), start, end, rows_max, SAMPLE_BYTES_MAX // len(places))
         if place == node.node_id:
             samples.append(await _sample_here(node, order, let_others_run))
-        elif node.lives is not None:
-            answer = await node.lives.ask(place, UPKEEP, msgspec.msgpack.encode(order))
+        elif node.liveness is not None:
+            answer = await node.liveness.ask(place, MAINTENANCE, msgspec.msgpack.encode(order))
             if answer is not None:
                 samples.append(msgspec.msgpack.decode(answer, type=RowSample))
     return samples[0] if len(samples) == 1 else merged(samples, rows_max, random.Random())
@@ -134,20 +134,20 @@ def _in_vshards(vshards: Iterable[int]) -> Callable[[bytes], bool]:
 
 async def vacuum_everywhere(node: NodeContext, interrupts: Interrupts, *, is_full: bool) -> None:
     """Collect garbage now, in every process where all coordinate; ``is_full``: shrink the files."""
-    if node.lives is not None and node.metadata.cluster.has_lives:
+    if node.liveness is not None and node.metadata.cluster.is_distributed:
         payload = msgspec.msgpack.encode(_VacuumOrder(is_full))
-        await interrupts.wait(started(node.lives.ask_all(UPKEEP, payload)))
+        await interrupts.wait(started(node.liveness.ask_all(MAINTENANCE, payload)))
     else:
         await _vacuum_here(node, interrupts, is_full=is_full)
 
 
 async def _vacuum_here(node: NodeContext, interrupts: Interrupts, *, is_full: bool) -> None:
     await node.collect_garbage()
-    if is_full and node.room is not None:
-        await interrupts.wait(node.room.begin_rewrite())
+    if is_full and node.disk_space is not None:
+        await interrupts.wait(node.disk_space.begin_rewrite())
 
 
-class Upkeep:
+class MaintenanceServer:
     """Carries out other processes' orders. One that is repeated joins the work under way."""
 
     def __init__(self, node: NodeContext) -> None:
@@ -155,9 +155,9 @@ class Upkeep:
         self._waiting: dict[bytes, list[Waiter[bytes]]] = {}
         self._step_ends = 0.0
 
-    async def answer(self, node_id: int, life: int, payload: bytes) -> bytes:
-        """Answer an ``UPKEEP`` call."""
-        del node_id, life
+    async def answer(self, node_id: int, epoch: int, payload: bytes) -> bytes:
+        """Answer an ``MAINTENANCE`` call."""
+        del node_id, epoch
         answer: Waiter[bytes] = Waiter()
         waiting = self._waiting.setdefault(payload, [])
         waiting.append(answer)

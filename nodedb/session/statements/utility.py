@@ -296,7 +296,7 @@ async def _prepare(session: SessionContext, statement: u.PrepareStatement) -> Re
     prepared.prepared_at = session.query_start
     plan = preparing.plan(session, prepared)
     manager = session.node.transactions
-    if session.block.state == "open" and (session.leadership.leader_term or manager.has_lives):
+    if session.block.state == "open" and (session.leadership.leader_term or manager.is_distributed):
         # As in PostgreSQL, the block keeps the statement's tables, and has its snapshot from now.
         session.block.ensure_transaction(session.query_start)
         while await admission.lock_relations(session, plan):
@@ -349,7 +349,7 @@ async def _lock_table(
     mode = LOCK_MODES[statement.mode]
     locks = manager.locks
     if mode >= SHARE:
-        await manager.bar_gateway_transactions(transaction)
+        await manager.block_gateway_transactions(transaction)
     for number, name in enumerate(statement.names):
         while True:
             table = _lockable(session, name)

@@ -48,7 +48,7 @@ class GatewayTransactions:
         self._groups = groups
         self._cluster_version = cluster_version
         self._reasons: set[Hashable] = set()
-        self._are_barred = False
+        self._are_blocked = False
         """No gateway transaction that was ever let in can do anything any more."""
 
     @property
@@ -62,15 +62,15 @@ class GatewayTransactions:
 
     def begin_leader_term(self) -> None:
         """Note that another coordinator may have let gateway transactions in."""
-        self._are_barred = False
+        self._are_blocked = False
 
-    async def bar(self, reason: Hashable) -> None:
+    async def block(self, reason: Hashable) -> None:
         """Keep gateway transactions out until ``readmit``; nothing more comes of those let in.
 
         Raises CannotConnectNow (57P03) when a group cannot be asked.
         """
         self._reasons.add(reason)
-        if self._are_barred or not self._are_known:
+        if self._are_blocked or not self._are_known:
             return
         coordinator = self._coordinator
         request = r.Bar(await coordinator.timestamp(REQUEST_SECONDS))
@@ -79,10 +79,10 @@ class GatewayTransactions:
         for answer, _ in answers:
             if isinstance(answer, r.Refused):
                 raise refusal_error(answer)
-        self._are_barred = reason in self._reasons
+        self._are_blocked = reason in self._reasons
 
     def readmit(self, reason: Hashable) -> None:
         """Let gateway transactions in again, if this was the last reason not to."""
         if reason in self._reasons:
             self._reasons.discard(reason)
-            self._are_barred = self._are_barred and bool(self._reasons)
+            self._are_blocked = self._are_blocked and bool(self._reasons)

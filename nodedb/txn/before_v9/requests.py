@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final
 from cluster.metadata.oracle import pack_timestamp
 from nodedb.kv.completions import KEPT_MS
 from nodedb.kv.keys import HEADER, REQUEST_STORAGE_ID, index_prefix, prefix_range, vshard_of
-from nodedb.kv.log_commands import RowWrites, encode_effects
+from nodedb.kv.log_commands import RowWrites, encode_log_command
 from nodedb.runtime.errors import StorageError
 from sql.errors import SqlError
 
@@ -103,7 +103,7 @@ class RequestSweep:
         if error is not None or start is None:
             self._is_amid_round = False
         else:
-            self._manager.schedule.later(PAUSE_SECONDS, partial(self._step, start))
+            self._manager.timers.later(PAUSE_SECONDS, partial(self._step, start))
 
     def _remove_old(self, items: list[tuple[bytes, bytes]]) -> Waiter[int] | None:
         manager = self._manager
@@ -116,5 +116,7 @@ class RequestSweep:
         ]
         if not old or not (now := manager.timestamps.sample()):
             return None
-        effects = RowWrites(now, 0, old)
-        return manager.replicator.propose(manager.group.group_id, encode_effects(effects), effects)
+        command = RowWrites(now, 0, old)
+        return manager.replicator.propose(
+            manager.group.group_id, encode_log_command(command), command
+        )

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from nodedb.txn.global_locks.message import EntryName, PlaceProxy, ProxyOutcome, WantLock
+from nodedb.txn.global_locks.message import CachedLockOutcome, EntryName, PlaceCachedLock, WantLock
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable
@@ -29,39 +29,39 @@ class StandIn:
         self.waiting: LockRequest | None = None
 
 
-class Proxies:
+class CachedLocks:
     """All of one process; ``tell`` reaches the keeper."""
 
-    def __init__(self, locks: LockTable, tell: Callable[[ProxyOutcome], object]) -> None:
+    def __init__(self, locks: LockTable, tell: Callable[[CachedLockOutcome], object]) -> None:
         self._locks = locks
         self._tell = tell
-        self._proxies: dict[EntryName, StandIn] = {}
+        self._cached_locks: dict[EntryName, StandIn] = {}
         self._places: dict[EntryName, LockRequest] = {}
         self._attempts: dict[EntryName, int] = {}
         """Of the proxies that the present keeper has named."""
 
-    def place(self, note: PlaceProxy) -> None:
+    def place(self, message: PlaceCachedLock) -> None:
         """Bring a proxy into the state that the keeper names."""
-        name, want = note.name, note.want
-        proxy = self._proxies.setdefault(name, StandIn(name, want))
-        self._attempts[name] = note.attempt
+        name, want = message.name, message.want
+        cached = self._cached_locks.setdefault(name, StandIn(name, want))
+        self._attempts[name] = message.attempt
         if want.is_granted:
             # If it is new, so is this life: who has the table here cannot commit any more.
-            self._locks.impose(proxy, want.resource, want.mode)
-            self._leave_queue(proxy)
+            self._locks.impose(cached, want.resource, want.mode)
+            self._leave_queue(cached)
             return
         if name not in self._places:
-            self._step_back(proxy)
-        if note.attempt and name in self._places:
-            self._take(proxy, note.attempt)
+            self._step_back(cached)
+        if message.attempt and name in self._places:
+            self._take(cached, message.attempt)
 
     def drop(self, name: EntryName) -> None:
         """Remove a proxy, if there is one."""
-        proxy = self._proxies.pop(name, None)
-        if proxy is not None:
+        cached = self._cached_locks.pop(name, None)
+        if cached is not None:
             self._attempts.pop(name, None)
-            self._leave_queue(proxy)
-            self._locks.release_all(proxy)
+            self._leave_queue(cached)
+            self._locks.release_all(cached)
 
     def begin_listing(self) -> None:
         """Keep all until a new keeper has said which are still needed."""
@@ -69,46 +69,50 @@ class Proxies:
 
     def end_listing(self) -> None:
         """Remove those that were not named since ``begin_listing``."""
-        for name in sorted(self._proxies.keys() - self._attempts.keys()):
+        for name in sorted(self._cached_locks.keys() - self._attempts.keys()):
             self.drop(name)
 
-    def awaited_lives(self) -> set[int]:
+    def awaited_epochs(self) -> set[int]:
         """Return the lives whose proxies are in somebody's way."""
         awaited = {request.lock.resource for request in self.waiting_sessions()}
-        return {life for (life, _), each in self._proxies.items() if each.want.resource in awaited}
+        return {
+            epoch
+            for (epoch, _), each in self._cached_locks.items()
+            if each.want.resource in awaited
+        }
 
     def waiting_sessions(self) -> list[LockRequest]:
         """Return the requests of this process's own sessions for tables that have a proxy."""
-        tables = {each.want.resource for each in self._proxies.values()}
+        tables = {each.want.resource for each in self._cached_locks.values()}
         requests = (each for each in self._locks.waiting() if each.lock.resource in tables)
         return [each for each in requests if not isinstance(each.owner, StandIn)]
 
-    def _step_back(self, proxy: StandIn) -> None:
+    def _step_back(self, cached: StandIn) -> None:
         """Only keep a place: the last one, or the first if it was the proxy's turn already."""
-        locks, want = self._locks, proxy.want
-        is_first = bool(proxy.held) or proxy.waiting is not None
-        place = locks.keep_place(proxy, want.resource, want.mode, is_first=is_first)
+        locks, want = self._locks, cached.want
+        is_first = bool(cached.held) or cached.waiting is not None
+        place = locks.keep_place(cached, want.resource, want.mode, is_first=is_first)
         place.since_us = want.since_us
-        self._places[proxy.name] = place
-        locks.forget(proxy)
-        locks.release_all(proxy)
+        self._places[cached.name] = place
+        locks.forget(cached)
+        locks.release_all(cached)
 
-    def _take(self, proxy: StandIn, attempt: int) -> None:
-        name, overtakes = proxy.name, bool(proxy.want.held & proxy.want.mode)
+    def _take(self, cached: StandIn, attempt: int) -> None:
+        name, overtakes = cached.name, bool(cached.want.held & cached.want.mode)
         waiter = self._locks.take_place(self._places.pop(name), overtakes=overtakes)
 
         def taken() -> None:
             if self._attempts.get(name) == attempt:
-                self._tell(ProxyOutcome(name, attempt, is_held=bool(proxy.held)))
+                self._tell(CachedLockOutcome(name, attempt, is_held=bool(cached.held)))
 
-        if waiter.done or not proxy.want.waits:
-            self._locks.forget(proxy)
+        if waiter.done or not cached.want.waits:
+            self._locks.forget(cached)
             taken()
         else:
             waiter.on_done(taken)
 
-    def _leave_queue(self, proxy: StandIn) -> None:
-        self._locks.forget(proxy)
-        place = self._places.pop(proxy.name, None)
+    def _leave_queue(self, cached: StandIn) -> None:
+        self._locks.forget(cached)
+        place = self._places.pop(cached.name, None)
         if place is not None:
             self._locks.leave_place(place)

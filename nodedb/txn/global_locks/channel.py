@@ -7,41 +7,41 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from nodedb.txn.global_locks.message import BookNote, Letter
+from nodedb.txn.global_locks.message import LockEnvelope, LockMessage
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from nodedb.runtime.schedule import Schedule, Timer
+    from nodedb.runtime.timers import Timer, Timers
 
-LETTER_NOTES_MAX: Final = 2000
+ENVELOPE_MESSAGES_MAX: Final = 2000
 REPEAT_SECONDS: Final = 0.2
 RECEIPT_SECONDS: Final = 0.02
 """How long a receipt waits for a note to travel with."""
 
 
-class BookChannel:
+class GlobalLockChannel:
     """One end, for one edition of the book and one life."""
 
     def __init__(
         self,
-        schedule: Schedule,
-        send: Callable[[Letter], None],
+        timers: Timers,
+        send: Callable[[LockEnvelope], None],
         catalog_index: Callable[[], int],
         *,
-        is_to_keeper: bool,
-        edition: int,
-        life: int,
+        is_to_server: bool,
+        server_term: int,
+        epoch: int,
     ) -> None:
-        self.edition = edition
+        self.server_term = server_term
         self.confirmed_count = 0
         self.silent_seconds = 0.0
         """For how long notes have been repeated in vain."""
-        self._schedule = schedule
+        self._timers = timers
         self._send = send
         self._catalog_index = catalog_index
-        self._address = is_to_keeper, edition, life
-        self._unconfirmed: list[BookNote] = []
+        self._address = is_to_server, server_term, epoch
+        self._unconfirmed: list[LockMessage] = []
         self._sent_count = 0
         self._received_count = 0
         self._is_flushing = False
@@ -49,28 +49,28 @@ class BookChannel:
         self._receipt: Timer | None = None
         self._is_watching = False
 
-    def post(self, note: BookNote) -> int:
+    def post(self, message: LockMessage) -> int:
         """Send a note at the end of the turn; returns the ``confirmed_count`` that includes it."""
-        self._unconfirmed.append(note)
+        self._unconfirmed.append(message)
         self._flush_soon()
         return self.confirmed_count + len(self._unconfirmed)
 
-    def receive(self, letter: Letter) -> list[BookNote]:
+    def receive(self, envelope: LockEnvelope) -> list[LockMessage]:
         """Return those notes of a letter that are next."""
-        if letter.received > self.confirmed_count:
-            del self._unconfirmed[: letter.received - self.confirmed_count]
-            self.confirmed_count = letter.received
-            self._sent_count = max(self._sent_count, letter.received)
+        if envelope.received > self.confirmed_count:
+            del self._unconfirmed[: envelope.received - self.confirmed_count]
+            self.confirmed_count = envelope.received
+            self._sent_count = max(self._sent_count, envelope.received)
             self.silent_seconds = 0.0
             if self._sent_count < self.confirmed_count + len(self._unconfirmed):
                 self._flush_soon()
-        if not letter.notes or letter.offset > self._received_count:
+        if not envelope.messages or envelope.offset > self._received_count:
             return []
-        notes = letter.notes[self._received_count - letter.offset :]
-        self._received_count += len(notes)
+        messages = envelope.messages[self._received_count - envelope.offset :]
+        self._received_count += len(messages)
         if self._receipt is None:
-            self._receipt = self._schedule.later(RECEIPT_SECONDS, self._flush_soon)
-        return notes
+            self._receipt = self._timers.later(RECEIPT_SECONDS, self._flush_soon)
+        return messages
 
     def close(self) -> None:
         """Send nothing more."""
@@ -79,7 +79,7 @@ class BookChannel:
     def _flush_soon(self) -> None:
         if not self._is_flushing:
             self._is_flushing = True
-            self._schedule.soon(self._flush)
+            self._timers.soon(self._flush)
 
     def _flush(self) -> None:
         self._is_flushing = False
@@ -90,17 +90,17 @@ class BookChannel:
             self._receipt = None
         offset = self._sent_count
         start = offset - self.confirmed_count
-        notes = self._unconfirmed[start : start + LETTER_NOTES_MAX]
-        self._sent_count += len(notes)
+        messages = self._unconfirmed[start : start + ENVELOPE_MESSAGES_MAX]
+        self._sent_count += len(messages)
         self._watch()
         index = self._catalog_index()
-        self._send(Letter(*self._address, offset, self._received_count, index, notes))
+        self._send(LockEnvelope(*self._address, offset, self._received_count, index, messages))
 
     def _watch(self) -> None:
         if self._unconfirmed and not self._is_watching:
             self._is_watching = True
             confirmed_count = self.confirmed_count
-            self._schedule.later(REPEAT_SECONDS, lambda: self._maybe_repeat(confirmed_count))
+            self._timers.later(REPEAT_SECONDS, lambda: self._maybe_repeat(confirmed_count))
 
     def _maybe_repeat(self, confirmed_count: int) -> None:
         self._is_watching = False

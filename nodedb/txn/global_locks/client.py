@@ -19,21 +19,21 @@ import msgspec
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Waiter
 from nodedb.txn.global_locks import message as m
-from nodedb.txn.global_locks.cached_locks import Proxies
-from nodedb.txn.global_locks.channel import BookChannel
+from nodedb.txn.global_locks.cached_locks import CachedLocks
+from nodedb.txn.global_locks.channel import GlobalLockChannel
 from sql.errors import CannotConnectNow, SqlError
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from nodedb.kv.locks.table import LockOwner, LockTable
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
 
 SILENT_SECONDS_MAX: Final = 10.0
 """How long requests wait for a keeper that does not answer."""
 
 
-class Booked(NamedTuple):
+class GlobalLockRequest(NamedTuple):
     """A request of this process."""
 
     owner: LockOwner
@@ -41,37 +41,37 @@ class Booked(NamedTuple):
     verdict: Waiter[m.Verdict]
 
 
-class BookClient:
-    """``send(node, letter)`` reaches a keeper.
+class GlobalLockClient:
+    """``send(node, envelope)`` reaches a keeper.
 
     ``releasing`` counts by session what was given back and may still stand in the book.
     """
 
     def __init__(
         self,
-        life: int,
+        epoch: int,
         locks: LockTable,
-        schedule: Schedule,
-        send: Callable[[int, m.Letter], None],
+        timers: Timers,
+        send: Callable[[int, m.LockEnvelope], None],
         catalog_index: Callable[[], int],
         releasing: Counter[int],
     ) -> None:
-        self.life = life
+        self.epoch = epoch
         self.read: Waiter[None] = Waiter()
         """Done when the process has all proxies, and may serve (PROTOCOL rule 74)."""
-        self.granted: dict[LockOwner, dict[tuple[m.BookResource, int], m.WantLock]] = {}
+        self.granted: dict[LockOwner, dict[tuple[m.GlobalResource, int], m.WantLock]] = {}
         self._locks = locks
-        self._schedule = schedule
+        self._timers = timers
         self._send = send
         self._catalog_index = catalog_index
         self._releasing = releasing
         self._given_back: deque[tuple[int, int]] = deque()
         """(position in the channel, session)."""
-        self._channel: BookChannel | None = None
-        self._inbox: deque[tuple[int, m.BookNote]] = deque()
-        self._proxies = Proxies(locks, self._post)
+        self._channel: GlobalLockChannel | None = None
+        self._inbox: deque[tuple[int, m.LockMessage]] = deque()
+        self._cached_locks = CachedLocks(locks, self._post)
         self._numbers = count(1)
-        self._wanted: dict[int, Booked] = {}
+        self._wanted: dict[int, GlobalLockRequest] = {}
         self._wanted_ids: dict[int, tuple[m.WantIds, Waiter[int]]] = {}
         self._next_id = 0
 
@@ -80,13 +80,13 @@ class BookClient:
     def ask(
         self,
         owner: LockOwner,
-        resource: m.BookResource,
+        resource: m.GlobalResource,
         mode: int,
         *,
         waits: bool,
         now_us: int,
         overtakes: bool = False,
-    ) -> Booked:
+    ) -> GlobalLockRequest:
         """Ask for a lock. Who stops waiting for the verdict calls ``withdraw``."""
         want = m.WantLock(
             number=next(self._numbers),
@@ -99,15 +99,15 @@ class BookClient:
             waits=waits,
             since_us=now_us,
         )
-        booked = self._wanted[want.number] = Booked(owner, want, Waiter())
+        booked = self._wanted[want.number] = GlobalLockRequest(owner, want, Waiter())
         self._post(want)
         return booked
 
-    def withdraw(self, booked: Booked) -> None:
+    def withdraw(self, booked: GlobalLockRequest) -> None:
         """Take a request back, unless it has its verdict."""
         if self._wanted.pop(booked.want.number, None) is not None:
             self._give_back(booked.want)
-            self._proxies.drop((self.life, booked.want.number))
+            self._cached_locks.drop((self.epoch, booked.want.number))
 
     def follow(self, owner: LockOwner) -> None:
         """Give back what an owner no longer has in this process's lock table."""
@@ -115,7 +115,7 @@ class BookClient:
             if not self._locks.holds(owner, resource, mode):
                 self.release(owner, resource, mode)
 
-    def release(self, owner: LockOwner, resource: m.BookResource, mode: int) -> None:
+    def release(self, owner: LockOwner, resource: m.GlobalResource, mode: int) -> None:
         """Give one lock back, if it is the book's."""
         wants = self.granted.get(owner)
         if wants is not None and (want := wants.pop((resource, mode), None)) is not None:
@@ -133,26 +133,30 @@ class BookClient:
 
     # For the process
 
-    def on_letter(self, node_id: int, letter: m.Letter) -> None:
+    def on_envelope(self, node_id: int, envelope: m.LockEnvelope) -> None:
         """Hear a keeper."""
         channel = self._channel
-        if letter.life != self.life or (channel is not None and letter.edition < channel.edition):
+        if envelope.epoch != self.epoch or (
+            channel is not None and envelope.server_term < channel.server_term
+        ):
             return
-        if channel is None or letter.edition > channel.edition:
-            channel = self._tell_all(node_id, letter.edition)
-        self._inbox.extend((letter.catalog_index, note) for note in channel.receive(letter))
+        if channel is None or envelope.server_term > channel.server_term:
+            channel = self._tell_all(node_id, envelope.server_term)
+        self._inbox.extend(
+            (envelope.catalog_index, message) for message in channel.receive(envelope)
+        )
         self._forget_given_back(channel.confirmed_count)
         self.hear()
 
     def hear(self) -> None:
         """Carry out the notes that the catalog is new enough for."""
         while self._inbox and self._inbox[0][0] <= self._catalog_index():
-            self._on_note(self._inbox.popleft()[1])
+            self._on_message(self._inbox.popleft()[1])
 
     @property
     def is_awaited(self) -> bool:
         """Tell whether a session here needs the keeper to go on."""
-        return bool(self._wanted or self._wanted_ids or self._proxies.waiting_sessions())
+        return bool(self._wanted or self._wanted_ids or self._cached_locks.waiting_sessions())
 
     def tick(self) -> None:
         """Say who is waited for here, and give up on a keeper that is out of reach."""
@@ -160,39 +164,39 @@ class BookClient:
         if channel is None or not self.is_awaited:
             return
         if channel.silent_seconds >= SILENT_SECONDS_MAX:
-            self._fail_requests(_no_keeper)
-            for request in self._proxies.waiting_sessions():
-                request.waiter.set_error(_no_keeper())
+            self._fail_requests(_no_server)
+            for request in self._cached_locks.waiting_sessions():
+                request.waiter.set_error(_no_server())
         elif not channel.silent_seconds:
-            self._post(m.StillWaiting(sorted(self._proxies.awaited_lives())))
+            self._post(m.StillWaiting(sorted(self._cached_locks.awaited_epochs())))
 
     def close(self) -> None:
         """End with the life. The keeper frees its locks when the log says so, not before."""
-        self._leave_keeper()
+        self._leave_server()
         self.granted.clear()
         self._fail_requests(LeaderChanged)
-        self._schedule.soon(self._proxies.end_listing)  # When those behind them have been told.
+        self._timers.soon(self._cached_locks.end_listing)  # When those behind them have been told.
         self.read.set_error(LeaderChanged())
 
-    def _leave_keeper(self) -> None:
+    def _leave_server(self) -> None:
         if self._channel is not None:
             self._channel.close()
         self._channel = None
         self._inbox.clear()
-        self._proxies.begin_listing()
+        self._cached_locks.begin_listing()
         if self._given_back:
             self._forget_given_back(self._given_back[-1][0])
 
-    def _tell_all(self, node_id: int, edition: int) -> BookChannel:
+    def _tell_all(self, node_id: int, server_term: int) -> GlobalLockChannel:
         """Turn to a new keeper, and answer its survey."""
-        self._leave_keeper()
-        channel = self._channel = BookChannel(
-            self._schedule,
+        self._leave_server()
+        channel = self._channel = GlobalLockChannel(
+            self._timers,
             partial(self._send, node_id),
             self._catalog_index,
-            is_to_keeper=True,
-            edition=edition,
-            life=self.life,
+            is_to_server=True,
+            server_term=server_term,
+            epoch=self.epoch,
         )
         for wants in self.granted.values():
             for want in wants.values():
@@ -204,27 +208,29 @@ class BookClient:
         channel.post(m.AllTold(self._next_id))
         return channel
 
-    def _on_note(self, note: m.BookNote) -> None:
-        match note:
-            case m.Verdict() if booked := self._wanted.get(note.number):
-                self._on_verdict(booked, note)
-            case m.PlaceProxy(name=(life, number)) if life != self.life or number in self._wanted:
-                self._proxies.place(note)
-            case m.DropProxy():
-                self._proxies.drop(note.name)
+    def _on_message(self, message: m.LockMessage) -> None:
+        match message:
+            case m.Verdict() if booked := self._wanted.get(message.number):
+                self._on_verdict(booked, message)
+            case m.PlaceCachedLock(name=(epoch, number)) if (
+                epoch != self.epoch or number in self._wanted
+            ):
+                self._cached_locks.place(message)
+            case m.DropCachedLock():
+                self._cached_locks.drop(message.name)
             case m.Echo():
-                self._post(m.Echoed(note.name))
-            case m.IdsGiven() if note.number in self._wanted_ids:
-                want, waiter = self._wanted_ids.pop(note.number)
-                self._next_id = note.first + want.count
-                waiter.set_result(note.first)
+                self._post(m.Echoed(message.name))
+            case m.IdsGiven() if message.number in self._wanted_ids:
+                want, waiter = self._wanted_ids.pop(message.number)
+                self._next_id = message.first + want.count
+                waiter.set_result(message.first)
             case m.AllListed():
-                self._proxies.end_listing()
+                self._cached_locks.end_listing()
                 self.read.set_result(None)
             case _:
                 pass  # The survey was answered as it came; the rest is about what is over.
 
-    def _on_verdict(self, booked: Booked, verdict: m.Verdict) -> None:
+    def _on_verdict(self, booked: GlobalLockRequest, verdict: m.Verdict) -> None:
         owner, want, waiter = booked
         if waiter.done:
             self.withdraw(booked)
@@ -233,7 +239,7 @@ class BookClient:
         if verdict.is_granted:
             self._locks.impose(owner, want.resource, want.mode)
             self.granted.setdefault(owner, {})[want.resource, want.mode] = want
-        self._proxies.drop((self.life, want.number))
+        self._cached_locks.drop((self.epoch, want.number))
         waiter.set_result(verdict)
 
     def _give_back(self, want: m.WantLock) -> None:
@@ -256,12 +262,12 @@ class BookClient:
         for _, waiter in wanted_ids.values():
             waiter.set_error(error())
 
-    def _post(self, note: m.ProcessNote) -> None:
+    def _post(self, message: m.ClientLockMessage) -> None:
         if self._channel is not None:
-            self._channel.post(note)
+            self._channel.post(message)
 
 
-def _no_keeper() -> CannotConnectNow:
+def _no_server() -> CannotConnectNow:
     return CannotConnectNow(
         "the database system is not accepting connections",
         detail="The leader of the metadata group, which grants locks, cannot be reached.",

@@ -11,7 +11,7 @@ from cluster.transport.methods import CATALOG
 from sql.errors import DiskFull, StatementCompletionUnknown
 
 if TYPE_CHECKING:
-    from nodedb.txn.liveness.process import Lives
+    from nodedb.txn.liveness.process import Liveness
 
 COPIES_MAX: Final = 10
 _Answer = TypeVar("_Answer")
@@ -55,14 +55,14 @@ questions: Final[msgspec.msgpack.Decoder[CatalogQuestion]] = msgspec.msgpack.Dec
 
 
 async def ask_everybody(
-    lives: Lives, question: CatalogQuestion, kind: type[_Answer]
+    liveness: Liveness, question: CatalogQuestion, kind: type[_Answer]
 ) -> list[_Answer]:
     """Return the answers of all living processes, this one included."""
-    answers = await lives.ask_all(CATALOG, msgspec.msgpack.encode(question))
+    answers = await liveness.ask_all(CATALOG, msgspec.msgpack.encode(question))
     return [msgspec.msgpack.decode(answer, type=kind) for answer in answers.values()]
 
 
-async def propose_by_leader(lives: Lives, command: Command) -> None:
+async def propose_by_leader(liveness: Liveness, command: Command) -> None:
     """Return when a command, or a copy of it, is applied here.
 
     After DiskFull (53100) it never will be, after other errors it may.
@@ -71,13 +71,13 @@ async def propose_by_leader(lives: Lives, command: Command) -> None:
     unknown: StatementCompletionUnknown | None = None
     for _ in range(COPIES_MAX):
         try:
-            answer = await lives.ask_leader(CATALOG, question, is_once=True)
+            answer = await liveness.ask_leader(CATALOG, question, is_once=True)
         except StatementCompletionUnknown as error:
             unknown = error
         except DiskFull as error:
             raise unknown or error from None
         else:
-            await lives.applied(msgspec.msgpack.decode(answer, type=int))
+            await liveness.applied(msgspec.msgpack.decode(answer, type=int))
             return
     assert unknown is not None
     raise unknown

@@ -15,7 +15,7 @@ from nodedb.kv.locks.queue import CatalogResource
 if TYPE_CHECKING:
     from collections.abc import Hashable
 
-BookResource = int | tuple[str | int, ...] | CatalogResource
+GlobalResource = int | tuple[str | int, ...] | CatalogResource
 """A relation, an advisory lock, or something of the catalog."""
 EntryName = tuple[int, int]
 """(life, number)."""
@@ -27,19 +27,19 @@ NOTIFY_COMMIT: Final = CatalogResource("notify", 0)
 COMMIT_MODE: Final = ACCESS_EXCLUSIVE
 
 
-def needs_proxies(resource: Hashable, mode: int) -> bool:
+def needs_cached_locks(resource: Hashable, mode: int) -> bool:
     """Tell whether a lock conflicts with those that processes grant by themselves."""
     return isinstance(resource, int) and mode >= SHARE
 
 
-class _Note(msgspec.Struct, frozen=True, array_like=True):
+class _LockMessage(msgspec.Struct, frozen=True, array_like=True):
     pass
 
 
 # From a process
 
 
-class WantLock(_Note, frozen=True, tag=1):
+class WantLock(_LockMessage, frozen=True, tag=1):
     """A session asks for a lock; to a new keeper, with ``is_granted``, it says that it has one.
 
     ``held`` are the modes in which the session has the resource already: it goes before those who
@@ -47,7 +47,7 @@ class WantLock(_Note, frozen=True, tag=1):
     """
 
     number: int
-    resource: BookResource
+    resource: GlobalResource
     mode: int
     session: str
     started: int
@@ -58,19 +58,19 @@ class WantLock(_Note, frozen=True, tag=1):
     is_granted: bool = False
 
 
-class GiveBack(_Note, frozen=True, tag=2):
+class GiveBack(_LockMessage, frozen=True, tag=2):
     """The entry is over, granted or not."""
 
     number: int
 
 
-class AllTold(_Note, frozen=True, tag=3):
+class AllTold(_LockMessage, frozen=True, tag=3):
     """The answer to ``Survey`` is complete; the process may use descriptor ids below this one."""
 
     next_id: int
 
 
-class ProxyOutcome(_Note, frozen=True, tag=4):
+class CachedLockOutcome(_LockMessage, frozen=True, tag=4):
     """The proxy has the lock; or it has not, and was not to wait."""
 
     name: EntryName
@@ -78,19 +78,19 @@ class ProxyOutcome(_Note, frozen=True, tag=4):
     is_held: bool
 
 
-class StillWaiting(_Note, frozen=True, tag=5):
+class StillWaiting(_LockMessage, frozen=True, tag=5):
     """Sessions wait: for the book, or behind the proxies of these lives."""
 
-    lives: list[int]
+    epochs: list[int]
 
 
-class Echoed(_Note, frozen=True, tag=6):
+class Echoed(_LockMessage, frozen=True, tag=6):
     """The answer to ``Echo``."""
 
     name: EntryName
 
 
-class WantIds(_Note, frozen=True, tag=7):
+class WantIds(_LockMessage, frozen=True, tag=7):
     """A process asks for descriptor ids."""
 
     number: int
@@ -100,15 +100,15 @@ class WantIds(_Note, frozen=True, tag=7):
 # From the keeper
 
 
-class Survey(_Note, frozen=True, tag=11):
+class Survey(_LockMessage, frozen=True, tag=11):
     """A keeper's first note: say what you hold and want."""
 
 
-class AllListed(_Note, frozen=True, tag=12):
+class AllListed(_LockMessage, frozen=True, tag=12):
     """All proxies were named that the process has to have."""
 
 
-class Verdict(_Note, frozen=True, tag=13):
+class Verdict(_LockMessage, frozen=True, tag=13):
     """The lock is granted; or it is not free, and the session does not wait.
 
     What earlier holders in its way have done to the catalog is at or below ``changed_index``.
@@ -119,7 +119,7 @@ class Verdict(_Note, frozen=True, tag=13):
     changed_index: int = 0
 
 
-class PlaceProxy(_Note, frozen=True, tag=14):
+class PlaceCachedLock(_LockMessage, frozen=True, tag=14):
     """Have a proxy keep an entry's place in the queue, or with an ``attempt`` take the lock."""
 
     name: EntryName
@@ -127,45 +127,49 @@ class PlaceProxy(_Note, frozen=True, tag=14):
     attempt: int
 
 
-class DropProxy(_Note, frozen=True, tag=15):
+class DropCachedLock(_LockMessage, frozen=True, tag=15):
     """The entry is over."""
 
     name: EntryName
 
 
-class Echo(_Note, frozen=True, tag=16):
+class Echo(_LockMessage, frozen=True, tag=16):
     """Answer, behind all that you have given back: an entry is about to be refused."""
 
     name: EntryName
 
 
-class IdsGiven(_Note, frozen=True, tag=17):
+class IdsGiven(_LockMessage, frozen=True, tag=17):
     """The answer to ``WantIds``."""
 
     number: int
     first: int
 
 
-ProcessNote = WantLock | GiveBack | AllTold | ProxyOutcome | StillWaiting | Echoed | WantIds
-KeeperNote = Survey | AllListed | Verdict | PlaceProxy | DropProxy | Echo | IdsGiven
-BookNote = ProcessNote | KeeperNote
+ClientLockMessage = (
+    WantLock | GiveBack | AllTold | CachedLockOutcome | StillWaiting | Echoed | WantIds
+)
+ServerLockMessage = (
+    Survey | AllListed | Verdict | PlaceCachedLock | DropCachedLock | Echo | IdsGiven
+)
+LockMessage = ClientLockMessage | ServerLockMessage
 
 
-class Letter(msgspec.Struct, frozen=True, array_like=True):
-    """Notes between the keeper of an ``edition`` of the book and the process of a ``life``.
+class LockEnvelope(msgspec.Struct, frozen=True, array_like=True):
+    """Notes between the keeper of an ``server_term`` of the book and the process of a ``epoch``.
 
     ``offset`` notes came before these, and ``received`` have arrived the other way. The sender
     knows of a catalog change at ``catalog_index``.
     """
 
-    is_for_keeper: bool
-    edition: int
-    life: int
+    is_for_server: bool
+    server_term: int
+    epoch: int
     offset: int
     received: int
     catalog_index: int
-    notes: list[BookNote]
+    messages: list[LockMessage]
 
 
-encode_letter: Final = msgspec.msgpack.Encoder().encode
-decode_letter: Final = msgspec.msgpack.Decoder(Letter).decode
+encode_envelope: Final = msgspec.msgpack.Encoder().encode
+decode_envelope: Final = msgspec.msgpack.Decoder(LockEnvelope).decode

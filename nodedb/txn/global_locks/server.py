@@ -20,18 +20,18 @@ import msgspec
 from nodedb.kv.locks.table import CONFLICTS, LockTable
 from nodedb.txn.global_locks import message as m
 from nodedb.txn.global_locks.cached_locks import StandIn
-from nodedb.txn.global_locks.channel import BookChannel
+from nodedb.txn.global_locks.channel import GlobalLockChannel
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Hashable
 
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
 
 RELEASES_MAX: Final = 10_000
 """Of so many resources it is remembered when they were last given back."""
 
 
-class BookEntry(StandIn):
+class GlobalLockEntry(StandIn):
     """One lock that is held or wanted."""
 
     def __init__(self, name: m.EntryName, want: m.WantLock) -> None:
@@ -40,32 +40,32 @@ class BookEntry(StandIn):
         """Names the present request to its proxies; 0 while it is not the entry's turn."""
         self.missing: set[int] = set()
         """Lives whose answer it waits for: of a proxy, or without an ``attempt`` an echo."""
-        self.has_proxies = False
+        self.has_cached_locks = False
 
 
-class BookKeeper:
+class GlobalLockServer:
     """``send`` takes a letter to the process of its life; later editions have higher numbers."""
 
     def __init__(
         self,
-        edition: int,
-        schedule: Schedule,
-        send: Callable[[m.Letter], None],
+        server_term: int,
+        timers: Timers,
+        send: Callable[[m.LockEnvelope], None],
         catalog_index: Callable[[], int],
         catalog_next_id: Callable[[], int],
     ) -> None:
         self.locks = LockTable()
         self.is_open = False
-        self._edition = edition
-        self._schedule = schedule
+        self._server_term = server_term
+        self._timers = timers
         self._send = send
         self._applied_index = catalog_index
         self._catalog_next_id = catalog_next_id
         self._heard_index = 0
-        self._channels: dict[int, BookChannel] = {}
+        self._channels: dict[int, GlobalLockChannel] = {}
         self._untold: set[int] = set()
-        self._entries: dict[m.EntryName, BookEntry] = {}
-        self._wanted: dict[m.EntryName, BookEntry] = {}
+        self._entries: dict[m.EntryName, GlobalLockEntry] = {}
+        self._wanted: dict[m.EntryName, GlobalLockEntry] = {}
         """Those that are not granted, in their order."""
         self._attempts = count(1)
         self._awaited: set[int] = set()
@@ -84,12 +84,12 @@ class BookKeeper:
             or bool(self.locks.holders(m.CATALOG_COMMIT, m.COMMIT_MODE))
         )
 
-    def follow_lives(self, lives: Collection[int]) -> None:
+    def follow_epochs(self, epochs: Collection[int]) -> None:
         """Take note of who lives; by no entry after the one that a later keeper began with."""
-        for life in sorted(set(lives) - self._channels.keys()):
-            self._greet(life)
-        for life in sorted(self._channels.keys() - set(lives)):
-            self._bar(life)
+        for epoch in sorted(set(epochs) - self._channels.keys()):
+            self._greet(epoch)
+        for epoch in sorted(self._channels.keys() - set(epochs)):
+            self._fence_epoch(epoch)
         self._maybe_open()
 
     def close(self) -> None:
@@ -97,98 +97,98 @@ class BookKeeper:
         for channel in self._channels.values():
             channel.close()
 
-    def on_letter(self, letter: m.Letter) -> None:
+    def on_envelope(self, envelope: m.LockEnvelope) -> None:
         """Hear a process."""
-        channel = self._channels.get(letter.life)
-        if channel is not None and letter.edition == self._edition:
-            self._heard_index = max(self._heard_index, letter.catalog_index)
-            for note in channel.receive(letter):
-                self._on_note(letter.life, note)
+        channel = self._channels.get(envelope.epoch)
+        if channel is not None and envelope.server_term == self._server_term:
+            self._heard_index = max(self._heard_index, envelope.catalog_index)
+            for message in channel.receive(envelope):
+                self._on_message(envelope.epoch, message)
 
-    def take_awaited_lives(self) -> set[int]:
+    def take_awaited_epochs(self) -> set[int]:
         """Return the lives that somebody waits for, or has since this was last asked."""
         awaited, self._awaited = self._awaited | self._untold, set()
         for entry in self._wanted.values():
             awaited |= entry.missing
         for lock in {request.lock for request in self.locks.waiting()}:
             owners = (*lock.holders, *(request.owner for request in lock.queue))
-            awaited |= _lives_of(owners)
+            awaited |= _epochs_of(owners)
         # Reads on followers wait for a catalog change that is under way, listeners for a commit.
         for turn in (m.CATALOG_COMMIT, m.NOTIFY_COMMIT):
-            awaited |= _lives_of(self.locks.holders(turn, m.COMMIT_MODE))
+            awaited |= _epochs_of(self.locks.holders(turn, m.COMMIT_MODE))
         return awaited
 
     def _catalog_index(self) -> int:
         return max(self._applied_index(), self._heard_index)
 
-    def _on_note(self, life: int, note: m.BookNote) -> None:
-        match note:
+    def _on_message(self, epoch: int, message: m.LockMessage) -> None:
+        match message:
             case m.WantLock():
-                self._on_want(BookEntry((life, note.number), note))
-            case m.GiveBack() if entry := self._entries.get((life, note.number)):
+                self._on_want(GlobalLockEntry((epoch, message.number), message))
+            case m.GiveBack() if entry := self._entries.get((epoch, message.number)):
                 self._remove(entry)
-            case m.ProxyOutcome() if entry := self._wanted.get(note.name):
-                if note.attempt == entry.attempt:
-                    self._on_proxy_outcome(entry, life, is_held=note.is_held)
-            case m.Echoed() if entry := self._wanted.get(note.name):
-                self._on_answer(entry, life)
+            case m.CachedLockOutcome() if entry := self._wanted.get(message.name):
+                if message.attempt == entry.attempt:
+                    self._on_cache_outcome(entry, epoch, is_held=message.is_held)
+            case m.Echoed() if entry := self._wanted.get(message.name):
+                self._on_answer(entry, epoch)
             case m.StillWaiting():
-                self._awaited.update(note.lives)
+                self._awaited.update(message.epochs)
             case m.AllTold():
-                self._next_id = max(self._next_id, note.next_id)
-                self._untold.discard(life)
+                self._next_id = max(self._next_id, message.next_id)
+                self._untold.discard(epoch)
                 self._maybe_open()
             case m.WantIds():
-                self._wanted_ids.append((life, note))
+                self._wanted_ids.append((epoch, message))
                 self._give_ids()
             case _:
                 pass  # About an entry that is over.
 
     # Lives
 
-    def _greet(self, life: int) -> None:
-        channel = self._channels[life] = BookChannel(
-            self._schedule,
+    def _greet(self, epoch: int) -> None:
+        channel = self._channels[epoch] = GlobalLockChannel(
+            self._timers,
             self._send,
             self._catalog_index,
-            is_to_keeper=False,
-            edition=self._edition,
-            life=life,
+            is_to_server=False,
+            server_term=self._server_term,
+            epoch=epoch,
         )
         channel.post(m.Survey())
         if self.is_open:
-            self._list_proxies(life)
+            self._list_cached_locks(epoch)
             channel.post(m.AllListed())
         else:
-            self._untold.add(life)
+            self._untold.add(epoch)
 
-    def _list_proxies(self, life: int) -> None:
-        channel = self._channels[life]
-        proxied = [entry for entry in self._entries.values() if entry.has_proxies]
-        for entry in sorted(proxied, key=lambda each: not each.want.is_granted):
-            channel.post(m.PlaceProxy(entry.name, entry.want, entry.attempt))
+    def _list_cached_locks(self, epoch: int) -> None:
+        channel = self._channels[epoch]
+        cached = [entry for entry in self._entries.values() if entry.has_cached_locks]
+        for entry in sorted(cached, key=lambda each: not each.want.is_granted):
+            channel.post(m.PlaceCachedLock(entry.name, entry.want, entry.attempt))
             if entry.attempt:
-                entry.missing.add(life)
+                entry.missing.add(epoch)
 
-    def _bar(self, life: int) -> None:
-        self._channels.pop(life).close()
-        self._untold.discard(life)
-        for entry in [each for name, each in self._entries.items() if name[0] == life]:
+    def _fence_epoch(self, epoch: int) -> None:
+        self._channels.pop(epoch).close()
+        self._untold.discard(epoch)
+        for entry in [each for name, each in self._entries.items() if name[0] == epoch]:
             self._remove(entry)
         for entry in list(self._wanted.values()):
-            self._on_answer(entry, life)
+            self._on_answer(entry, epoch)
 
     def _maybe_open(self) -> None:
         if self.is_open or self._untold:
             return
         self.is_open = True
         self._released_floor = self._catalog_index()
-        for life in self._channels:
-            self._list_proxies(life)
+        for epoch in self._channels:
+            self._list_cached_locks(epoch)
         wanted, self._wanted = self._wanted, {}
         line = sorted(wanted.values(), key=lambda each: each.want.since_us)
         for entry in line:
-            self._place_proxies(entry)  # Whose turn it was under the last keeper steps back.
+            self._place_cached_locks(entry)  # Whose turn it was under the last keeper steps back.
         self._post_all(m.AllListed())
         for entry in line:
             self._on_want(entry)
@@ -196,32 +196,32 @@ class BookKeeper:
 
     # Entries
 
-    def _on_want(self, entry: BookEntry) -> None:
+    def _on_want(self, entry: GlobalLockEntry) -> None:
         want = entry.want
         self._entries[entry.name] = entry
         if want.is_granted:
-            entry.has_proxies = m.needs_proxies(want.resource, want.mode)
+            entry.has_cached_locks = m.needs_cached_locks(want.resource, want.mode)
             self.locks.impose(entry, want.resource, want.mode)
         elif self.is_open:
             self._admit(entry, is_sure=False)
         else:
             self._wanted[entry.name] = entry
 
-    def _admit(self, entry: BookEntry, *, is_sure: bool) -> None:
+    def _admit(self, entry: GlobalLockEntry, *, is_sure: bool) -> None:
         """Put an entry in line: before those that wait for its session, or it would for them."""
         overtaken = self._overtaken_by(entry.want)
         for each in reversed(overtaken):
             had_turn, each.attempt, each.missing = each.attempt, 0, set()
             del self._wanted[each.name]
             if had_turn:
-                self._place_proxies(each)
+                self._place_cached_locks(each)
         for each in reversed(overtaken):
             self.locks.forget(each)
             self.locks.release_all(each)
         for each in (entry, *overtaken):
             self._queue(each, is_sure=is_sure)
 
-    def _overtaken_by(self, want: m.WantLock) -> list[BookEntry]:
+    def _overtaken_by(self, want: m.WantLock) -> list[GlobalLockEntry]:
         if not want.held:
             return []
         line = [
@@ -231,52 +231,52 @@ class BookKeeper:
         ]
         return list(dropwhile(lambda each: not CONFLICTS[each.want.mode] & want.held, line))
 
-    def _queue(self, entry: BookEntry, *, is_sure: bool) -> None:
+    def _queue(self, entry: GlobalLockEntry, *, is_sure: bool) -> None:
         want = entry.want
         self._wanted[entry.name] = entry
         if self.locks.try_acquire(entry, want.resource, want.mode):
             self._on_turn(entry)
         elif want.waits:
-            self._place_proxies(entry)
+            self._place_cached_locks(entry)
             waiter = self.locks.enqueue(entry, want.resource, want.mode, now_us=want.since_us)
             waiter.on_done(partial(self._on_turn, entry))
         elif is_sure or not self._ask_for_echoes(entry):
             self._refuse(entry)
 
-    def _ask_for_echoes(self, entry: BookEntry) -> bool:
+    def _ask_for_echoes(self, entry: GlobalLockEntry) -> bool:
         """Ask who is in the way: its client may have been told already that the lock is free."""
         want = entry.want
         waiting = (each for each in self._wanted.values() if each.want.resource == want.resource)
         others = (*self.locks.holders(want.resource, want.mode), *waiting)
-        entry.missing = (_lives_of(others) - {entry.name[0]}) & self._channels.keys()
-        for life in sorted(entry.missing):
-            self._post(life, m.Echo(entry.name))
+        entry.missing = (_epochs_of(others) - {entry.name[0]}) & self._channels.keys()
+        for epoch in sorted(entry.missing):
+            self._post(epoch, m.Echo(entry.name))
         return bool(entry.missing)
 
-    def _on_turn(self, entry: BookEntry) -> None:
+    def _on_turn(self, entry: GlobalLockEntry) -> None:
         if not entry.held or entry.attempt or entry.name not in self._wanted:
             return  # It was overtaken, or removed, since the lock table let it in.
-        if not m.needs_proxies(entry.want.resource, entry.want.mode):
+        if not m.needs_cached_locks(entry.want.resource, entry.want.mode):
             self._grant(entry)
             return
         entry.attempt, entry.missing = next(self._attempts), set(self._channels)
-        self._place_proxies(entry)
+        self._place_cached_locks(entry)
 
-    def _place_proxies(self, entry: BookEntry) -> None:
-        if m.needs_proxies(entry.want.resource, entry.want.mode):
-            entry.has_proxies = True
-            self._post_all(m.PlaceProxy(entry.name, entry.want, entry.attempt))
+    def _place_cached_locks(self, entry: GlobalLockEntry) -> None:
+        if m.needs_cached_locks(entry.want.resource, entry.want.mode):
+            entry.has_cached_locks = True
+            self._post_all(m.PlaceCachedLock(entry.name, entry.want, entry.attempt))
 
-    def _on_proxy_outcome(self, entry: BookEntry, life: int, *, is_held: bool) -> None:
+    def _on_cache_outcome(self, entry: GlobalLockEntry, epoch: int, *, is_held: bool) -> None:
         if is_held:
-            self._on_answer(entry, life)
+            self._on_answer(entry, epoch)
         else:
             self._refuse(entry)
 
-    def _on_answer(self, entry: BookEntry, life: int) -> None:
-        if life not in entry.missing:
+    def _on_answer(self, entry: GlobalLockEntry, epoch: int) -> None:
+        if epoch not in entry.missing:
             return
-        entry.missing.remove(life)
+        entry.missing.remove(epoch)
         if entry.missing:
             return
         if entry.attempt:
@@ -284,7 +284,7 @@ class BookKeeper:
         else:
             self._admit(entry, is_sure=True)
 
-    def _grant(self, entry: BookEntry) -> None:
+    def _grant(self, entry: GlobalLockEntry) -> None:
         want = entry.want = msgspec.structs.replace(entry.want, is_granted=True)
         entry.attempt = 0
         del self._wanted[entry.name]
@@ -294,18 +294,18 @@ class BookKeeper:
         verdict = m.Verdict(want.number, is_granted=True, changed_index=changed_index)
         self._post(entry.name[0], verdict)
 
-    def _refuse(self, entry: BookEntry) -> None:
+    def _refuse(self, entry: GlobalLockEntry) -> None:
         self._post(entry.name[0], m.Verdict(entry.want.number, is_granted=False))
         self._remove(entry)
 
-    def _remove(self, entry: BookEntry) -> None:
+    def _remove(self, entry: GlobalLockEntry) -> None:
         del self._entries[entry.name]
         self._wanted.pop(entry.name, None)
         want = entry.want
         if want.is_granted and not isinstance(want.resource, tuple):
             self._note_release(want)
-        if entry.has_proxies:
-            self._post_all(m.DropProxy(entry.name))
+        if entry.has_cached_locks:
+            self._post_all(m.DropCachedLock(entry.name))
         self.locks.forget(entry)
         self.locks.release_all(entry)
 
@@ -318,19 +318,19 @@ class BookKeeper:
 
     def _give_ids(self) -> None:
         while self.is_open and self._wanted_ids:
-            life, want = self._wanted_ids.pop(0)
+            epoch, want = self._wanted_ids.pop(0)
             first = max(self._next_id, self._catalog_next_id())
             self._next_id = first + want.count
-            self._post(life, m.IdsGiven(want.number, first))
+            self._post(epoch, m.IdsGiven(want.number, first))
 
-    def _post(self, life: int, note: m.KeeperNote) -> None:
-        if life in self._channels:
-            self._channels[life].post(note)
+    def _post(self, epoch: int, message: m.ServerLockMessage) -> None:
+        if epoch in self._channels:
+            self._channels[epoch].post(message)
 
-    def _post_all(self, note: m.KeeperNote) -> None:
+    def _post_all(self, message: m.ServerLockMessage) -> None:
         for channel in self._channels.values():
-            channel.post(note)
+            channel.post(message)
 
 
-def _lives_of(owners: Collection[object]) -> set[int]:
-    return {owner.name[0] for owner in owners if isinstance(owner, BookEntry)}
+def _epochs_of(owners: Collection[object]) -> set[int]:
+    return {owner.name[0] for owner in owners if isinstance(owner, GlobalLockEntry)}

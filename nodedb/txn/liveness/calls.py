@@ -19,20 +19,20 @@ from sql import errors
 
 if TYPE_CHECKING:
     from cluster.transport.api import Peer, Transport
-    from nodedb.runtime.schedule import Schedule
+    from nodedb.runtime.timers import Timers
 
-LifeHandler = Callable[[int, int, bytes], Awaitable[bytes]]
+EpochHandler = Callable[[int, int, bytes], Awaitable[bytes]]
 """Answers (caller's node, its life, payload). It raises RemoteError to be asked again."""
 CALL_SECONDS: Final = 10.0
 LOOK_SECONDS: Final = 0.1
 RETRY_SECONDS: Final = 0.05
-_LIFE_BYTES: Final = 8
+_EPOCH_BYTES: Final = 8
 _ANSWERED, _FAILED = b"\0", b"\1"
 _failure: Final = msgspec.msgpack.Decoder(tuple[str, str, str, str])
 _Result = TypeVar("_Result")
 
 
-class LifeCalls:
+class EpochCalls:
     """Both ends. A call is given up as soon as its caller has no use for the answer."""
 
     def __init__(
@@ -40,26 +40,26 @@ class LifeCalls:
         node_id: int,
         transport: Transport,
         address_of: Callable[[int], str | None],
-        schedule: Schedule,
+        timers: Timers,
     ) -> None:
         self._node_id = node_id
         self._transport = transport
         self._address_of = address_of
-        self._schedule = schedule
-        self._handlers: dict[int, LifeHandler] = {}
+        self._timers = timers
+        self._handlers: dict[int, EpochHandler] = {}
         self._open: dict[Waiter[bytes], Callable[[], bool]] = {}
         self._is_looking = False
 
-    def on_call(self, method: int, handler: LifeHandler) -> None:
+    def on_call(self, method: int, handler: EpochHandler) -> None:
         """Set the handler of a method."""
         self._handlers[method] = handler
         self._transport.on_call(method, partial(_answer, handler))
 
     async def call(
-        self, node_id: int, life: int, method: int, payload: bytes, is_wanted: Callable[[], bool]
+        self, node_id: int, epoch: int, method: int, payload: bytes, is_wanted: Callable[[], bool]
     ) -> bytes:
         """Ask once. Raises TransportError, and the handler's SqlError."""
-        answer = started(self._send(node_id, life, method, payload))
+        answer = started(self._send(node_id, epoch, method, payload))
         if answer.done:
             return await answer
         self._open[answer] = is_wanted
@@ -69,13 +69,13 @@ class LifeCalls:
         finally:
             del self._open[answer]
 
-    async def _send(self, node_id: int, life: int, method: int, payload: bytes) -> bytes:
+    async def _send(self, node_id: int, epoch: int, method: int, payload: bytes) -> bytes:
         if node_id == self._node_id:
-            return await self._handlers[method](node_id, life, payload)
+            return await self._handlers[method](node_id, epoch, payload)
         address = self._address_of(node_id) if node_id else None
         if address is None:
             raise PeerUnavailable("it is not known")
-        named = life.to_bytes(_LIFE_BYTES, "big") + payload
+        named = epoch.to_bytes(_EPOCH_BYTES, "big") + payload
         answer = await self._transport.call(address, method, named, CALL_SECONDS)
         if answer[:1] == _FAILED:
             raise error_of(*_failure.decode(answer[1:]))
@@ -90,7 +90,7 @@ class LifeCalls:
     def _look_later(self) -> None:
         if self._open and not self._is_looking:
             self._is_looking = True
-            self._schedule.later(LOOK_SECONDS, self._look)
+            self._timers.later(LOOK_SECONDS, self._look)
 
     def _look(self) -> None:
         self._is_looking = False
@@ -100,7 +100,7 @@ class LifeCalls:
     async def pause(self, seconds: float = RETRY_SECONDS) -> None:
         """Let time pass."""
         waiter: Waiter[None] = Waiter()
-        self._schedule.later(seconds, partial(_wake, waiter))
+        self._timers.later(seconds, partial(_wake, waiter))
         await waiter
 
 
@@ -132,10 +132,10 @@ def in_background(work: Awaitable[object]) -> None:
     Runner(run(), ended).step()
 
 
-async def _answer(handler: LifeHandler, peer: Peer, named: bytes) -> bytes:
-    life = int.from_bytes(named[:_LIFE_BYTES], "big")
+async def _answer(handler: EpochHandler, peer: Peer, named: bytes) -> bytes:
+    epoch = int.from_bytes(named[:_EPOCH_BYTES], "big")
     try:
-        return _ANSWERED + await handler(peer.node_id, life, named[_LIFE_BYTES:])
+        return _ANSWERED + await handler(peer.node_id, epoch, named[_EPOCH_BYTES:])
     except errors.SqlError as error:
         sqlstate = "" if isinstance(error, LeaderChanged) else error.sqlstate
         return _FAILED + msgspec.msgpack.encode((sqlstate, error.message, error.detail, error.hint))

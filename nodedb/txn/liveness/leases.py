@@ -26,7 +26,7 @@ STEP_SECONDS_MAX: Final = 0.5
 class Silence:
     """A probe that has no answer yet, and for how long."""
 
-    life: int
+    epoch: int
     is_awaited: bool
     seconds: float = 0.0
 
@@ -36,7 +36,7 @@ class Silence:
         return (SILENCE_SECONDS if self.is_awaited else UNAWAITED_SILENCE_SECONDS) - self.seconds
 
 
-class LifeLeases:
+class EpochLeases:
     """``now`` is from after the end of every earlier leader's own lease."""
 
     def __init__(self, now: float) -> None:
@@ -46,51 +46,51 @@ class LifeLeases:
         self._silences: list[Silence] = []
         self._counted_at = now
 
-    def grant(self, life: int, now: float) -> bool:
+    def grant(self, epoch: int, now: float) -> bool:
         """Give a life a lease, unless it is about to end."""
         doubted = SILENCE_SECONDS - DOUBT_SECONDS
-        if life in self._ending or any(each.seconds_left < doubted for each in self._of(life)):
+        if epoch in self._ending or any(each.seconds_left < doubted for each in self._of(epoch)):
             return False
-        self._until[life] = now + LEASE_SECONDS + DRIFT_SECONDS
+        self._until[epoch] = now + LEASE_SECONDS + DRIFT_SECONDS
         return True
 
     def probed(self, silence: Silence, now: float) -> None:
         """Begin to count."""
         self._count(now)
         if silence.is_awaited:
-            self.note_awaited(silence.life)
+            self.note_awaited(silence.epoch)
         self._silences.append(silence)
 
     def answered(self, silence: Silence) -> None:
         """Stop counting."""
         self._silences.remove(silence)
 
-    def is_probed(self, life: int) -> bool:
+    def is_probed(self, epoch: int) -> bool:
         """Tell whether a probe is open."""
-        return bool(self._of(life))
+        return bool(self._of(epoch))
 
-    def note_awaited(self, life: int) -> None:
+    def note_awaited(self, epoch: int) -> None:
         """Have the silence so far count against a life that somebody waits for by now."""
-        for silence in self._of(life):
+        for silence in self._of(epoch):
             silence.is_awaited = True
 
     def overdue(self, now: float) -> list[int]:
         """Return the lives to end; they get no lease any more."""
         self._count(now)
-        silent = (each.life for each in self._silences if each.seconds_left <= 0)
-        self._ending.update(life for life in silent if self._is_lease_over(life, now))
+        silent = (each.epoch for each in self._silences if each.seconds_left <= 0)
+        self._ending.update(epoch for epoch in silent if self._is_lease_over(epoch, now))
         return sorted(self._ending)
 
-    def forget(self, life: int) -> None:
+    def forget(self, epoch: int) -> None:
         """Drop a life that has ended."""
-        self._until.pop(life, None)
-        self._ending.discard(life)
+        self._until.pop(epoch, None)
+        self._ending.discard(epoch)
 
-    def _is_lease_over(self, life: int, now: float) -> bool:
-        return now > self._until.get(life, self._inherited_until)
+    def _is_lease_over(self, epoch: int, now: float) -> bool:
+        return now > self._until.get(epoch, self._inherited_until)
 
-    def _of(self, life: int) -> list[Silence]:
-        return [each for each in self._silences if each.life == life]
+    def _of(self, epoch: int) -> list[Silence]:
+        return [each for each in self._silences if each.epoch == epoch]
 
     def _count(self, now: float) -> None:
         step, self._counted_at = min(now - self._counted_at, STEP_SECONDS_MAX), now

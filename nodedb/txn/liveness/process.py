@@ -15,22 +15,22 @@ import math
 from functools import partial
 from typing import TYPE_CHECKING, Final, assert_never
 
-from cluster.metadata.command import EndLife
+from cluster.metadata.command import EndEpoch
 from cluster.transport.api import CallUnanswered, RemoteError, TransportError
-from cluster.transport.methods import LIFE
+from cluster.transport.methods import LIVENESS
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Waiter
 from nodedb.txn.liveness import message as m
 from nodedb.txn.liveness.calls import CALL_SECONDS, LOOK_SECONDS, in_background, started
 from nodedb.txn.liveness.leases import LEASE_SECONDS
-from nodedb.txn.liveness.server import LifeKeeper
+from nodedb.txn.liveness.server import LivenessServer
 from sql.errors import CannotConnectNow, SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from cluster.metadata.data import LifeRecord
-    from nodedb.txn.liveness.calls import LifeCalls, LifeHandler
+    from cluster.metadata.data import EpochRecord
+    from nodedb.txn.liveness.calls import EpochCalls, EpochHandler
     from nodedb.txn.liveness.host import MetadataAccess
 
 _LOGGER: Final = logging.getLogger("nodedb.lives")
@@ -42,7 +42,7 @@ RESIGN_SECONDS: Final = 1.0
 HORIZON_SECONDS: Final = 3.0
 
 
-class Lives:
+class Liveness:
     """``oldest_snapshot`` gives the oldest timestamp at which this process may still read."""
 
     def __init__(
@@ -51,12 +51,12 @@ class Lives:
         node_id: int,
         incarnation: int,
         host: MetadataAccess,
-        calls: LifeCalls,
+        calls: EpochCalls,
         now: Callable[[], float],
         oldest_snapshot: Callable[[], int],
     ) -> None:
         self.node_id = node_id
-        self.life = 0
+        self.epoch = 0
         """This process's own, from before it serves; 0 for none."""
         self.is_on = False
         """Every process coordinates."""
@@ -66,7 +66,7 @@ class Lives:
         self.on_end: list[Callable[[], None]] = []
         self.on_lease: list[Callable[[], None]] = []
         """Called when there is a lease again."""
-        self.on_barred: list[Callable[[int, int], None]] = []
+        self.on_fenced: list[Callable[[int, int], None]] = []
         """Called with the node and the life of any process, this one too, that has ended."""
         self.on_call = calls.on_call
         self._incarnation = incarnation
@@ -74,10 +74,10 @@ class Lives:
         self._calls = calls
         self._now = now
         self._oldest_snapshot = oldest_snapshot
-        self._keeper: LifeKeeper | None = None
+        self._server: LivenessServer | None = None
         self._has_begun = self._is_renewing = self._has_resigned = False
         self._fresh_until = self._lease_until = -math.inf
-        self._known: dict[int, LifeRecord] = {}
+        self._known: dict[int, EpochRecord] = {}
         self._known_version = 0
         self._given_up = 0
         self._suspected_at: dict[int, float] = {}
@@ -86,22 +86,22 @@ class Lives:
     def start(self) -> None:
         """Begin to live; between two terms of this process as the leader."""
         self.is_on = True
-        self.on_call(LIFE, self._answer)
-        self._host.on_begin.insert(0, self._begin_keeping)
-        self._host.on_end.append(self._end_keeping)
-        self.on_turn()
+        self.on_call(LIVENESS, self._answer)
+        self._host.on_begin.insert(0, self._start_server)
+        self._host.on_end.append(self._stop_server)
+        self.on_cycle()
         self._renew_soon()
 
     # Who lives
 
-    def living(self) -> dict[int, int]:
+    def live_epochs(self) -> dict[int, int]:
         """Return the lives by node, as far as this process has applied them."""
-        return {node_id: each.life for node_id, each in sorted(self._host.cluster.lives.items())}
+        return {node_id: each.epoch for node_id, each in sorted(self._host.cluster.epochs.items())}
 
-    def has_ended(self, life: int) -> bool:
+    def has_ended(self, epoch: int) -> bool:
         """Tell whether a life is known to be over."""
         cluster = self._host.cluster
-        return life not in cluster.living and cluster.has_ended(life)  # Each request asks.
+        return epoch not in cluster.live_epochs and cluster.has_ended(epoch)  # Each request asks.
 
     @property
     def knows_leader(self) -> bool:
@@ -110,19 +110,19 @@ class Lives:
 
     def on_applied(self) -> None:
         """End this process's life with the entry that does, before anybody hears of that."""
-        if self.life and self.has_ended(self.life):
-            _LOGGER.warning("this process was barred: its transactions end (life %d)", self.life)
+        if self.epoch and self.has_ended(self.epoch):
+            _LOGGER.warning("this process was barred: its transactions end (life %d)", self.epoch)
             self._end()
 
-    def on_turn(self) -> None:
+    def on_cycle(self) -> None:
         """Follow the metadata group, after a turn of the replicator."""
         cluster = self._host.cluster
-        if cluster.lives_version != self._known_version and self.is_on:
+        if cluster.epochs_version != self._known_version and self.is_on:
             self.on_applied()
-            before, self._known = self._known, dict(cluster.living)
-            self._known_version = cluster.lives_version
-            for life in sorted(before.keys() - self._known.keys()):
-                self._bar(before[life])
+            before, self._known = self._known, dict(cluster.live_epochs)
+            self._known_version = cluster.epochs_version
+            for epoch in sorted(before.keys() - self._known.keys()):
+                self._fence_epoch(before[epoch])
             self._calls.drop_unwanted()
         if self._applying:
             applied, waiting = self._host.applied_index, self._applying
@@ -131,12 +131,12 @@ class Lives:
                 if index <= applied:
                     waiter.set_result(None)
 
-    def _bar(self, record: LifeRecord) -> None:
-        self._suspected_at.pop(record.life, None)
-        if self._keeper is not None:
-            self._keeper.leases.forget(record.life)
-        for callback in self.on_barred:
-            callback(record.node_id, record.life)
+    def _fence_epoch(self, record: EpochRecord) -> None:
+        self._suspected_at.pop(record.epoch, None)
+        if self._server is not None:
+            self._server.leases.forget(record.epoch)
+        for callback in self.on_fenced:
+            callback(record.node_id, record.epoch)
 
     def applied(self, index: int) -> Waiter[None]:
         """Return what is done once this process has applied an entry of the metadata group."""
@@ -180,17 +180,17 @@ class Lives:
 
     async def _take_lease(self) -> bool:
         if self._given_up and not self.has_ended(self._given_up):
-            await self._ask_keeper(m.Resign(self._given_up), RESIGN_SECONDS)
+            await self._ask_server(m.Resign(self._given_up), RESIGN_SECONDS)
         asked_at = self._now()
         request = m.encode(m.RenewLease(self._incarnation))
-        answer = await self._call_leader(self.life, LIFE, request, asked_at + LEASE_SECONDS)
+        answer = await self._call_leader(self.epoch, LIVENESS, request, asked_at + LEASE_SECONDS)
         granted = m.replies.decode(answer)
         await self.applied(granted.index)
-        if self._has_resigned or granted.life == self._given_up or self.has_ended(granted.life):
+        if self._has_resigned or granted.epoch == self._given_up or self.has_ended(granted.epoch):
             return False
         if not self._has_begun:
-            await self._begin(granted.life)
-        if self.life != granted.life:
+            await self._begin(granted.epoch)
+        if self.epoch != granted.epoch:
             return False
         had_lease = self.has_lease
         self._fresh_until, self._lease_until = asked_at + FRESH_SECONDS, asked_at + LEASE_SECONDS
@@ -199,37 +199,37 @@ class Lives:
                 callback()
         return self.has_lease
 
-    async def _begin(self, life: int) -> None:
-        self.life = life
+    async def _begin(self, epoch: int) -> None:
+        self.epoch = epoch
         for prepare in self.before_serving:
-            await prepare(life)
-            if self.life != life:
+            await prepare(epoch)
+            if self.epoch != epoch:
                 return
         self._has_begun = True
-        _LOGGER.info("this process coordinates its clients' transactions (life %d)", life)
+        _LOGGER.info("this process coordinates its clients' transactions (life %d)", epoch)
         for callback in self.on_begin:
             callback()
 
     def _end(self) -> None:
-        self.life, self._has_begun = 0, False
+        self.epoch, self._has_begun = 0, False
         self._fresh_until = self._lease_until = -math.inf
         for callback in self.on_end:
             callback()
 
     def give_up(self) -> None:
         """End this process's life, and whatever of it is on its way; a new one follows."""
-        if self.life:
-            self._given_up = self.life
+        if self.epoch:
+            self._given_up = self.epoch
             self._end()
             self._renew_soon()
 
     async def resign(self) -> None:
         """End this process's life for good, so that nobody has to wait for its lease."""
-        life, self._has_resigned = self.life, True
-        if life:
+        epoch, self._has_resigned = self.epoch, True
+        if epoch:
             self._end()
             with contextlib.suppress(SqlError):
-                await self._ask_keeper(m.Resign(life), RESIGN_SECONDS)
+                await self._ask_server(m.Resign(epoch), RESIGN_SECONDS)
 
     # Asking the leader
 
@@ -240,10 +240,10 @@ class Lives:
 
         It may hear the question several times. Not if it ``is_once``: no answer is 40003 then.
         """
-        life, deadline = self.life, self._now() + seconds
+        epoch, deadline = self.epoch, self._now() + seconds
         while True:
             try:
-                return await self._call_leader(life, method, payload, deadline)
+                return await self._call_leader(epoch, method, payload, deadline)
             except TransportError as error:
                 if is_once and isinstance(error, CallUnanswered):
                     raise StatementCompletionUnknown(
@@ -257,7 +257,7 @@ class Lives:
                     ) from error
             await self._calls.pause()
 
-    async def _call_leader(self, life: int, method: int, payload: bytes, deadline: float) -> bytes:
+    async def _call_leader(self, epoch: int, method: int, payload: bytes, deadline: float) -> bytes:
         host, now = self._host, self._now
         leader_id, doubt_at = host.leader_id, now() + PATIENCE_SECONDS
 
@@ -268,25 +268,25 @@ class Lives:
                 host.doubt_leader()
             return now() < deadline and host.leader_id in (0, leader_id)
 
-        return await self._calls.call(leader_id, life, method, payload, is_wanted)
+        return await self._calls.call(leader_id, epoch, method, payload, is_wanted)
 
-    async def _ask_keeper(self, request: m.LifeRequest, seconds: float) -> m.LifeReply:
-        return m.replies.decode(await self.ask_leader(LIFE, m.encode(request), seconds))
+    async def _ask_server(self, request: m.LivenessRequest, seconds: float) -> m.LivenessReply:
+        return m.replies.decode(await self.ask_leader(LIVENESS, m.encode(request), seconds))
 
     async def all_applied(self, index: int, seconds: float = CALL_SECONDS) -> None:
         """Return when all who live have applied an entry of the metadata group. Raises 57P03."""
-        await self._ask_keeper(m.AwaitApplied(index), seconds)
+        await self._ask_server(m.AwaitApplied(index), seconds)
 
     async def horizon(self) -> int:
         """Return the oldest timestamp at which any living process reads. Raises 57P03."""
-        return (await self._ask_keeper(m.AskHorizon(), HORIZON_SECONDS)).oldest_snapshot
+        return (await self._ask_server(m.AskHorizon(), HORIZON_SECONDS)).oldest_snapshot
 
-    def suspect(self, life: int) -> None:
+    def suspect(self, epoch: int) -> None:
         """Say that somebody waits for a life, which is ended if its process is silent."""
-        is_due = self._now() > self._suspected_at.get(life, -math.inf) + PATIENCE_SECONDS
-        if is_due and life != self.life and life in self._known:
-            self._suspected_at[life] = self._now()
-            in_background(self._ask_keeper(m.SuspectLife(life), 2 * PATIENCE_SECONDS))
+        is_due = self._now() > self._suspected_at.get(epoch, -math.inf) + PATIENCE_SECONDS
+        if is_due and epoch != self.epoch and epoch in self._known:
+            self._suspected_at[epoch] = self._now()
+            in_background(self._ask_server(m.SuspectEpoch(epoch), 2 * PATIENCE_SECONDS))
 
     # Asking those who live
 
@@ -295,98 +295,100 @@ class Lives:
 
         LeaderChanged (40001) when the term ends in which the leader asks, or another asker's life.
         """
-        record = self._host.cluster.lives.get(node_id)
+        record = self._host.cluster.epochs.get(node_id)
         if record is None:
             return None
-        keeper, life, suspect_at = self._keeper, self.life, self._now() + PATIENCE_SECONDS
+        keeper, epoch, suspect_at = self._server, self.epoch, self._now() + PATIENCE_SECONDS
 
         def is_wanted() -> bool:
             if self._now() > suspect_at:
-                self.suspect(record.life)
-            is_asking = self.life == life if keeper is None else self._keeper is keeper
-            return is_asking and not self.has_ended(record.life)
+                self.suspect(record.epoch)
+            is_asking = self.epoch == epoch if keeper is None else self._server is keeper
+            return is_asking and not self.has_ended(record.epoch)
 
         while is_wanted():
             with contextlib.suppress(TransportError):
-                return await self._calls.call(node_id, life, method, payload, is_wanted)
+                return await self._calls.call(node_id, epoch, method, payload, is_wanted)
             if is_wanted():
                 await self._calls.pause(LOOK_SECONDS)
-        if not self.has_ended(record.life):
+        if not self.has_ended(record.epoch):
             raise LeaderChanged
         return None
 
     async def ask_all(self, method: int, payload: bytes) -> dict[int, bytes]:
         """Do as ``ask`` with all who live now, this process too; returns the answers by node."""
-        asked = {node_id: started(self.ask(node_id, method, payload)) for node_id in self.living()}
+        asked = {
+            node_id: started(self.ask(node_id, method, payload)) for node_id in self.live_epochs()
+        }
         answers = {node_id: await answer for node_id, answer in asked.items()}
         return {node_id: answer for node_id, answer in answers.items() if answer is not None}
 
     # Answering
 
-    def on_leader_call(self, method: int, handler: LifeHandler) -> None:
+    def on_leader_call(self, method: int, handler: EpochHandler) -> None:
         """Set a handler that begins under the leader's lease; an ended life gets 40001 instead."""
         self.on_call(method, partial(self._answer_as_leader, handler))
 
     async def _answer_as_leader(
-        self, handler: LifeHandler, node_id: int, life: int, payload: bytes
+        self, handler: EpochHandler, node_id: int, epoch: int, payload: bytes
     ) -> bytes:
         await self._lead()
-        if self.has_ended(life):
+        if self.has_ended(epoch):
             raise LeaderChanged
-        return await handler(node_id, life, payload)
+        return await handler(node_id, epoch, payload)
 
-    async def _lead(self) -> LifeKeeper:
+    async def _lead(self) -> LivenessServer:
         """Return in a step in which this process is the leader for sure. Raises RemoteError."""
-        if self._keeper is not None and not self._host.may_serve:
+        if self._server is not None and not self._host.may_serve:
             await self._host.changed()  # The groups slept.
-        if self._keeper is None or not self._host.may_serve:
+        if self._server is None or not self._host.may_serve:
             raise RemoteError("", "it does not lead for sure")
-        return self._keeper
+        return self._server
 
-    async def _answer(self, node_id: int, _life: int, payload: bytes) -> bytes:
+    async def _answer(self, node_id: int, _epoch: int, payload: bytes) -> bytes:
         request = m.requests.decode(payload)
-        if isinstance(request, m.ProbeLife):
+        if isinstance(request, m.ProbeEpoch):
             return m.encode(await self._answer_probe(request))
-        keeper, reply = await self._lead(), m.LifeReply()
+        keeper, reply = await self._lead(), m.LivenessReply()
         match request:
             case m.RenewLease():
                 reply = await keeper.renew(node_id, request.incarnation)
             case m.Resign():
-                await self._host.propose(EndLife(request.life))
-            case m.SuspectLife():
-                keeper.suspect(request.life, is_awaited=True)
+                await self._host.propose(EndEpoch(request.epoch))
+            case m.SuspectEpoch():
+                keeper.suspect(request.epoch, is_awaited=True)
             case m.AwaitApplied():
                 await keeper.all_applied(request.index)
             case m.AskHorizon():
-                reply = m.LifeReply(oldest_snapshot=await keeper.oldest_snapshot())
+                reply = m.LivenessReply(oldest_snapshot=await keeper.oldest_snapshot())
             case _ as unreachable:
                 assert_never(unreachable)
         return m.encode(reply)
 
-    async def _answer_probe(self, probe: m.ProbeLife) -> m.LifeReply:
+    async def _answer_probe(self, probe: m.ProbeEpoch) -> m.LivenessReply:
         await self.applied(probe.index)
-        record = self._host.cluster.living.get(probe.life)
+        record = self._host.cluster.live_epochs.get(probe.epoch)
         own = self.node_id, self._incarnation
         if record is None or (record.node_id, record.incarnation) != own or self._has_resigned:
             raise RemoteError("", "that is not the life of this process")
-        return m.LifeReply(oldest_snapshot=self._oldest_snapshot())
+        return m.LivenessReply(oldest_snapshot=self._oldest_snapshot())
 
     # As the leader
 
-    def _begin_keeping(self) -> None:
-        self._keeper = LifeKeeper(self._host, self._calls, self._now)
-        self._keeper.begin()
+    def _start_server(self) -> None:
+        self._server = LivenessServer(self._host, self._calls, self._now)
+        self._server.begin()
 
-    def _end_keeping(self) -> None:
-        if self._keeper is not None:
-            self._keeper.stop()
-        self._keeper = None
+    def _stop_server(self) -> None:
+        if self._server is not None:
+            self._server.stop()
+        self._server = None
 
     def tick(self, is_live: Callable[[int], bool]) -> None:
         """Look after those whom the failure detector misses, and those who are probed."""
-        keeper = self._keeper
+        keeper = self._server
         if keeper is not None:
-            for node_id, life in self.living().items():
+            for node_id, epoch in self.live_epochs().items():
                 if not is_live(node_id):
-                    keeper.suspect(life, is_awaited=False)
+                    keeper.suspect(epoch, is_awaited=False)
             keeper.tick()

@@ -32,7 +32,7 @@ from sql.errors import LockNotAvailable, SqlError
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from nodedb.txn.participants import Part
+    from nodedb.txn.participants import Participants
     from nodedb.txn.router import Router
     from nodedb.txn.transaction import Transaction
 
@@ -43,12 +43,14 @@ POLL_MS: Final = 1000
 class LeaderLocks:
     """One transaction's way to its row locks; what it holds is noted in its part."""
 
-    __slots__ = ("_part", "_pause", "_router", "_transaction", "_unserved_until")
+    __slots__ = ("_participants", "_pause", "_router", "_transaction", "_unserved_until")
 
-    def __init__(self, router: Router, transaction: Transaction, part: Part) -> None:
+    def __init__(
+        self, router: Router, transaction: Transaction, participants: Participants
+    ) -> None:
         self._router = router
         self._transaction = transaction
-        self._part = part
+        self._participants = participants
         self._pause = self._unserved_until = 0.0
 
     def try_plainly(self, key: bytes, vshard: int, mode: int) -> bool:
@@ -62,14 +64,14 @@ class LeaderLocks:
             return False
         self._hold(group_id, key, vshard, mode, granted)
         if granted.left:
-            self._part.note_left(granted.left)
+            self._participants.note_left(granted.left)
         return True
 
     async def try_all(
         self, places: Mapping[bytes, int], mode: int, *, in_order: bool, present_at: int = 0
     ) -> None:
         """Lock those of some keys that are free; ``in_order``: up to the first that is not."""
-        part = self._part
+        participants = self._participants
         granted: list[tuple[int, list[bytes], Granted]] = []
         asked: list[tuple[int, list[bytes]]] = []
         keys = list(places)
@@ -80,7 +82,7 @@ class LeaderLocks:
                 for group_id, (some, vshards) in self._by_group(keys, places).items():
                     asked.append((group_id, some))
                     request = self._request(group_id, some, vshards, mode, 0, present_at)
-                    calls.append((group_id, some, part.send(group_id, request)))
+                    calls.append((group_id, some, participants.send(group_id, request)))
                 keys = []
                 for group_id, some, call in calls:
                     answer = await self._transaction.interrupts.wait(call)
@@ -88,10 +90,10 @@ class LeaderLocks:
                         await self._before_next_try(group_id, answer)
                         keys += some
                     elif answer.lock_lease:
-                        part.note_left(answer.left)
+                        participants.note_left(answer.left)
                         granted.append((group_id, some, answer))
         except SqlError:
-            part.take_back((group_id, key) for group_id, some in asked for key in some)
+            participants.take_back((group_id, key) for group_id, some in asked for key in some)
             raise
         if len(places) >= BATCH_KEYS_MIN and self._hold_all(places, mode, granted):
             return
@@ -107,15 +109,17 @@ class LeaderLocks:
                 self._hold(group_id, key, vshard, mode, found, at)
             elif in_order:
                 # Also what was refused: a request may be carried out once more.
-                later = {each for each in places if part.modes.get(each, 0) < mode} - {key}
-                part.take_back((g, each) for g, some in asked for each in some if each in later)
+                later = {each for each in places if participants.modes.get(each, 0) < mode} - {key}
+                participants.take_back(
+                    (g, each) for g, some in asked for each in some if each in later
+                )
                 break
 
     def ask_for(
         self, key: bytes, vshard: int, mode: int, purpose: str, present_at: int = 0
     ) -> RowWait | None:
         """Ask for a key; None: it is locked. Else ``take_if_free`` or ``wait_for`` must follow."""
-        part, transaction = self._part, self._transaction
+        participants, transaction = self._participants, self._transaction
         group_id, vshards = self._route(key, vshard)
         is_timed = transaction.lock_timeout_ms or transaction.log_waits_ms
         wait_ms = self._poll_ms(0.0, is_logged=False) if is_timed else POLL_MS
@@ -124,11 +128,13 @@ class LeaderLocks:
         if leader is not None and (granted := leader.take_at_once(request)) is not None:
             self._hold(group_id, key, vshard, mode, granted)
             if granted.left:
-                part.note_left(granted.left)
+                participants.note_left(granted.left)
             return None
         since = self._router.running.lock_waits.clock.monotonic()
-        part.wait = RowWait(request, vshard, purpose, since, group_id, part.send(group_id, request))
-        return part.wait
+        participants.wait = RowWait(
+            request, vshard, purpose, since, group_id, participants.send(group_id, request)
+        )
+        return participants.wait
 
     def take_if_free(self, wait: RowWait) -> bool:
         """Have the lock if the first answer grants a row that has stayed under its key."""
@@ -138,7 +144,7 @@ class LeaderLocks:
         version = answer.versions[0]
         if version is None or version[1] is None:
             return False
-        self._part.wait = None
+        self._participants.wait = None
         self._hold(wait.group_id, request.keys[0], wait.vshard, request.mode, answer)
         return True
 
@@ -147,7 +153,7 @@ class LeaderLocks:
 
         Raises what cancels the statement, DeadlockDetected (40P01), LockNotAvailable (55P03).
         """
-        part, transaction, (key,) = self._part, self._transaction, wait.request.keys
+        participants, transaction, (key,) = self._participants, self._transaction, wait.request.keys
         self._begin_tries(self._ms(wait) / 1000)
         try:
             while True:
@@ -161,43 +167,47 @@ class LeaderLocks:
                     break
                 again = replace(
                     wait.request,
-                    lock_lease=part.lock_lease_for(wait.group_id),
+                    lock_lease=participants.lock_lease_for(wait.group_id),
                     wait_ms=self._poll_ms(self._ms(wait), is_logged=wait.logged is not None),
                 )
-                wait.call = part.send(wait.group_id, again)
+                wait.call = participants.send(wait.group_id, again)
         except SqlError as error:
-            part.take_back([(wait.group_id, key)])
+            participants.take_back([(wait.group_id, key)])
             # Who inserts has looked at the key before waiting for it.
-            is_there = part.seen.get(key, (0, b""))[1] is not None
+            is_there = participants.seen.get(key, (0, b""))[1] is not None
             waits = self._router.running.lock_waits
             error.where = error.where or waits.row_context(key, wait.purpose, is_there=is_there)
             raise
         finally:
-            part.wait = None
+            participants.wait = None
         if answer.lock_lease:
             self._hold(wait.group_id, key, wait.vshard, wait.request.mode, answer)
-            part.note_left(answer.left)
+            participants.note_left(answer.left)
         if wait.logged:
             self._router.running.lock_waits.log_acquired(transaction, wait.logged, self._ms(wait))
         return answer
 
     async def inspect(self, places: Mapping[bytes, int]) -> list[tuple[bytes, int, int]]:
-        """Have the newest versions of keys in ``Part.seen``; returns ``Inspected.lockers``."""
-        part, keys = self._part, list(places)
+        """Fetch the keys' newest versions into ``Participants.seen``, and return their lockers."""
+        participants, keys = self._participants, list(places)
         lockers: list[tuple[bytes, int, int]] = []
         self._begin_tries()
         while keys:
             calls = [
-                (group_id, some, part.send(group_id, InspectKeys(part.id, some, vshards)))
+                (
+                    group_id,
+                    some,
+                    participants.send(group_id, InspectKeys(participants.id, some, vshards)),
+                )
                 for group_id, (some, vshards) in self._by_group(keys, places).items()
             ]
             keys = []
             for group_id, some, call in calls:
                 answer = await self._transaction.interrupts.wait(call)
                 if isinstance(answer, Inspected):
-                    part.seen.update(zip(some, answer.versions, strict=True))
-                    part.note_left(answer.left)
-                    part.left_since = max(part.left_since, answer.known_since)
+                    participants.seen.update(zip(some, answer.versions, strict=True))
+                    participants.note_left(answer.left)
+                    participants.left_since = max(participants.left_since, answer.known_since)
                     lockers += answer.lockers
                 else:
                     await self._before_next_try(group_id, answer)
@@ -237,31 +247,41 @@ class LeaderLocks:
         wait_ms: int,
         present_at: int,
     ) -> TakeLocks:
-        part, life = self._part, self._transaction.life
-        number = part.lock_count = part.lock_count + 1
-        held = part.lock_lease_for(group_id)
-        return TakeLocks(part.id, life, held, number, keys, vshards, mode, wait_ms, present_at)
+        participants, epoch = self._participants, self._transaction.epoch
+        number = participants.lock_count = participants.lock_count + 1
+        held = participants.lock_lease_for(group_id)
+        return TakeLocks(
+            participants.id, epoch, held, number, keys, vshards, mode, wait_ms, present_at
+        )
 
     def _hold(
         self, group_id: int, key: bytes, vshard: int, mode: int, granted: Granted, at: int = 0
     ) -> None:
         """Note the lock of the key at a position of an answer."""
-        part, transaction, version = self._part, self._transaction, granted.versions[at]
+        participants, transaction, version = (
+            self._participants,
+            self._transaction,
+            granted.versions[at],
+        )
         assert version is not None
-        if part.lock_leases.setdefault(group_id, granted.lock_lease) != granted.lock_lease:
+        if participants.lock_leases.setdefault(group_id, granted.lock_lease) != granted.lock_lease:
             raise LeaderChanged
         if (
             transaction.is_snapshot
             and version[1] is None
-            and self._router.routing.group_of(key, vshard, part.snapshot) != group_id
+            and self._router.routing.group_of(key, vshard, participants.snapshot) != group_id
         ):
             # A deletion since its snapshot would have stayed behind in the vshard's old group.
-            version = part.snapshot + 1, None
-        if granted.known_since > part.left_since:  # noqa: PLR1730  no call for each row
-            part.left_since = granted.known_since
-        before = part.modes.get(key)
+            version = participants.snapshot + 1, None
+        if granted.known_since > participants.left_since:  # noqa: PLR1730  no call for each row
+            participants.left_since = granted.known_since
+        before = participants.modes.get(key)
         transaction.held.append(StrongerLock(key, before) if before else key)
-        part.known[key], part.modes[key], part.places[key] = version, mode, group_id
+        participants.known[key], participants.modes[key], participants.places[key] = (
+            version,
+            mode,
+            group_id,
+        )
 
     def _hold_all(
         self,
@@ -270,25 +290,25 @@ class LeaderLocks:
         granted: list[tuple[int, list[bytes], Granted]],
     ) -> bool:
         """Do the same for all keys of answers; False, and for none, unless all are ordinary."""
-        part, transaction, keys = self._part, self._transaction, list(places)
+        participants, transaction, keys = self._participants, self._transaction, list(places)
         if sum(len(some) for _, some, answer in granted if all(answer.versions)) < len(keys):
             return False
-        if any(get_all(part.modes, keys, 0)):
+        if any(get_all(participants.modes, keys, 0)):
             return False
-        group_at, leases = self._router.routing.group_at, part.lock_leases
+        group_at, leases = self._router.routing.group_at, participants.lock_leases
         for group_id, some, answer in granted:
             if leases.setdefault(group_id, answer.lock_lease) != answer.lock_lease:
                 raise LeaderChanged
             vshards = set(map(places.__getitem__, some)) if transaction.is_snapshot else ()
-            if any(group_at(vshard, part.snapshot) != group_id for vshard in vshards):
+            if any(group_at(vshard, participants.snapshot) != group_id for vshard in vshards):
                 return False
         keys, groups, versions = [], list[int](), list[Version]()
         for group_id, some, answer in granted:
-            part.left_since = max(part.left_since, answer.known_since)
+            participants.left_since = max(participants.left_since, answer.known_since)
             keys += some
             groups += [group_id] * len(some)
             versions += cast("list[Version]", answer.versions)
-        part.note_locks(keys, mode, groups, versions)
+        participants.note_locks(keys, mode, groups, versions)
         transaction.held += keys if len(transaction.held) < BULK_KEYS else [FreshLocks(tuple(keys))]
         return True
 
@@ -311,7 +331,7 @@ class LeaderLocks:
             raise unreachable(group_id, reason or "it has no leader")
         self._pause = min(2 * self._pause, PAUSE_SECONDS_MAX) or PAUSE_SECONDS_MIN
         await interruptible(coordinator.pause(self._pause), self._transaction.interrupts)
-        if self._transaction.part is not self._part:
+        if self._transaction.participants is not self._participants:
             raise LeaderChanged
 
     def _ms(self, wait: RowWait) -> float:
@@ -327,7 +347,7 @@ class LeaderLocks:
     async def _go_on_waiting(self, wait: RowWait) -> None:
         transaction, waited_ms = self._transaction, self._ms(wait)
         self._begin_tries()
-        if transaction.part is not self._part:
+        if transaction.participants is not self._participants:
             raise LeaderChanged
         if 0 < transaction.lock_timeout_ms <= waited_ms:
             raise LockNotAvailable("canceling statement due to lock timeout")

@@ -28,7 +28,7 @@ from nodedb.storage.long_values import (
     chunk_keys,
 )
 from nodedb.storage.row_codec import decode_stored
-from nodedb.txn.local_groups import NotAtHand
+from nodedb.txn.local_groups import NotLocal
 from nodedb.txn.rows.long_reads import fetch
 from sql.errors import TriggeredDataChangeViolation
 from sql.functions.long_calls import TakesLong
@@ -137,7 +137,7 @@ class ChunkWrites:
         """Have the rows written, and delete the chunks that they no longer refer to."""
         try:
             await rows
-        except (TakesLong, NotAtHand):
+        except (TakesLong, NotLocal):
             # The statement begins anew in another way, and takes it that nothing was written.
             self._transaction.undo_to(self._transaction.mark()._replace(undo=self._undo))
             raise

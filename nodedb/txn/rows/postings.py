@@ -15,7 +15,7 @@ from nodedb.txn.token_entries import token_in, token_key
 from sql.indexes.classes import TAG_BYTES
 
 if TYPE_CHECKING:
-    from nodedb.kv.posting_cache import KeptToken
+    from nodedb.kv.posting_cache import CachedToken
     from nodedb.txn.rows.scan import BufferedScan
     from sql.catalog.tokens import Sifted
 
@@ -39,11 +39,11 @@ class KeyReader(Protocol):
     ) -> BufferedScan:
         """Scan ranges of keys."""
 
-    def kept_token(self, start: bytes, end: bytes) -> KeptToken | None:
+    def cached_token(self, start: bytes, end: bytes) -> CachedToken | None:
         """Return what earlier searches have kept of a token's range."""
 
     def keep_pointers(
-        self, token: KeptToken, pointers: list[bytes], following: bytes | None
+        self, token: CachedToken, pointers: list[bytes], following: bytes | None
     ) -> None:
         """Add to that."""
 
@@ -107,20 +107,20 @@ class Postings:
 class SharedPostings(Postings):
     """Those of one token, beginning with what earlier searches have kept, and adding to it."""
 
-    __slots__ = ("_kept",)
+    __slots__ = ("_cached",)
 
-    def __init__(self, reader: KeyReader, kept: KeptToken, end: bytes) -> None:
-        super().__init__(reader, [(kept.following or end, end)])
-        self._kept = kept
-        self.is_done = kept.following is None
-        self.pointers = kept.pointers if self.is_done else kept.pointers.copy()
-        self.members = kept.members
+    def __init__(self, reader: KeyReader, cached: CachedToken, end: bytes) -> None:
+        super().__init__(reader, [(cached.following or end, end)])
+        self._cached = cached
+        self.is_done = cached.following is None
+        self.pointers = cached.pointers if self.is_done else cached.pointers.copy()
+        self.members = cached.members
 
     @property
     def is_kept(self) -> bool:
         """Tell whether later searches get what is read next: not if another one is ahead."""
-        kept = self._kept
-        return kept.is_open and kept.following == self._ranges[0][0]
+        cached = self._cached
+        return cached.is_open and cached.following == self._ranges[0][0]
 
     async def read_some(self) -> int:
         """Read on, and keep it."""
@@ -129,21 +129,23 @@ class SharedPostings(Postings):
         assert self._scan is not None
         place = self._scan.place()
         if self.is_kept and (self.is_done or place is not None):
-            self._reader.keep_pointers(self._kept, self.pointers[before:], place and place[0])
+            self._reader.keep_pointers(self._cached, self.pointers[before:], place and place[0])
         self._ranges = [place or (b"", b"")]
         return work
 
     def take_members(self, members: set[bytes]) -> None:
         """Remember the set of all pointers, for later searches too."""
         self.members = members
-        if self._kept.following is None:
-            self._kept.members = members
+        if self._cached.following is None:
+            self._cached.members = members
 
 
 def token_postings(reader: KeyReader, start: bytes, end: bytes) -> Postings:
     """Return the postings of one token's range."""
-    kept = reader.kept_token(start, end)
-    return Postings(reader, [(start, end)]) if kept is None else SharedPostings(reader, kept, end)
+    cached = reader.cached_token(start, end)
+    return (
+        Postings(reader, [(start, end)]) if cached is None else SharedPostings(reader, cached, end)
+    )
 
 
 class SiftedPostings(Postings):

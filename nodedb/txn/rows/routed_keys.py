@@ -25,7 +25,7 @@ from nodedb.storage.long_values import HasLongValues
 from nodedb.txn.distributed import Version, gather, keys_by_group
 from nodedb.txn.large_buffer import PAYLOAD
 from nodedb.txn.liveness.calls import started
-from nodedb.txn.local_groups import NotAtHand
+from nodedb.txn.local_groups import NotLocal
 from nodedb.txn.moves import OTHER_TABLE, follow, lost_track
 from nodedb.txn.participants import RowWait, interruptible
 from nodedb.txn.rows.leader_locks import LeaderLocks
@@ -57,7 +57,7 @@ class RoutedKeys:
         "_locks",
         "at_leaders",
         "before_command",
-        "part",
+        "participants",
         "router",
         "settled",
         "timestamp",
@@ -69,12 +69,14 @@ class RoutedKeys:
     ) -> None:
         self.router = router
         self.transaction = transaction
-        self.part = transaction.part or router.part_of(transaction)
+        self.participants = transaction.participants or router.participants_of(transaction)
         self.timestamp = timestamp
         self.before_command = before_command
         self._locks = router.running.locks
         self.at_leaders = (
-            LeaderLocks(router, transaction, self.part) if router.running.has_lives else None
+            LeaderLocks(router, transaction, self.participants)
+            if router.running.is_distributed
+            else None
         )
         """Where rows are locked if every process coordinates; what follows is for that case."""
         self.settled: frozenset[bytes] = _NO_KEYS
@@ -92,9 +94,9 @@ class RoutedKeys:
         vshard = codec.vshard(key, clustering)
         if codec.vshard_positions:
             if codec.distribution_end is None:
-                self.part.vshards[key] = vshard
+                self.participants.vshards[key] = vshard
             else:
-                self.part.distributions[key[:6]] = codec.distribution_end
+                self.participants.distributions[key[:6]] = codec.distribution_end
         return key, vshard
 
     def row_places(self, codec: TableCodec, rows: Sequence[Row]) -> list[ShardedKey]:
@@ -105,44 +107,46 @@ class RoutedKeys:
         return list(zip(keys, vshards_of_keys(keys), strict=True))
 
     def _group_of(self, key: bytes, timestamp: int = TIMESTAMP_MAX) -> int:
-        return self.router.routing.group_of(key, self.part.vshard_of(key), timestamp)
+        return self.router.routing.group_of(key, self.participants.vshard_of(key), timestamp)
 
     def reads_beside(self, key: bytes) -> ReadSet | None:
         """Return what a serializable transaction has read in a key's group, else None."""
-        return self.part.reads_in(self._group_of(key))
+        return self.participants.reads_in(self._group_of(key))
 
     # Plain calls
 
     def newest_version(self, key: bytes) -> tuple[int, bytes | None]:
         """Return (commit timestamp, payload) of a key that was locked, or looked at."""
-        return self.part.known.get(key) or self.part.seen.get(key, (0, None))
+        return self.participants.known.get(key) or self.participants.seen.get(key, (0, None))
 
     def newest(self, key: bytes) -> bytes | None:
         """Return the payload of the same; None: absent, or unknown."""
         return self.newest_version(key)[1]
 
     def read_now(self, key: bytes, vshard: int) -> bytes | None:
-        """Return a row at the transaction's snapshot, without one the newest. Raises NotAtHand."""
-        part, transaction = self.part, self.transaction
+        """Return a row at the transaction's snapshot, without one the newest. Raises NotLocal."""
+        participants, transaction = self.participants, self.transaction
         # Under KEY SHARE others may change the row.
-        version = part.known[key] if part.modes.get(key, 0) > ROW_KEY_SHARE else None
+        version = (
+            participants.known[key] if participants.modes.get(key, 0) > ROW_KEY_SHARE else None
+        )
         if not transaction.is_snapshot:
             if version is not None:
                 return version[1]
-            if part.absent == (key, transaction.command):
-                part.absent = None
+            if participants.absent == (key, transaction.command):
+                participants.absent = None
                 return None
             if transaction.is_gateway:
-                raise NotAtHand  # Where rows are is known for sure at the coordinator.
+                raise NotLocal  # Where rows are is known for sure at the coordinator.
             return self.router.newest(key, vshard)
         group_id = self.router.routing.group_at(vshard, self.timestamp)
-        if (reads := part.reads_in(group_id)) is not None:
+        if (reads := participants.reads_in(group_id)) is not None:
             reads.add_key(key)
         if version is not None and version[0] <= self.timestamp:
             return version[1]
         group = self.router.local.showing(group_id, (key,), self.timestamp)
         if group is None:
-            raise NotAtHand
+            raise NotLocal
         return group.read(key, self.timestamp)
 
     def is_being_committed(self, key: bytes) -> bool:
@@ -155,25 +159,25 @@ class RoutedKeys:
     def try_acquire(self, owner: LockOwner, key: bytes, mode: int) -> bool:
         """Lock a key if nobody stands in the way, and nobody has to be asked."""
         if self.at_leaders is not None:
-            return self.part.modes.get(key, 0) >= mode or self.at_leaders.try_plainly(
-                key, self.part.vshard_of(key), mode
+            return self.participants.modes.get(key, 0) >= mode or self.at_leaders.try_plainly(
+                key, self.participants.vshard_of(key), mode
             )
         return self._locks.try_acquire(owner, key, mode) and (
-            self.part.modes.get(key, 0) >= mode
-            or self._lock_plainly(key, self.part.vshard_of(key), mode)
+            self.participants.modes.get(key, 0) >= mode
+            or self._lock_locally(key, self.participants.vshard_of(key), mode)
         )
 
     def claim(self, owner: LockOwner, key: bytes) -> bool:
         """Do the same for an exclusive lock."""
         return self.try_acquire(owner, key, ROW_UPDATE)
 
-    def _lock_plainly(self, key: bytes, vshard: int, mode: int) -> bool:
-        router, part = self.router, self.part
+    def _lock_locally(self, key: bytes, vshard: int, mode: int) -> bool:
+        router, participants = self.router, self.participants
         return (
-            not part.is_gateway
-            and router.relocation.try_enter(part, vshard)
-            and part.lock_plainly(
-                router.routing.group_of(key, vshard), key, mode, self.transaction.life
+            not participants.is_gateway
+            and router.relocation.try_enter(participants, vshard)
+            and participants.lock_locally(
+                router.routing.group_of(key, vshard), key, mode, self.transaction.epoch
             )
         )
 
@@ -185,7 +189,7 @@ class RoutedKeys:
 
     def has_left(self, key: bytes) -> bool:
         """Tell whether the row that was just waited for has left its key meanwhile."""
-        left = self.part.left
+        left = self.participants.left
         return key in left and self._found >= 0 and left[key][-1][0] > self._found
 
     def has_changed(self, key: bytes) -> bool:
@@ -196,19 +200,19 @@ class RoutedKeys:
 
     async def acquire(self, key: bytes, mode: int, purpose: str) -> None:
         """Lock a key: in its leader's line, or first in that of the one coordinator."""
-        transaction, vshard = self.transaction, self.part.vshard_of(key)
+        transaction, vshard = self.transaction, self.participants.vshard_of(key)
         if self.at_leaders is None:
             if not self._locks.try_acquire(transaction, key, mode):
                 await self.router.running.wait_for_lock(transaction, key, mode, purpose)
             await self.lock_keys([(key, vshard)], mode)
             return
         self.settled, self._found = _NO_KEYS, -1
-        if self.part.modes.get(key, 0) < mode:
+        if self.participants.modes.get(key, 0) < mode:
             wait = self.at_leaders.ask_for(key, vshard, mode, purpose)
             if wait is not None:
                 self._found = (await self.at_leaders.wait_for(wait)).found
         if self._ahead is not None and self._ahead[1] == mode:
-            ahead, modes = self._ahead[0], self.part.modes
+            ahead, modes = self._ahead[0], self.participants.modes
             while ahead and modes.get(ahead[0][0], 0) >= mode:
                 ahead.popleft()
             wanted = {k: v for k, v in islice(ahead, AHEAD_KEYS) if modes.get(k, 0) < mode}
@@ -216,7 +220,7 @@ class RoutedKeys:
 
     def begin_free(self, places: Sequence[ShardedKey], mode: int) -> Waiter[None] | None:
         """Begin to lock keys as far as they are free; None: they are locked already."""
-        locks, modes = self.at_leaders, self.part.modes
+        locks, modes = self.at_leaders, self.participants.modes
         assert locks is not None
         wanted: dict[bytes, int] = {}
         for key, vshard in places:
@@ -232,10 +236,10 @@ class RoutedKeys:
         granted = await self.at_leaders.wait_for(wait)
         self._found = granted.found
         if not transaction.is_snapshot and (
-            not granted.lock_lease or self.part.known[key][1] is None or self.has_left(key)
+            not granted.lock_lease or self.participants.known[key][1] is None or self.has_left(key)
         ):
             self.release_since(transaction, mark)
-            self.part.absent = key, transaction.command
+            self.participants.absent = key, transaction.command
 
     async def successor(self, key: bytes, since: int) -> bytes | None:
         """Ask the leaders which key a row has for this statement that had this one earlier."""
@@ -244,36 +248,36 @@ class RoutedKeys:
         current: bytes | None = key
         while current is not None and current != OTHER_TABLE and current not in asked:
             asked.add(current)
-            await self.at_leaders.inspect({current: self.part.vshard_of(current)})
-            current = follow(self.part.left, key, since, self.timestamp)
-        await self._check_left(key, self.part.seen[key], since)
+            await self.at_leaders.inspect({current: self.participants.vshard_of(current)})
+            current = follow(self.participants.left, key, since, self.timestamp)
+        await self._check_left(key, self.participants.seen[key], since)
         return current
 
     async def check_followed(self, places: Iterable[ShardedKey]) -> None:
         """Raise 40001 if rows that were read, and then locked, may have left their keys unnoted."""
-        part = self.part
-        if max(part.left_since, self.router.routing.last_cut) > self.timestamp:
+        participants = self.participants
+        if max(participants.left_since, self.router.routing.last_cutover) > self.timestamp:
             for key, _ in places:
-                if key in part.known and key not in self.transaction.writes:
-                    await self._check_left(key, part.known[key], self.timestamp)
+                if key in participants.known and key not in self.transaction.writes:
+                    await self._check_left(key, participants.known[key], self.timestamp)
 
     async def _check_left(self, key: bytes, newest: tuple[int, bytes | None], since: int) -> None:
-        part, table = self.part, key[: PREFIX.size]
-        until = max(part.left_since, self.router.routing.last_cut)
+        participants, table = self.participants, key[: PREFIX.size]
+        until = max(participants.left_since, self.router.routing.last_cutover)
         is_unchanged = newest[1] is not None and newest[0] <= since
-        if until <= since or is_unchanged or part.vouched == (table, since, until):
+        if until <= since or is_unchanged or participants.vouched == (table, since, until):
             return
         asked = started(self.router.may_keys_have_changed(table, since))
         if await self.transaction.interrupts.wait(asked):
             raise lost_track()
-        part.vouched = table, since, until
+        participants.vouched = table, since, until
 
     async def read_keys(self, places: Sequence[ShardedKey]) -> list[bytes | None]:
         """Return payloads for this statement: own earlier writes, else as of its timestamp."""
         found: dict[bytes, bytes | None] = {}
         missing: list[ShardedKey] = []
-        transaction, before, known = self.transaction, self.before_command, self.part.known
-        modes = self.part.modes
+        transaction, before, known = self.transaction, self.before_command, self.participants.known
+        modes = self.participants.modes
         for place in places:
             key = place[0]
             write = transaction.visible(key, before) if transaction.writes else None
@@ -286,8 +290,8 @@ class RoutedKeys:
             ):
                 found[key] = version[1]
                 if (
-                    reads := self.part.reads_in(self.part.places[key])
-                ) is not None and self.timestamp == self.part.snapshot:
+                    reads := self.participants.reads_in(self.participants.places[key])
+                ) is not None and self.timestamp == self.participants.snapshot:
                     reads.add_key(key)  # The lock may go with a savepoint.
             else:
                 missing.append(place)
@@ -302,7 +306,7 @@ class RoutedKeys:
         routing, timestamp = self.router.routing, self.timestamp
         while True:
             version = routing.version
-            payloads = await self.part.read_at(
+            payloads = await self.participants.read_at(
                 [(routing.group_of(key, vshard, timestamp), key) for key, vshard in places],
                 timestamp,
                 self.transaction.interrupts,
@@ -327,18 +331,18 @@ class RoutedKeys:
         mark = len(transaction.held)
         if self.at_leaders is None:
             await self.lock_keys([place], mode)
-        elif self.part.modes.get(key, 0) < mode:
+        elif self.participants.modes.get(key, 0) < mode:
             wanted = {key: place[1]}
             await self.at_leaders.try_all(wanted, mode, in_order=True, present_at=self.timestamp)
-        if self.part.modes.get(key, 0) < mode:
+        if self.participants.modes.get(key, 0) < mode:
             return None
-        timestamp, payload = self.part.known[key]
+        timestamp, payload = self.participants.known[key]
         if payload is None:
             self.release_since(transaction, mark)
             return None
         if timestamp > self.timestamp and (transaction.is_snapshot or not is_alone):
             return None
-        reads = self.part.reads_in(self.part.places[key])
+        reads = self.participants.reads_in(self.participants.places[key])
         if reads is not None:
             reads.add_key(key)  # The lock may go with a savepoint.
         try:
@@ -369,7 +373,7 @@ class RoutedKeys:
 
     def _lacking(self, places: list[ShardedKey], mode: int) -> list[ShardedKey]:
         """Return those of some keys that are not locked in a mode."""
-        modes = self.part.modes
+        modes = self.participants.modes
         if len(places) < BATCH_KEYS_MIN:
             return [place for place in places if modes.get(place[0], 0) < mode]
         held = get_all(modes, list(map(itemgetter(0), places)), 0)
@@ -377,18 +381,18 @@ class RoutedKeys:
 
     def holds_all(self, keys: Sequence[bytes], mode: int) -> bool:
         """Tell whether many keys are locked at their leaders."""
-        return min(get_all(self.part.modes, keys, 0)) >= mode
+        return min(get_all(self.participants.modes, keys, 0)) >= mode
 
     def versions_of(self, keys: Sequence[bytes]) -> list[Version]:
         """Return the newest versions of many keys that are locked."""
-        return get_all(self.part.known, keys, (0, None))
+        return get_all(self.participants.known, keys, (0, None))
 
     async def _lock_twice(
         self, places: Iterable[ShardedKey], mode: int, wait: WaitPolicy
     ) -> list[ShardedKey]:
         """Lock keys in the table of the one coordinator, and then at their leaders."""
         transaction, locks = self.transaction, self._locks
-        modes = self.part.modes
+        modes = self.participants.modes
         free: dict[bytes, int] = {}
         places = list(places)
         left: list[ShardedKey] = []
@@ -396,7 +400,7 @@ class RoutedKeys:
             if modes.get(key, 0) >= mode:
                 continue
             if locks.try_acquire(transaction, key, mode):
-                if not self._lock_plainly(key, vshard, mode):
+                if not self._lock_locally(key, vshard, mode):
                     free[key] = vshard
             elif wait == "wait":
                 left = places[position:]
@@ -404,17 +408,17 @@ class RoutedKeys:
             else:
                 left.append((key, vshard))
         if free:
-            await self.router.relocation.enter(transaction, self.part, free.values())
+            await self.router.relocation.enter(transaction, self.participants, free.values())
             group_of = self.router.routing.group_of
             self.router.check_name(transaction)
             wanted = keys_by_group((group_of(key, vshard), key) for key, vshard in free.items())
-            locking = [self.part.lock_keys(g, keys, mode) for g, keys in wanted.items()]
+            locking = [self.participants.lock_keys(g, keys, mode) for g, keys in wanted.items()]
             await interruptible(gather(locking), transaction.interrupts)
         return left
 
     async def look(self, places: Sequence[ShardedKey], *, to_insert: bool = True) -> None:
         """Look at keys that are not locked: whether there is something decides what is done."""
-        known = self.part.known
+        known = self.participants.known
         unknown = [(k, v) for k, v in places if k not in known]
         if self.at_leaders is not None and unknown:
             lockers = await self.at_leaders.inspect(dict(unknown))
@@ -424,7 +428,7 @@ class RoutedKeys:
         routing, version = self.router.routing, -1
         while unknown and version != routing.version:  # Keys may move meanwhile.
             version = routing.version
-            await self.part.look(
+            await self.participants.look(
                 [(routing.group_of(key, vshard), key) for key, vshard in unknown],
                 self.transaction.interrupts,
             )
@@ -442,7 +446,7 @@ class RoutedKeys:
     async def has_rows(self, start: bytes, end: bytes, timestamp: int) -> bool:
         """Tell whether a range may have committed rows at a timestamp."""
         groups, interrupts = self.router.routing.groups_of(start), self.transaction.interrupts
-        answers = await self.part.scan_at(
+        answers = await self.participants.scan_at(
             groups, (start, end), timestamp, 1, reverse=False, pushdown=None, interrupts=interrupts
         )
         return any(answer.items or answer.bound for answer in answers)

@@ -74,7 +74,7 @@ class RoutedAggregate:
 
     async def _ask(self) -> list[r.Groups]:
         keys = self._keys
-        answers = await keys.part.aggregate_at(
+        answers = await keys.participants.aggregate_at(
             self._left, self._end, keys.timestamp, self._form, keys.transaction.interrupts
         )
         if answers is None:
@@ -173,7 +173,7 @@ class RoutedScan(BufferedScan):
             version = routing.version
             groups = routing.groups_of(start, self.vshards, self._timestamp)
             share = limit if len(groups) == 1 else limit // len(groups) + limit // 8 + 4
-            answers = await self._keys.part.scan_at(
+            answers = await self._keys.participants.scan_at(
                 groups,
                 (start, end),
                 self._timestamp,

@@ -258,7 +258,7 @@ class BatchWriter:
             if not is_unique:
                 continue
             if routed is not None:
-                if not _are_at_hand(routed, keys, to_insert=bool(payloads[0])):
+                if not _are_local(routed, keys, to_insert=bool(payloads[0])):
                     return False
                 continue
             is_ours = (
@@ -288,7 +288,7 @@ def _token_writes(
     return [writes] if writes.keys else []
 
 
-def _are_at_hand(routed: RoutedKeys, keys: list[bytes], *, to_insert: bool) -> bool:
+def _are_local(routed: RoutedKeys, keys: list[bytes], *, to_insert: bool) -> bool:
     """Tell whether keys differ and are locked; ``to_insert``: and are free, as below."""
     if len(set(keys)) < len(keys) or not routed.holds_all(keys, ROW_UPDATE):
         return False

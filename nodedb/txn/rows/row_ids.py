@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.keys import vshard_of
-from nodedb.txn.local_groups import NotAtHand
+from nodedb.txn.local_groups import NotLocal
 from nodedb.txn.rows.row_reads import RowReads
 
 if TYPE_CHECKING:
@@ -27,21 +27,21 @@ class RowIds(RowReads):
 
     async def catch_up(self) -> None:
         """Have the views below show all that is committed by now. 57P03."""
-        if self._routed is not None and self._manager.has_lives:
+        if self._routed is not None and self._manager.is_distributed:
             router = self._routed.router
             await router.catch_up(self._transaction.interrupts)
-            self._routed.part.checked_at = router.fresh_timestamp()
+            self._routed.participants.checked_at = router.fresh_timestamp()
 
     def _take_rowids(self, count: int) -> int:
-        """Return the first of so many row ids, which grow. Raises NotAtHand."""
+        """Return the first of so many row ids, which grow. Raises NotLocal."""
         if self._routed is None:
             return self._manager.timestamps.allocate_fresh(count)
         return self._routed.router.take_rowids(count)
 
     def _rowid_nearby(self, codec: TableCodec) -> int:
-        """Return a row id; if it can be, one that adds no group to the commit. Raises NotAtHand."""
+        """Return a row id; if it can be, one that adds no group to the commit. Raises NotLocal."""
         assert self._routed is not None
-        router, groups = self._routed.router, self._routed.part.lock_leases
+        router, groups = self._routed.router, self._routed.participants.lock_leases
         if not groups or len(codec.table.clustering_key) > 1:
             return router.take_rowids(1)
         first = router.take_rowids(_ROWID_TRIES)
@@ -54,7 +54,7 @@ class RowIds(RowReads):
         while True:
             try:
                 return self._take_rowids(count)
-            except NotAtHand:
+            except NotLocal:
                 await self.catch_up()
 
     async def _with_rowids(self, codec: TableCodec, rows: Sequence[Row]) -> list[Row]:

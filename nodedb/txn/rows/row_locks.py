@@ -36,7 +36,7 @@ from nodedb.txn.transaction import COMMAND_MAX, Transaction
 from sql.catalog.keys import key_positions
 from sql.errors import LockNotAvailable, ProgramLimitExceeded, SerializationFailure
 from sql.executor.store import LockedRow, LockStrength, WaitPolicy
-from sql.functions.long_calls import GIVING_UP, TakesLong
+from sql.functions.long_calls import FALLING_BACK, TakesLong
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine, Sequence, Sized
@@ -168,7 +168,7 @@ class RowLocks:
                 raise _not_serializable("delete" if payload is None else "update")
 
     def read_now(self, codec: TableCodec, key: bytes, clustering: Values) -> bytes | None:
-        """Return the one row that a statement is about. Raises NotAtHand.
+        """Return the one row that a statement is about. Raises NotLocal.
 
         Where each statement has its own snapshot it may as well begin now, so that is the newest.
         """
@@ -196,7 +196,10 @@ class RowLocks:
             await routed.wait_for_present(wait)
         if not self._transaction.is_snapshot:
             return True
-        return routed.part.modes.get(key, 0) >= mode and routed.part.known[key][0] <= self.timestamp
+        return (
+            routed.participants.modes.get(key, 0) >= mode
+            and routed.participants.known[key][0] <= self.timestamp
+        )
 
     def ask_for_row(
         self, codec: TableCodec, key: bytes, clustering: Values, mode: int, purpose: str
@@ -208,7 +211,7 @@ class RowLocks:
         routed = self._routed
         assert routed is not None
         assert routed.at_leaders is not None
-        if routed.part.modes.get(key, 0) >= mode:
+        if routed.participants.modes.get(key, 0) >= mode:
             return None
         vshard = codec.vshard(key, clustering)
         present_at = self.timestamp if self._transaction.is_snapshot else TIMESTAMP_MAX
@@ -294,7 +297,7 @@ class RowLocks:
                 if len(rows) >= BATCH_ROWS_MIN and not left and self._are_as_read(routed, places):
                     return _unchanged(rows)
             if routed.at_leaders is not None:
-                moves = routed.part.left
+                moves = routed.participants.left
         try_acquire = self._locks.try_acquire
         locked: list[LockedRow] = []
         for row in rows:
@@ -341,7 +344,11 @@ class RowLocks:
 
     def _are_as_read(self, routed: RoutedKeys, places: Sequence[ShardedKey]) -> bool:
         """Tell whether rows just locked at their leaders are as this statement has read them."""
-        if routed.at_leaders is None or routed.part.left or self.before_command == COMMAND_MAX:
+        if (
+            routed.at_leaders is None
+            or routed.participants.left
+            or self.before_command == COMMAND_MAX
+        ):
             return False
         keys = list(map(itemgetter(0), places))
         timestamps, payloads = zip(*routed.versions_of(keys), strict=True)
@@ -391,7 +398,7 @@ class RowLocks:
         if key in self._transaction.writes or not self._manager.checks.looks_again:
             return key
         if self._routed is not None and self._routed.at_leaders is not None:
-            current = follow(self._routed.part.left, key, self.timestamp, TIMESTAMP_MAX)
+            current = follow(self._routed.participants.left, key, self.timestamp, TIMESTAMP_MAX)
         else:
             current = self._manager.moves.follow(key, self.timestamp)
         if (
@@ -479,7 +486,7 @@ class RowLocks:
             if current is None:
                 return gone
             if self._routed is not None and wait != "wait":
-                place = current, self._routed.part.vshard_of(current)
+                place = current, self._routed.participants.vshard_of(current)
                 await self._routed.lock_keys([place], mode, wait)
             if not locks.try_acquire(transaction, current, mode) and not await self._wait_for_row(
                 table, current, mode, wait, purpose
@@ -540,7 +547,9 @@ class RowLocks:
     async def _look_up(self, key: bytes, *, to_insert: bool = False) -> None:
         """Have the newest payload of a key at hand, locked or not."""
         if self._routed is not None:
-            await self._routed.look([(key, self._routed.part.vshard_of(key))], to_insert=to_insert)
+            await self._routed.look(
+                [(key, self._routed.participants.vshard_of(key))], to_insert=to_insert
+            )
 
     def _row_key(self, codec: TableCodec, clustering: Values) -> bytes:
         """Return the key of a row that is about to be locked, or looked at."""
@@ -557,7 +566,7 @@ class RowLocks:
         if key in self._transaction.writes or self._versions.newest(key) is None:
             return False
         if self._routed is not None and self._routed.at_leaders is not None:
-            return key in self._routed.part.known or key in self._routed.settled
+            return key in self._routed.participants.known or key in self._routed.settled
         return not any(
             _writes(owner, key) for owner in self._manager.locks.holders(key, ROW_UPDATE)
         )
@@ -625,9 +634,9 @@ def _on_own_fiber(work: Coroutine[Any, None, _Result]) -> _Result:
     The short ways get TakesLong and decline: they have no timestamp, and maybe no fiber.
     """
     fiber, frame = own_fiber(), currentframe()
-    while frame and frame.f_code not in GIVING_UP and not frame.f_code.co_flags & CO_COROUTINE:
+    while frame and frame.f_code not in FALLING_BACK and not frame.f_code.co_flags & CO_COROUTINE:
         frame = frame.f_back
-    if fiber is None or frame is None or frame.f_code in GIVING_UP:
+    if fiber is None or frame is None or frame.f_code in FALLING_BACK:
         work.close()
         raise TakesLong
     return fiber.wait(work)

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final, cast
 
 from msgspec.msgpack import Ext
 
-from nodedb.kv.row_cache import kept_bytes_max
+from nodedb.kv.row_cache import cache_bytes_max
 from nodedb.storage.key_codec import prefix_end
 from nodedb.storage.long_values import MARK, HasLongValues, ValueReference, chunks_prefix
 from nodedb.storage.row_codec import decode_stored, encode_stored
@@ -30,9 +30,9 @@ from nodedb.txn.rows.rows_by_key import rows_by_key
 from nodedb.txn.rows.scan import (
     FIRST_BATCH_ROWS,
     BufferedScan,
+    CachingRowScan,
     IndexOnlyScan,
     IndexScan,
-    KeptRowScan,
     KeyScan,
     RowScan,
     StoredScan,
@@ -47,8 +47,8 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from nodedb.kv.group_reads import Item
-    from nodedb.kv.posting_cache import KeptToken
-    from nodedb.kv.row_cache import KeptScan
+    from nodedb.kv.posting_cache import CachedToken
+    from nodedb.kv.row_cache import CachedScan
     from sql.executor.scan_counts import Scanned
     from sql.executor.store import (
         Cursor,
@@ -146,10 +146,10 @@ class RowReads(RowLocks):
         if spans is None and limit is None and not reverse and not self.may_meet_chunks(codec):
             # Whoever only counts rows keeps less of them than others would.
             is_counting = columns is not None and not columns
-            kept = self._kept(codec.rows.prefix, (codec, is_counting))
-            if kept is not None:
+            cached = self._cached(codec.rows.prefix, (codec, is_counting))
+            if cached is not None:
                 whole = cursor if is_counting else RowScan(source, codec, None, self.fetching)
-                return KeptRowScan(source, kept, cursor, whole)
+                return CachingRowScan(source, cached, cursor, whole)
         return cursor
 
     def count_scan(self, scanned: Scanned, scans: int, rows: int) -> None:
@@ -205,25 +205,27 @@ class RowReads(RowLocks):
         """Raise OutOfMemory (53200) unless the node has room for a value."""
         self._manager.memory.ensure(byte_count)
 
-    def _kept(self, prefix: bytes, form: object) -> KeptScan | None:
+    def _cached(self, prefix: bytes, form: object) -> CachedScan | None:
         """Return what earlier scans of a whole range have kept for another one."""
         if self._routed is not None:
             return None
-        return self._group.kept.open(prefix, form, self._manager.memory)
+        return self._group.row_cache.open(prefix, form, self._manager.memory)
 
-    def kept_fetches(self, codec: TableCodec, columns: frozenset[int] | None) -> KeptScan | None:
+    def cached_fetches(
+        self, codec: TableCodec, columns: frozenset[int] | None
+    ) -> CachedScan | None:
         """Return the rows that earlier searches have fetched, unless more has to be looked at."""
         is_plain = self._routed is None and not self._transaction.writes and self._reads is None
         if not is_plain or self.may_meet_chunks(codec):
             return None
-        group, kept = self._group, self._kept(codec.rows.prefix, (codec, columns))
-        if kept is None:
+        group, cached = self._group, self._cached(codec.rows.prefix, (codec, columns))
+        if cached is None:
             return None
         group.check_range(codec.rows.prefix, self.timestamp)
-        kept.newest = kept.newest or max(group.last_timestamp, group.unseen_timestamp)
-        return kept if self.timestamp >= kept.newest else None
+        cached.newest = cached.newest or max(group.last_timestamp, group.unseen_timestamp)
+        return cached if self.timestamp >= cached.newest else None
 
-    def kept_token(self, start: bytes, end: bytes) -> KeptToken | None:
+    def cached_token(self, start: bytes, end: bytes) -> CachedToken | None:
         """Return what earlier searches have kept of a token's range, which now counts as read."""
         transaction, group, memory = self._transaction, self._group, self._manager.memory
         if self._routed is not None or (
@@ -235,7 +237,9 @@ class RowReads(RowLocks):
         ):
             return None
         newest = max(group.last_timestamp, group.unseen_timestamp)
-        token = group.kept.postings.open(start, self.timestamp, newest, kept_bytes_max(memory))
+        token = group.row_cache.postings.open(
+            start, self.timestamp, newest, cache_bytes_max(memory)
+        )
         if token is not None:
             group.check_range(start, self.timestamp)
             if self._reads is not None and token.following != start:
@@ -243,11 +247,11 @@ class RowReads(RowLocks):
         return token
 
     def keep_pointers(
-        self, token: KeptToken, pointers: list[bytes], following: bytes | None
+        self, token: CachedToken, pointers: list[bytes], following: bytes | None
     ) -> None:
-        """Add to what ``kept_token`` has given, if there is room."""
+        """Add to what ``cached_token`` has given, if there is room."""
         if not self._manager.memory.is_short:
-            self._group.kept.postings.add(token, pointers, following)
+            self._group.row_cache.postings.add(token, pointers, following)
 
     @property
     def is_routed(self) -> bool:
@@ -315,9 +319,9 @@ class RowReads(RowLocks):
         if reader is not None:
             entries = IndexOnlyScan(source, reader)
             if spans is None and limit is None and not reverse:
-                kept = self._kept(space.prefix, reader)
-                if kept is not None:
-                    return KeptRowScan(source, kept, entries, entries)
+                cached = self._cached(space.prefix, reader)
+                if cached is not None:
+                    return CachingRowScan(source, cached, entries, entries)
             return entries
         read = partial(self._read_rows, codec)
         return IndexScan(source, codec, read, self.read_run, columns, self.fetching)

@@ -15,7 +15,7 @@ from operator import contains, itemgetter
 from typing import TYPE_CHECKING, Final, cast
 
 from nodedb.kv.keys import HEADER_BYTES
-from nodedb.kv.row_cache import KeptBatch
+from nodedb.kv.row_cache import CachedBatch
 from nodedb.storage.long_values import MARK, HasLongValues
 from nodedb.txn.large_buffer import PAYLOAD
 
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from nodedb.kv.group import DataGroup
     from nodedb.kv.group_reads import Item
     from nodedb.kv.recent_writes import ReadSet
-    from nodedb.kv.row_cache import KeptScan
+    from nodedb.kv.row_cache import CachedScan
     from nodedb.txn.rows.long_reads import LongRows
     from nodedb.txn.table_codec import EntryReader, TableCodec, Values
     from nodedb.txn.transaction import Transaction
@@ -210,7 +210,7 @@ class BufferedScan:
             return None
         return start, end
 
-    def pass_over(self, batch: KeptBatch) -> bool:
+    def pass_over(self, batch: CachedBatch) -> bool:
         """Go on behind a batch that was kept, if its rows are what this scan would find."""
         if self._timestamp < batch.newest:
             return False
@@ -223,11 +223,11 @@ class BufferedScan:
         self._limit = BATCH_ROWS
         return True
 
-    def as_batch(self, start: bytes, end: bytes, rows: Sequence[Row]) -> KeptBatch | None:
+    def as_batch(self, start: bytes, end: bytes, rows: Sequence[Row]) -> CachedBatch | None:
         """Return the rows just read, from ``start`` on, as a batch that others may read too."""
         following = self._ranges[0][0] if self._ranges else None
         newest = self._group.newest_in(start, following or end, len(rows), self._timestamp)
-        return KeptBatch(tuple(rows), following, newest) if newest else None
+        return CachedBatch(tuple(rows), following, newest) if newest else None
 
     def _take_down(self, start: bytes, end: bytes, bound: bytes | None) -> None:
         """Add to what was read: all of [start, end) up to ``bound``."""
@@ -391,36 +391,36 @@ class KeyScan(_DecodingScan):
         return []
 
 
-class KeptRowScan:
+class CachingRowScan:
     """Rows of which some have been kept by an earlier scan; this one keeps others."""
 
-    __slots__ = ("_cursor", "_kept", "_source", "_whole")
+    __slots__ = ("_cached", "_cursor", "_source", "_whole")
 
     def __init__(
-        self, source: BufferedScan, kept: KeptScan, cursor: LocalCursor, whole: LocalCursor
+        self, source: BufferedScan, cached: CachedScan, cursor: LocalCursor, whole: LocalCursor
     ) -> None:
         """``whole`` makes rows of the form that is kept, ``cursor`` those that suffice here."""
         self._source = source
-        self._kept = kept
+        self._cached = cached
         self._cursor = cursor
         self._whole = whole
 
     async def next_batch(self) -> list[Row]:
         """Return the next rows, [] at the end."""
-        source, kept = self._source, self._kept
+        source, cached = self._source, self._cached
         place = source.place()
         if place is None:
             return await self._cursor.next_batch()
         start, end = place
-        batch = kept.batches.get(start)
+        batch = cached.batches.get(start)
         if batch is not None and source.pass_over(batch):
             return list(batch.rows)
-        if batch is not None or not kept.is_growing:
+        if batch is not None or not cached.is_growing:
             return await self._cursor.next_batch()
         rows = await self._whole.next_batch()
         made = source.as_batch(start, end, rows) if rows else None
         if made is not None:
-            kept.add(start, made)
+            cached.add(start, made)
         return rows
 
 

@@ -53,7 +53,7 @@ from sql.errors import (
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from nodedb.txn.preconditions import PresumedKeys
+    from nodedb.txn.preconditions import Preconditions
     from sql.executor.store import (
         LockStrength,
         Store,
@@ -86,8 +86,10 @@ class StatementStore(RowVersions):
         keep the answer true until the transaction ends. Its timestamp is taken now, after they were
         granted (PROTOCOL rule 81); with lives by ``catch_up``.
         """
-        if self._routed is not None and self._manager.has_lives:
-            return self._view(max(self.timestamp, self._routed.part.checked_at), COMMAND_MAX)
+        if self._routed is not None and self._manager.is_distributed:
+            return self._view(
+                max(self.timestamp, self._routed.participants.checked_at), COMMAND_MAX
+            )
         return self._view(self._fresh_timestamp(), COMMAND_MAX)
 
     def parents(self) -> Store:
@@ -138,9 +140,9 @@ class StatementStore(RowVersions):
         """Return a name for a long value. Names grow, so chunks fill the engine's pages in turn."""
         return (await self._rowids(1)).to_bytes(NAME_BYTES, "big")
 
-    def presume(self, keys: PresumedKeys) -> None:
+    def use_preconditions(self, keys: Preconditions) -> None:
         """Write one row without locks, which keeps its key; no index is deferrable or in work."""
-        self._transaction.presumed = keys
+        self._transaction.preconditions = keys
         self._versions = self._locks = keys  # type: ignore[assignment]  # such a row takes no more
 
     async def insert(self, access: TableAccess, rows: Sequence[Row]) -> None:
@@ -185,12 +187,14 @@ class StatementStore(RowVersions):
         at = 0
         while (at := self._insert_from(codec, makers, rows, at)) < len(rows):
             await self.acquire(*self.contended)
-            if self._routed is not None and self._manager.has_lives:
+            if self._routed is not None and self._manager.is_distributed:
                 await self._routed.lock_to_write(codec, makers, (), rows[at : at + 1])
 
     def _is_batch(self, rows: Sequence[Row]) -> bool:
         """Tell whether rows are worth a try of ``nodedb.txn.rows.row_batches``."""
-        return len(rows) >= BATCH_ROWS_MIN and (self._routed is None or self._manager.has_lives)
+        return len(rows) >= BATCH_ROWS_MIN and (
+            self._routed is None or self._manager.is_distributed
+        )
 
     def _batches(self, codec: TableCodec, makers: dict[int, Any]) -> BatchWriter:
         return BatchWriter(self._manager, self._transaction, codec, makers, self._routed)
@@ -238,8 +242,8 @@ class StatementStore(RowVersions):
         row_key = self._row_key(codec, codec.decode_clustering(pointer))
         if row_key in self._transaction.writes or self._is_settled(row_key):
             return True
-        if self._routed is not None and self._manager.has_lives:
-            self._routed.part.give_back([entry_key])  # Who has the row may ask for it next.
+        if self._routed is not None and self._manager.is_distributed:
+            self._routed.participants.give_back([entry_key])  # Who has the row may ask for it next.
         self.contended = row_key, ROW_SHARE_LOCK
         return False
 
@@ -379,13 +383,13 @@ class StatementStore(RowVersions):
         transaction = self._transaction
         if shared in transaction.unchecked or shared in transaction.deferred:
             return
-        is_presumed = self._routed is not None
-        if is_presumed or count_holders(self._group, transaction, shared, 1):
+        is_optimistic = self._routed is not None
+        if is_optimistic or count_holders(self._group, transaction, shared, 1):
             transaction.unchecked[shared] = UniqueCheck(
                 codec.table.id,
                 index.index,
                 lambda: entry_violation(codec, index, values),
-                is_presumed,
+                is_optimistic,
             )
 
     async def add_index_entries(

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 class TableVersions:
     """One table as one statement reads it, where this process has the only data group.
 
-    ``groups`` have its rows, for as long as ``last_cut`` stays.
+    ``groups`` have its rows, for as long as ``last_cutover`` stays.
     """
 
     def __init__(
@@ -48,7 +48,7 @@ class TableVersions:
         return (FIRST_DATA_GROUP,)
 
     @property
-    def last_cut(self) -> int:
+    def last_cutover(self) -> int:
         """When vshards have moved last."""
         return 0
 
@@ -102,9 +102,9 @@ class RoutedVersions(TableVersions):
         return self._routed.router.routing.groups_of(self.start, (), self.timestamp)
 
     @property
-    def last_cut(self) -> int:
+    def last_cutover(self) -> int:
         """When vshards have moved last."""
-        return self._routed.router.routing.last_cut
+        return self._routed.router.routing.last_cutover
 
     async def changes(self, group_id: int, place: r.ChangesPlace | None) -> r.ChangedKeys:
         """Return the next keys that were written; those up to the timestamp are all there."""
@@ -121,7 +121,9 @@ class RoutedVersions(TableVersions):
         return answer
 
     async def _ask(self, group_id: int, request: r.ReadChanges | r.ReadVersions) -> r.Answer:
-        return await self._routed.part.copy_from(group_id, request, self._transaction.interrupts)
+        return await self._routed.participants.copy_from(
+            group_id, request, self._transaction.interrupts
+        )
 
     async def rows_of(self, places: Sequence[ShardedKey]) -> list[bytes | None]:
         """Return the rows of some keys as the statement sees them."""

@@ -24,7 +24,7 @@ from nodedb.txn.rows.postings import (
     token_postings,
 )
 from nodedb.txn.rows.scan import BATCH_BYTES, BATCH_ROWS, FIRST_BATCH_ROWS
-from nodedb.txn.sliced_sort import RUN_KEYS, in_sorted_pieces
+from nodedb.txn.sliced_sort import RUN_KEYS, in_sorted_chunks
 from nodedb.txn.token_entries import (
     has_vshard_in_pointer,
     pointer_reader,
@@ -40,14 +40,14 @@ from sql.indexes.classes import is_bounded
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Sequence
 
-    from nodedb.kv.row_cache import KeptScan
+    from nodedb.kv.row_cache import CachedScan
     from nodedb.txn.rows.long_reads import LongRows
     from nodedb.txn.table_codec import TableCodec
     from sql.catalog.descriptor import Table
     from sql.catalog.tokens import TokenQuery
     from sql.types.base import Row
 
-POINTERS_IN_TURN: Final = 16_384
+POINTERS_PER_ITERATION: Final = 16_384
 """Others run after so many were read or counted."""
 _POINTER_BYTES: Final = 120
 """What one takes in a list and a set."""
@@ -77,7 +77,9 @@ class SearchedRows(KeyReader, Protocol):
     ) -> tuple[list[bytes | None], int]:
         """Return what keys hold, and how many bytes to skip in each."""
 
-    def kept_fetches(self, codec: TableCodec, columns: frozenset[int] | None) -> KeptScan | None:
+    def cached_fetches(
+        self, codec: TableCodec, columns: frozenset[int] | None
+    ) -> CachedScan | None:
         """Return the rows that earlier searches have fetched."""
 
     def fetching(
@@ -104,7 +106,7 @@ class TokenSearch:
         self._has_vshard = has_vshard_in_pointer(codec.table)
         self._postings: dict[TokenQuery, Postings] = {}
         self._counts: dict[tuple[TokenQuery, ...], _Ranking | None] = {}
-        self._fetches: dict[frozenset[int] | None, KeptScan | None] = {}
+        self._fetches: dict[frozenset[int] | None, CachedScan | None] = {}
         self._unpaused = 0
 
     async def find(
@@ -334,7 +336,7 @@ class TokenSearch:
 
     async def _work(self, pointer_count: int) -> None:
         self._unpaused += pointer_count + FIRST_POINTERS
-        if self._unpaused >= POINTERS_IN_TURN:
+        if self._unpaused >= POINTERS_PER_ITERATION:
             self._store.ensure_memory(self._unpaused * _POINTER_BYTES)
             self._unpaused = 0
             await self._store.let_others_run()
@@ -347,10 +349,10 @@ class TokenSearch:
         return members
 
     async def _as_set(self, pointers: list[bytes]) -> set[bytes]:
-        found = set(pointers[:POINTERS_IN_TURN])
-        for at in range(POINTERS_IN_TURN, len(pointers), POINTERS_IN_TURN):
-            await self._work(POINTERS_IN_TURN)
-            found.update(pointers[at : at + POINTERS_IN_TURN])
+        found = set(pointers[:POINTERS_PER_ITERATION])
+        for at in range(POINTERS_PER_ITERATION, len(pointers), POINTERS_PER_ITERATION):
+            await self._work(POINTERS_PER_ITERATION)
+            found.update(pointers[at : at + POINTERS_PER_ITERATION])
         return found
 
     def _as_stored(self, pointers: set[bytes]) -> set[bytes] | list[bytes]:
@@ -366,9 +368,9 @@ class TokenSearch:
         if len(pointers) <= RUN_KEYS:
             return sorted(pointers)
         ordered: list[bytes] = []
-        for piece in in_sorted_pieces(pointers):
-            ordered += piece
-            await self._work(len(piece) or RUN_KEYS)
+        for chunk in in_sorted_chunks(pointers):
+            ordered += chunk
+            await self._work(len(chunk) or RUN_KEYS)
         return ordered
 
     async def rows(
@@ -380,7 +382,7 @@ class TokenSearch:
         while reader is not None and (part := list(islice(source, BATCH_ROWS))):
             yield reader(part)
         limit = FIRST_BATCH_ROWS
-        kept = self._kept_fetches(columns) if reader is None and len(pointers) > limit else None
+        kept = self._cached_fetches(columns) if reader is None and len(pointers) > limit else None
         while part := list(islice(source, limit)):
             if kept is not None and all(rows := list(map(kept.by_pointer.get, part))):
                 known = cast("list[Row]", rows)
@@ -397,10 +399,10 @@ class TokenSearch:
                     kept.add_fetched(part, batch)
                 yield batch
 
-    def _kept_fetches(self, columns: frozenset[int] | None) -> KeptScan | None:
+    def _cached_fetches(self, columns: frozenset[int] | None) -> CachedScan | None:
         """Ask once: a search for the nearest rows fetches many times, and is one use."""
         if columns not in self._fetches:
-            self._fetches[columns] = self._store.kept_fetches(self._codec, columns)
+            self._fetches[columns] = self._store.cached_fetches(self._codec, columns)
         return self._fetches[columns]
 
     async def other_rows(

@@ -13,7 +13,7 @@ from cryptography.hazmat.primitives.ciphers import Cipher
 
 from sql.extensions.pgcrypto.ciphers import ALGORITHMS
 from sql.extensions.pgcrypto.packets import PacketReader, failure
-from sql.extensions.pgcrypto.steps import PIECE_BYTES, in_pieces
+from sql.extensions.pgcrypto.steps import CHUNK_BYTES, in_pieces
 
 UNSUPPORTED_CIPHER: Final = "Unsupported cipher algorithm"
 UNSUPPORTED_DIGEST: Final = "Unsupported digest algorithm"
@@ -93,7 +93,7 @@ class StringToKey(NamedTuple):
         total = len(run)
         if self.mode == ITERATED:
             total = max(total, hashed_bytes(self.coded_count))
-            run *= PIECE_BYTES // len(run) + 1
+            run *= CHUNK_BYTES // len(run) + 1
         key = zeros = b""
         while len(key) < byte_count:
             state = hashlib.new(DIGESTS[self.digest], zeros)

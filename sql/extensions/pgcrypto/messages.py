@@ -19,7 +19,7 @@ from sql.extensions.pgcrypto import algorithms, packets
 from sql.extensions.pgcrypto.algorithms import StringToKey, cipher_of, hashed_bytes
 from sql.extensions.pgcrypto.keys import ANY_KEY, WRONG_KEY, PgpKey, checksum
 from sql.extensions.pgcrypto.packets import PacketReader, failure, packet, read_packets
-from sql.extensions.pgcrypto.steps import PIECE_BYTES, in_pieces, pieces
+from sql.extensions.pgcrypto.steps import CHUNK_BYTES, in_pieces, pieces
 from sql.functions.context import check_buffer
 
 if TYPE_CHECKING:
@@ -218,7 +218,7 @@ def _unpacked(packed: bytes, algorithm: int, check_memory: Callable[[int], None]
     try:
         for piece in pieces(packed):
             waiting = piece
-            while part := state.decompress(waiting, PIECE_BYTES):
+            while part := state.decompress(waiting, CHUNK_BYTES):
                 data += part
                 check_buffer(len(data))
                 check_memory(len(data))

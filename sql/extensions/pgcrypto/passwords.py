@@ -17,7 +17,7 @@ import bcrypt
 from passlib.crypto.des import des_encrypt_int_block
 
 from sql.errors import ExternalRoutineInvocationException, InvalidParameterValue
-from sql.functions.long_calls import computed_apart
+from sql.functions.long_calls import computed_out_of_process
 
 BCRYPT_COST_HERE_MAX: Final = 7
 """That takes some 8 ms, and each more twice as long; nothing interrupts the library."""
@@ -80,7 +80,7 @@ def _bcrypt(key: bytes, salt: str) -> str:
     if int(cost) <= BCRYPT_COST_HERE_MAX:
         hashed = bcrypt.hashpw(key, setting)
     else:
-        hashed = computed_apart("bcrypt", "hashpw", key, setting)
+        hashed = computed_out_of_process("bcrypt", "hashpw", key, setting)
     return salt[:4] + hashed[4:].decode()
 
 

@@ -7,14 +7,14 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-PIECE_BYTES: Final = 1 << 16
+CHUNK_BYTES: Final = 1 << 16
 """Triple DES and deflate, the slowest, take some 3 ms for it."""
 
 
 def pieces(data: bytes) -> Iterator[bytes]:
     """Cut bytes into pieces."""
-    for start in range(0, len(data), PIECE_BYTES):
-        yield data[start : start + PIECE_BYTES]
+    for start in range(0, len(data), CHUNK_BYTES):
+        yield data[start : start + CHUNK_BYTES]
 
 
 def in_pieces(work: Callable[[bytes], bytes], data: bytes) -> bytes:

@@ -19,7 +19,7 @@ from sql.errors import (
 )
 from sql.functions.domains import check_value, has_domains
 from sql.functions.implementation import implements
-from sql.functions.long_calls import computed_apart
+from sql.functions.long_calls import computed_out_of_process
 from sql.functions.xml import evaluation
 from sql.functions.xml.evaluation import XPathAnswer, XPathColumn, XPathItem, XPathQuestion
 from sql.types.array import ArrayValue
@@ -52,7 +52,7 @@ def _ask(question: XPathQuestion) -> list[list[list[XPathItem]]]:
         answer = evaluation.evaluate(question)
     else:
         packed = msgspec.msgpack.encode(question)
-        data = computed_apart(evaluation.__name__, "evaluate_packed", packed)
+        data = computed_out_of_process(evaluation.__name__, "evaluate_packed", packed)
         answer = msgspec.msgpack.decode(data, type=XPathAnswer)
     if answer.fault == "document":
         raise InvalidXmlDocument("could not parse XML document", detail=answer.detail)

@@ -19,10 +19,10 @@ from nodedb.kv.keys import HEADER_BYTES, index_prefix, vshard_of
 from nodedb.kv.log_commands import (
     ClearStorage,
     CollectGarbage,
-    Effects,
+    LogCommand,
     RowWrites,
-    decode_effects,
-    encode_effects,
+    decode_log_command,
+    encode_log_command,
     encode_slice,
     long_writes,
 )
@@ -49,9 +49,9 @@ class GroupMachine(RuleBasedStateMachine):
         self.now = 100
         self.position: bytes | None = b"\0"
 
-    def apply(self, effects: Effects) -> None:
-        self.log.append(encode_effects(effects))
-        self.group.apply(effects, len(self.log))
+    def apply(self, command: LogCommand) -> None:
+        self.log.append(encode_log_command(command))
+        self.group.apply(command, len(self.log))
 
     @rule(
         changes=st.dictionaries(
@@ -89,9 +89,9 @@ class GroupMachine(RuleBasedStateMachine):
         writes = [(vshard_of(k[6:]), k, v) for k, v in changes.items()]
         cut = [writes[at : at + size] for at in range(0, len(writes), size)]
         parts = [encode_slice(part) for part in cut]
-        effects = long_writes(self.now, 1, [len(part) for part in cut], parts)
-        self.log.append(effects.payload)
-        slices = self.group.apply(effects, len(self.log))
+        command = long_writes(self.now, 1, [len(part) for part in cut], parts)
+        self.log.append(command.payload)
+        slices = self.group.apply(command, len(self.log))
         assert slices is not None
         crashed = False
         for number, _ in enumerate(slices):
@@ -241,10 +241,10 @@ GroupMachine.TestCase.settings = settings(max_examples=60, stateful_step_count=4
 TestGroup = GroupMachine.TestCase
 
 
-def test_effects_survive_the_log() -> None:
-    for effects in (
+def test_commands_survive_the_log() -> None:
+    for command in (
         RowWrites(5, 6, [(1023, b"k", b"v"), (0, b"k2", b"")]),
         ClearStorage((b"abcd", b"abcdef")),
         CollectGarbage(1 << 63),
     ):
-        assert decode_effects(encode_effects(effects)) == effects
+        assert decode_log_command(encode_log_command(command)) == command

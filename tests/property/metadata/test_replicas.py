@@ -50,7 +50,7 @@ class Generator:
             lambda: c.Setting(
                 self.small(), self.word(), None if self.random.random() < 0.3 else self.word()
             ),
-            lambda: c.FoundCluster(self.random.choice(("c1", "c1", "c2"))),
+            lambda: c.BootstrapCluster(self.random.choice(("c1", "c1", "c2"))),
             lambda: c.DescriptorLeaseGrant(
                 self.small(), self.small(), self.small(), self.at(), self.at()
             ),
@@ -66,7 +66,7 @@ class Generator:
                 self.small(),
                 self.word(),
             ),
-            lambda: c.FoundGroup(self.small(), (self.small(), self.small())),
+            lambda: c.BootstrapGroup(self.small(), (self.small(), self.small())),
             lambda: c.CatalogFence(self.small(), self.small()),
             lambda: c.ForgetDecisions((self.small(), self.small())),
         ]

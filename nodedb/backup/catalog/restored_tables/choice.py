@@ -17,7 +17,7 @@ from sql.ast.deparse_names import quote_identifier
 from sql.catalog.base import Descriptor, SchemaObject
 from sql.catalog.derived_keys import declared_key
 from sql.catalog.descriptor import Sequence, Table, View
-from sql.catalog.partitioned_indexes import family_of
+from sql.catalog.partitioned_indexes import partition_tree_of
 from sql.catalog.snapshot import constraint_names
 from sql.ddl.names import NAME_BYTES_MAX
 from sql.errors import (
@@ -77,7 +77,7 @@ class TableChoice:
         for root, name in roots:
             self._take_name(root, name)
         for root, name in roots:
-            self._add_family(root, (root.name, name))
+            self._add_partition_tree(root, (root.name, name))
         self._make_own()
         self._bring_dependents(is_wanted=with_dependents)
         self._name_parts()
@@ -121,9 +121,9 @@ class TableChoice:
         self._names.give(self._live_schema(root), name)
         self.own[root.id] = name
 
-    def _add_family(self, root: Table | View, renaming: tuple[str, str]) -> None:
+    def _add_partition_tree(self, root: Table | View, renaming: tuple[str, str]) -> None:
         """Name a table's partitions, and the sequences of all of them."""
-        members = list(family_of(self._saved, root)) if isinstance(root, Table) else [root]
+        members = list(partition_tree_of(self._saved, root)) if isinstance(root, Table) else [root]
         for member in members:
             owned = self._saved.users(member.id, Sequence)
             for each in (member, *owned):

@@ -59,7 +59,7 @@ def unlinked(saved: CatalogSnapshot, table: Table, together: Collection[int]) ->
         foreign_keys=keys,
         referenced_by=holders,
         disabled_keys=tuple(each for each in table.disabled_keys if each in known),
-        heir_ids=tuple(each for each in table.heir_ids if each in together),
+        inheritor_ids=tuple(each for each in table.inheritor_ids if each in together),
         partitioning=table.partitioning and replace(table.partitioning, detaching=None),
     )
     is_pending = table.is_partition and table.id not in _parent(saved, table).child_ids

@@ -31,7 +31,7 @@ def _is_near(used: int | None, limit: int | None, share: float) -> bool:
     return used is not None and bool(limit) and used >= share * (limit or 0)
 
 
-def _room_finding(
+def _free_space_finding(
     node: ExaminedNode, facts: GatheredFacts, weight: FindingWeight, summary: str
 ) -> DoctorFinding:
     """Blame ``--map-bytes`` where the disk has as much again."""
@@ -58,7 +58,7 @@ def disk_full(
     for node in cluster.nodes:
         if node.room_level == "full":
             summary = f"node {node.node_id} has no room: statements that add rows get 53100"
-            yield _room_finding(node, facts, FindingWeight.CRITICAL, summary)
+            yield _free_space_finding(node, facts, FindingWeight.CRITICAL, summary)
 
 
 @CHECKS.add
@@ -73,7 +73,7 @@ def disk_low(
         )
         if node.room_level == "low" or is_filling:
             summary = f"node {node.node_id} has room for {size_words(room)} more"
-            yield _room_finding(node, facts, FindingWeight.WARNING, summary)
+            yield _free_space_finding(node, facts, FindingWeight.WARNING, summary)
 
 
 @CHECKS.add

@@ -263,10 +263,10 @@ def certificate_unusable(
     if found is None or not found.fault:
         return
     if found.is_mismatch:
-        mend = _renewal(found, "Put back the file that belongs to the other, or have one signed.")
+        remedy = _renewal(found, "Put back the file that belongs to the other, or have one signed.")
     else:
-        mend = "Copy it again, or make it by nodedb cert create-node.", ""
-    yield DoctorFinding(_CRITICAL, found.fault, *mend)
+        remedy = "Copy it again, or make it by nodedb cert create-node.", ""
+    yield DoctorFinding(_CRITICAL, found.fault, *remedy)
 
 
 @CHECKS.add

@@ -75,11 +75,11 @@ class VectorSet:
             self._remove(self._places[slot][0])
         self._unswept = None
 
-    def place(self, placements: list[m.Placement]) -> None:
+    def place(self, entries: list[m.VectorEntry]) -> None:
         """Add, replace and remove vectors."""
         space, unswept = self._space, self._unswept
         extra = _SLOT_BYTES + (self._linked.link_bytes if self._linked else 0)
-        for key, vshard, vector in placements:
+        for key, vshard, vector in entries:
             slot, digest = self._slots.get(key), hash(vector)
             if slot is not None:
                 if unswept is not None and slot < len(unswept):
@@ -204,7 +204,7 @@ class VectorServer:
                 case m.BeginSweep():
                     self._set.begin_sweep()
                 case m.PlaceVectors():
-                    self._set.place(request.placements)
+                    self._set.place(request.entries)
                 case m.EndSweep():
                     self._set.end_sweep()
         return self._set.state()

@@ -37,14 +37,14 @@ class Fencing:
 
     def is_due(self, group_id: int, leader_term: int) -> bool:
         """Tell whether a group has to be fenced before anything is taken there."""
-        return not self._transactions.has_lives and self._fenced.get(group_id, 0) < leader_term
+        return not self._transactions.is_distributed and self._fenced.get(group_id, 0) < leader_term
 
     async def _fence_first(self, leader_term: int) -> None:
         """Fence the first group, whose log tells which requests of clients were carried out.
 
         Those that changed a definition are only prepared there: the metadata group has decided.
         """
-        if self._transactions.has_lives:
+        if self._transactions.is_distributed:
             return
         await self.fence(FIRST_DATA_GROUP, leader_term)
         ask = self._router.coordinator.until_served

@@ -84,7 +84,7 @@ class GatewayStatements:
     @property
     def is_open(self) -> bool:
         """Tell whether it is worth while to ask."""
-        if self._router.running.has_lives:
+        if self._router.running.is_distributed:
             return False
         leader_id = self._replicator.replicas[FIRST_DATA_GROUP].core.leader_id
         return leader_id not in (0, self._replicator.node_id) and self._now() >= self._paused_until
@@ -145,7 +145,7 @@ class GatewayStatements:
         """
         router = self._router
         if (
-            router.running.has_lives
+            router.running.is_distributed
             or router.decisions.is_changing
             or not self._leadership.may_serve
         ):

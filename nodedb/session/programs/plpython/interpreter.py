@@ -51,7 +51,7 @@ class Interpreter:
         if process is None or not process.is_alive:
             return
         interrupts = Interrupts()
-        timer = self._session.node.schedule.later(
+        timer = self._session.node.timers.later(
             SAVE_SECONDS_MAX, lambda: interrupts.interrupt(TimeoutError())
         )
 

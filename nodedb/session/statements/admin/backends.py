@@ -88,7 +88,7 @@ async def _act(other: SessionContext, signal: Signal, asking: SessionContext | N
         return "done"
     ended: Waiter[bool] = Waiter()
     other.on_end.append(ended)
-    timer = other.node.schedule.later(signal.timeout_ms / 1000, lambda: _give_up(ended))
+    timer = other.node.timers.later(signal.timeout_ms / 1000, lambda: _give_up(ended))
     try:
         has_ended = await (ended if asking is None else asking.interrupts.wait(ended))
     finally:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from cluster.metadata.command import Batch, ClusterVersionBump, Setting
-from cluster.metadata.data import LIVES_VERSION
+from cluster.metadata.data import DISTRIBUTED_VERSION
 from cluster.metadata.settings import (
     BY_NAME,
     ELECTION_SETTINGS,
@@ -117,7 +117,7 @@ def _one_setting(session: SessionContext, statement: AlterCluster) -> Setting:
             hint="nodedb_internal.settings lists them.",
         )
     if _sets_groups_to(statement, 0):
-        require_version(session.node, LIVES_VERSION, "a data group for each process")
+        require_version(session.node, DISTRIBUTED_VERSION, "a data group for each process")
     elif setting.is_fixed and not _keeps_the_only_group(session, statement):
         raise CantChangeRuntimeParam(
             f'parameter "{setting.name}" cannot be changed after the cluster was founded'

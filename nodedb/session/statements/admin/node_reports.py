@@ -121,7 +121,7 @@ def _warn(session: SessionContext, subject: Subject, answer: PeerAnswer) -> None
 async def let_others_run(node: NodeContext) -> None:
     """Go on in the next turn of the loop."""
     turn: Waiter[None] = Waiter()
-    node.schedule.soon(lambda: _wake(turn))
+    node.timers.soon(lambda: _wake(turn))
     await turn
 
 

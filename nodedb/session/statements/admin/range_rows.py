@@ -99,5 +99,5 @@ async def report_load(node: NodeContext) -> LoadReport:
         node.node_id,
         node.load.cpu_share(),
         node.transactions.relocation_status(),
-        node.transactions.replicator.log_room.store_use,
+        node.transactions.replicator.retention.store_use,
     )

@@ -48,4 +48,4 @@ class ReadOnlySetting:
                 session.settings.set_default(STANDBY, wanted)
                 told = True
         if told or self._is_on:
-            self._node.schedule.later(REPEAT_SECONDS, self._tell_sessions)
+            self._node.timers.later(REPEAT_SECONDS, self._tell_sessions)

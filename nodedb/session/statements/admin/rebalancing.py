@@ -17,9 +17,9 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
-from cluster.membership.spreading import copies_wanted, founders_for
-from cluster.metadata.command import Batch, FoundGroup, WantVshards
-from cluster.metadata.data import LIVES_VERSION
+from cluster.membership.spreading import copies_wanted, initial_voters_for
+from cluster.metadata.command import Batch, BootstrapGroup, WantVshards
+from cluster.metadata.data import DISTRIBUTED_VERSION
 from cluster.metadata.settings import value_of
 from cluster.rebalance.free_space import FULL_SHARE, Stores, StoreUse, capacity_of
 from cluster.rebalance.plan import Limits, Plan, VshardLoad, half, plan
@@ -134,10 +134,10 @@ async def _give(node: NodeContext, shares: dict[int, tuple[int, ...]], *, like: 
     for target in sorted(shares.keys() - node.metadata.cluster.groups.keys()):
         cluster = node.metadata.cluster
         voters = cluster.groups[like].voters
-        if cluster.cluster_version >= LIVES_VERSION:
+        if cluster.cluster_version >= DISTRIBUTED_VERSION:
             absent = {each.node_id for each in node.cluster.nodes() if each.liveness != "alive"}
-            voters = founders_for(cluster, absent)
-        await _order(node, FoundGroup(target, voters))
+            voters = initial_voters_for(cluster, absent)
+        await _order(node, BootstrapGroup(target, voters))
     # Statements ask every group that may have rows: not one that has no leader yet.
     deadline = node.clock.monotonic() + LEADER_SECONDS
     for target in shares:
@@ -151,7 +151,7 @@ async def _give(node: NodeContext, shares: dict[int, tuple[int, ...]], *, like: 
 def _goal(node: NodeContext) -> GroupGoal:
     cluster = node.metadata.cluster
     num_groups = int(value_of("num_groups", cluster.setting("num_groups")))
-    if cluster.cluster_version < LIVES_VERSION:
+    if cluster.cluster_version < DISTRIBUTED_VERSION:
         return GroupGoal(max(num_groups, 1))
     process_count = sum(
         each.state == "active" and each.role != "replica" for each in cluster.nodes.values()
@@ -228,18 +228,18 @@ class Rebalancer:
         if not seconds or self._is_planning or not node.transactions.leader_term:
             return
         before, self._goal = self._goal, _goal(node)
-        if self._goal != self._reached and cluster.cluster_version >= LIVES_VERSION:
+        if self._goal != self._reached and cluster.cluster_version >= DISTRIBUTED_VERSION:
             if self._goal == before:  # Processes that come together are planned for together.
                 self._begin(self._spread(self._goal))
         elif cluster.has_several_groups and now >= self._planned_at + seconds:
             self._planned_at, self._used_percents = now, node.cluster.used_percents()
             seen, self._seen_count = self._seen_count, node.latency.count
             # Where this node runs all statements it knows whether anything has happened.
-            if cluster.has_lives or seen != self._seen_count:
+            if cluster.is_distributed or seen != self._seen_count:
                 self._begin(self._plan())
         elif cluster.has_several_groups and not cluster.wanted and (grown := self._grown_stores()):
             self._used_percents |= grown
-            self._begin(self._plan(is_for_room=True))
+            self._begin(self._plan(is_for_space=True))
 
     def _grown_stores(self) -> dict[int, int]:
         return {
@@ -265,16 +265,16 @@ class Rebalancer:
 
     async def _spread(self, goal: GroupGoal) -> None:
         cluster = self._node.metadata.cluster
-        owners = [cluster.wanted.get(*placed) for placed in enumerate(cluster.vshard_groups())]
+        owners = [cluster.wanted.get(*sited) for sited in enumerate(cluster.vshard_groups())]
         if shares := spread(owners, goal, counting_order()):
             names = ", ".join(map(str, shares))
             self._note(f"{goal.group_count} data groups are to have rows: some move to {names}")
             await _give(self._node, shares, like=FIRST_DATA_GROUP)
         self._reached = goal
 
-    async def _plan(self, *, is_for_room: bool = False) -> None:
+    async def _plan(self, *, is_for_space: bool = False) -> None:
         node = self._node
-        if node.metadata.cluster.has_lives:
+        if node.metadata.cluster.is_distributed:
             await self._spread(self._goal)
         found = [await report_load(node)]
         if node.colleagues is not None:
@@ -282,7 +282,7 @@ class Rebalancer:
                 if answer.payload is None:
                     return  # Not while a node is missing: its load is unknown, and it may be back.
                 found.append(msgspec.msgpack.decode(answer.payload, type=LoadReport))
-        planned = _make_plan(node, found, is_for_room=is_for_room)
+        planned = _make_plan(node, found, is_for_space=is_for_space)
         for sentence in (*(move.reason for move in planned.moves), *planned.notes):
             self._note(sentence)
         if planned.moves:
@@ -291,7 +291,7 @@ class Rebalancer:
             await split(node, planned.split, found)
 
 
-def _make_plan(node: NodeContext, found: list[LoadReport], *, is_for_room: bool = False) -> Plan:
+def _make_plan(node: NodeContext, found: list[LoadReport], *, is_for_space: bool = False) -> Plan:
     """Plan a round from the nodes' reports."""
     cluster = node.metadata.cluster
     cpu = {report.node_id: report.cpu_share for report in found}
@@ -301,9 +301,9 @@ def _make_plan(node: NodeContext, found: list[LoadReport], *, is_for_room: bool 
         split_bytes=int(split_mib) << 20, groups_min=goal.group_count, first_group=goal.first_group
     )
     leaders = _leaders(node)
-    stores = _stores(node, found) if cluster.has_lives else Stores()
+    stores = _stores(node, found) if cluster.is_distributed else Stores()
     loads, moving_count = _loads(node, found), len(cluster.wanted)
-    return plan(loads, leaders, cpu, moving_count, limits, stores=stores, is_for_room=is_for_room)
+    return plan(loads, leaders, cpu, moving_count, limits, stores=stores, is_for_space=is_for_space)
 
 
 def _stores(node: NodeContext, found: list[LoadReport]) -> Stores:
@@ -347,7 +347,7 @@ def _check(session: SessionContext, tag: str, *, in_multi_statement: bool) -> No
         raise InsufficientPrivilege(f"must be superuser to execute {tag} command")
 
 
-async def _order(node: NodeContext, command: FoundGroup | WantVshards | Batch) -> None:
+async def _order(node: NodeContext, command: BootstrapGroup | WantVshards | Batch) -> None:
     require_version(node, GROUPS_CHANGE_VERSION, "moving vshards")
     index = await node.propose_metadata(command)
     refusal = node.metadata.refusal(index)
@@ -357,10 +357,10 @@ async def _order(node: NodeContext, command: FoundGroup | WantVshards | Batch) -
 
 async def _until_known(session: SessionContext) -> None:
     """Wait until all processes know of an order: an empty SHOW MIGRATIONS then means it is done."""
-    lives = session.node.lives
-    if lives is not None and lives.is_on:
+    liveness = session.node.liveness
+    if liveness is not None and liveness.is_on:
         with suppress(CannotConnectNow, LeaderChanged):  # It stands all the same.
-            await lives.all_applied(session.node.metadata.cluster.applied_index)
+            await liveness.all_applied(session.node.metadata.cluster.applied_index)
 
 
 async def moving_rows(session: SessionContext) -> list[Row]:

@@ -112,7 +112,7 @@ async def change_catalog(
     overlay = block.ensure_overlay()
     overlay.fetch_ids = partial(_fetch_ids, session)
     environment = SessionDdlEnvironment(session, in_block=in_block)
-    await session.node.transactions.bar_gateway_transactions(transaction)
+    await session.node.transactions.block_gateway_transactions(transaction)
     await constraints.forget_settled(session)
     notice_count = len(session.notices)
     before, rows, callbacks = overlay.mark(), transaction.mark(), block.mark_callbacks()
@@ -195,7 +195,9 @@ async def reserve_ids(session: SessionContext, count: int) -> None:
     if not allocator.has_left(count):
         locks = session.node.transactions.table_locks
         transaction = session.block.ensure_transaction(session.query_start)
-        first = await session.interrupts.wait(locks.book_of(transaction).ask_ids(2 * count))
+        first = await session.interrupts.wait(
+            locks.global_client_of(transaction).ask_ids(2 * count)
+        )
         allocator.use_range(first, 2 * count)
 
 

@@ -47,7 +47,7 @@ async def replace_changed(session: SessionContext, view: Table) -> None:
     (53200) beyond the query's limit. Raises UniqueViolation (23505), and CardinalityViolation
     (21000) if the query yields a row without NULL twice: no unique index would have it.
     """
-    session.node.ensure_room()
+    session.node.ensure_free_space()
     columns = view.visible_columns
     codec = row_codec([column.stored_type for column in columns], [None] * len(columns))
     with as_owner_of(session, view):

@@ -472,7 +472,7 @@ async def run_query_into(
 
     Not by INSERT: nobody needs that privilege to make a table.
     """
-    session.node.ensure_room()
+    session.node.ensure_free_space()
     access = table_access(session.catalog(), table)
     hidden = (None,) * (len(table.columns) - len(table.visible_columns))
     count = 0

@@ -58,7 +58,7 @@ async def copy_database(
     made: Database,
 ) -> None:
     """Make a database with its template's objects, rows and values of sequences."""
-    session.node.ensure_room()
+    session.node.ensure_free_space()
     await lock(Claim(object_resource(template.id), ACCESS_SHARE))
     originals, store = await _hold(session, lock, template)
     copy = DatabaseCopy(env.overlay, template.id, made)
@@ -101,11 +101,11 @@ async def _hold(
                 await lock(Claim(table.id, ACCESS_SHARE))
         if not session.leadership.may_serve:
             await admission.wait_until_served(session)
-        if manager.has_lives:
+        if manager.is_distributed:
             await manager.table_locks.take(transaction, CATALOG_COMMIT, ACCESS_SHARE)
             await manager.catch_up(session.interrupts)
             manager.table_locks.release(transaction, CATALOG_COMMIT, ACCESS_SHARE)
-        while manager.change_count and not manager.has_lives:
+        while manager.change_count and not manager.is_distributed:
             await manager.pause(_PAUSE_SECONDS)
             session.interrupts.check()
         newest = session.node.metadata.catalog

@@ -38,10 +38,10 @@ async def commit(session: SessionContext) -> None:
 
 async def roll_back(session: SessionContext) -> None:
     """Roll the running transaction back, and wait until its rows are free."""
-    part = session.block.part
+    participants = session.block.participants
     session.rollback()
-    if part is not None:
-        await part.unlocked()
+    if participants is not None:
+        await participants.unlocked()
 
 
 async def end_copy(session: SessionContext) -> None:

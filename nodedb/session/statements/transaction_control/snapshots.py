@@ -60,7 +60,7 @@ def _name(key: SnapshotKey) -> str:
 def export_snapshot(session: SessionContext, timestamp: int) -> str:
     """Export the running statement's snapshot until its transaction ends; return its name."""
     node, block, settings = session.node, session.block, session.settings
-    if node.transactions.has_lives:
+    if node.transactions.is_distributed:
         require_version(node, TOOLS_VERSION, "an exported snapshot")
     if block.in_subtransaction:
         raise ActiveSqlTransaction("cannot export a snapshot from a subtransaction")
@@ -109,7 +109,7 @@ async def _find(session: SessionContext, name: str) -> tuple[SnapshotFacts, Cata
     node, parts = session.node, _NAME.fullmatch(name)
     key = (int(parts[1], 16), int(parts[2], 16), int(parts[3])) if parts else ()
     manager = node.transactions
-    if (own := manager.exported.find(key, manager.life)) is not None:
+    if (own := manager.exported.find(key, manager.epoch)) is not None:
         return own.facts, own.catalog
     silent = ""
     if key and node.colleagues is not None:
@@ -192,8 +192,8 @@ async def adopt_timestamp(
     # It begins as of now, and so has a name of its own; what it cannot know of is a conflict.
     manager.statement_store(transaction)
     transaction.snapshot = timestamp
-    if transaction.part is not None:
-        transaction.part.snapshot = timestamp
+    if transaction.participants is not None:
+        transaction.participants.snapshot = timestamp
     block.has_snapshot = True
     block.first_catalog = _unchanged_since(session, timestamp)
     transaction.catalog = catalog or session.node.metadata.catalog

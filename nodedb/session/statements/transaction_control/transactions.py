@@ -105,10 +105,10 @@ async def rollback(session: SessionContext, statement: u.Rollback) -> Result:
 
 async def rollback_to(session: SessionContext, statement: u.RollbackToSavepoint) -> Result:
     """ROLLBACK TO SAVEPOINT."""
-    await session.block.undo_in_turns(statement.name)
+    await session.block.undo_incrementally(statement.name)
     session.block.rollback_to(statement.name)
-    if (part := session.block.part) is not None:
-        await part.unlocked()
+    if (participants := session.block.participants) is not None:
+        await participants.unlocked()
     return Result("ROLLBACK")
 
 

@@ -106,7 +106,7 @@ async def report_sessions(node: NodeContext, text_bytes_max: int | None = None) 
     for number, other in enumerate(sessions[:SESSIONS_MAX], 1):
         if other.is_closed:
             continue
-        is_own = other.executor is None or other.process_id in node.sessions
+        is_own = other.remote_front_end is None or other.process_id in node.sessions
         rows = report.own if is_own else report.served
         rows.append(_activity(other, client_waits, text_bytes_max))
         if number % SLICE_SESSIONS == 0:

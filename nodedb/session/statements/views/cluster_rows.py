@@ -246,7 +246,10 @@ def _cluster(session: SessionContext) -> list[Row]:
         ("cluster_id", view.cluster_id),
         ("cluster_version", str(cluster.cluster_version)),
         ("quorum", "yes" if view.has_quorum() and is_led else "no"),
-        ("store_room", "" if session.node.room is None else session.node.room.describe()),
+        (
+            "store_room",
+            "" if session.node.disk_space is None else session.node.disk_space.describe(),
+        ),
         *([("warning", lack)] if lack else ()),
     ]
 

@@ -55,7 +55,9 @@ def _figures(node: NodeContext, database_id: int, sessions: list[SessionContext]
     kinds: defaultdict[int, int] = defaultdict(int)
     for key, tally in own.tallies.items():
         kinds[key[1]] += tally.count
-    connected_us = sum(now - each.client.connected_at for each in sessions if each.executor is None)
+    connected_us = sum(
+        now - each.client.connected_at for each in sessions if each.remote_front_end is None
+    )
     active_seconds = sum(each.block.times.active_seconds for each in sessions)
     return {
         "xact_commit": own.commits,
@@ -78,7 +80,7 @@ def _figures(node: NodeContext, database_id: int, sessions: list[SessionContext]
 
 def _sessions_by_database(node: NodeContext) -> defaultdict[int, list[SessionContext]]:
     found = defaultdict(list)
-    for session in (*node.sessions.values(), *node.executors.values()):
+    for session in (*node.sessions.values(), *node.forwarded_sessions.values()):
         found[session.database_id].append(session)
     return found
 
@@ -90,7 +92,7 @@ async def report_databases(node: NodeContext) -> list[DatabaseCounts]:
         own = node.statistics[number]
         figures = _figures(node, number, sessions[number])
         figures = {name: value - own.zero.get(name, 0) for name, value in figures.items()}
-        figures["numbackends"] = sum(each.executor is None for each in sessions[number])
+        figures["numbackends"] = sum(each.remote_front_end is None for each in sessions[number])
         first: Any = [figures.pop(name) for name in _FIRST_COLUMNS]
         reset_at = own.times.get((0, c.RESET), 0)
         result.append(DatabaseCounts._make((number, *first, figures, reset_at)))
@@ -219,7 +221,7 @@ async def report_progress(node: NodeContext) -> list[ProgressRow]:
     """Return what the sessions here are amid."""
     return [
         ProgressRow(view, session.process_id, session.database_id, session.session_user_id, columns)
-        for session in (*node.sessions.values(), *node.executors.values())
+        for session in (*node.sessions.values(), *node.forwarded_sessions.values())
         for view, columns in session.progress.items()
     ]
 

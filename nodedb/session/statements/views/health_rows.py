@@ -43,7 +43,7 @@ _SUMMED: Final = (
 )
 _LEAST: Final = ("disk_total_bytes", "disk_free_bytes", "store_room_bytes")
 _MOST: Final = ("cpu_count", "connections_limit", "longest_transaction_seconds", "log_flush_ms")
-_ROOM_LEVELS: Final = ("full", "low", "ample")
+_SPACE_LEVELS: Final = ("full", "low", "ample")
 _ABSENCES: Final = ("node dead", "node left")
 
 
@@ -149,7 +149,7 @@ def _columns(machine: _Machine) -> dict[str, Datum]:
         "started_at": sql_timestamp(min(each.started_us for each in vitals)),
         "cpu_percent": round(100 * sum(each.cpu_share for each in vitals), 1),
         "cpu_starved": any(each.cpu_trouble for each in vitals),
-        "room_level": next((level for level in _ROOM_LEVELS if level in levels), None),
+        "room_level": next((level for level in _SPACE_LEVELS if level in levels), None),
         "clock_offset_ms": offset_ms,
         "clock_uncertainty_ms": uncertainty_ms,
     }

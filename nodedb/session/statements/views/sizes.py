@@ -37,7 +37,11 @@ async def stored_bytes(
     with the start of the statement, which takes one wait however many relations it measures.
     """
     source = session.node.stale_reads.source
-    if source is not None and session.node.transactions.has_lives and not session.is_stale_read:
+    if (
+        source is not None
+        and session.node.transactions.is_distributed
+        and not session.is_stale_read
+    ):
         await source.catch_up_to_moment((session.now() - session.query_start) / 1e6)
     sizes = await bytes_of_each(session, relation_ids, with_long_values=with_long_values)
     return sum(sizes)

@@ -152,7 +152,7 @@ def _tables(view: CatalogView, sums: _Sums) -> Iterator[Record]:
             "n_ins_since_vacuum": max(0, min(since_vacuum, inserted)),
             "heap_blks_read": 0,
             "heap_blks_hit": read + totals.get("idx_tup_fetch", 0),
-            **_upkeep(table, sums),
+            **_maintenance_columns(table, sums),
         }
 
 
@@ -161,7 +161,7 @@ def _stored_tables(view: CatalogView, sums: _Sums) -> Iterator[Record]:
     return (row for row in _tables(view, sums) if row["relid"] not in partitioned)
 
 
-def _upkeep(table: Table, sums: _Sums) -> Record:
+def _maintenance_columns(table: Table, sums: _Sums) -> Record:
     """Return how often and when a table was vacuumed and analysed."""
     kinds = (c.VACUUMS, c.ANALYSES, c.AUTOMATIC_ANALYSES)
     counts = {kind: sums.counts[table.id][kind] for kind in kinds}

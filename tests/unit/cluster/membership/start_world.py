@@ -26,12 +26,12 @@ from cluster.membership.catalog import (
     RoutingSnapshot,
     SavedMembership,
     Topology,
-    founding_records,
+    bootstrap_records,
     membership_of_response,
     record_membership,
 )
 from cluster.membership.config import StartSettings
-from cluster.membership.core import Found, GiveUp, Join, Restart, SendGreet, SendJoin, StartCore
+from cluster.membership.core import Bootstrap, GiveUp, Join, Restart, SendGreet, SendJoin, StartCore
 from cluster.membership.greeting import Announcement, Greeter, LocalNode
 from cluster.membership.message import (
     Greet,
@@ -42,7 +42,7 @@ from cluster.membership.message import (
     decode_message,
     encode_message,
 )
-from cluster.metadata.command import FoundCluster, NodeJoin
+from cluster.metadata.command import BootstrapCluster, NodeJoin
 from cluster.metadata.outcome import CommandRefused
 from cluster.metadata.state import ClusterState
 from cluster.raft.message import Configuration
@@ -134,10 +134,10 @@ class World:
     ) -> None:
         """Carry a request and its answer; ``on_end(None, error)`` if either is lost."""
         self.calls += 1
-        life, ended = source.life, [False]
+        boot, ended = source.boot, [False]
 
         def end(answer: bytes | None, error: str) -> None:
-            if not ended[0] and source.life == life:
+            if not ended[0] and source.boot == boot:
                 ended[0] = True
                 on_end(answer, error)
 
@@ -181,7 +181,7 @@ class SimNode:
         node_id: int = 0,
         role: str = "voter",
         settings: StartSettings | None = None,
-        may_found: bool = True,
+        may_bootstrap: bool = True,
     ) -> None:
         self.world = world
         self.address = address
@@ -189,9 +189,9 @@ class SimNode:
         self.wanted_node_id = node_id
         self.role = role
         self.settings = settings or StartSettings()
-        self.may_found = may_found
+        self.may_bootstrap = may_bootstrap
         self.disk = Disk(world.new_id())
-        self.life = 0
+        self.boot = 0
         self.is_up = self.is_serving = False
         self.started_at = self.ready_at = 0.0
         self.failed: tuple[str, ...] = ()
@@ -204,7 +204,7 @@ class SimNode:
 
     def start(self) -> None:
         world = self.world
-        self.life += 1
+        self.boot += 1
         self.is_up, self.is_serving, self.failed, self.ready_at = True, False, (), 0.0
         self.started_at = world.now
         self.disk.incarnation += 1
@@ -236,11 +236,11 @@ class SimNode:
         )
         if isinstance(self.core.decision, Restart):
             self.greeter.become_member(self.core.decision.identity)
-        self.core.on_seeds(self.seeds, {}, may_found=self.may_found)
+        self.core.on_seeds(self.seeds, {}, may_bootstrap=self.may_bootstrap)
         self.pump()
 
     def crash(self) -> None:
-        self.life += 1
+        self.boot += 1
         self.is_up = self.is_serving = False
 
     def lose_disk(self) -> None:
@@ -261,7 +261,7 @@ class SimNode:
 
     def pump(self) -> None:
         """Carry out effects, set the timer, act on a decision."""
-        core, world, life = self.core, self.world, self.life
+        core, world, boot = self.core, self.world, self.boot
         if core.due_at is not None and world.now >= core.due_at:
             self.attempts += 1
             core.on_timer(world.now)
@@ -277,10 +277,10 @@ class SimNode:
                 self.crash()
         elif core.due_at is not None:
             due_at = core.due_at
-            world.later(max(due_at - world.now, 0), lambda: self._wake(life, due_at))
+            world.later(max(due_at - world.now, 0), lambda: self._wake(boot, due_at))
 
-    def _wake(self, life: int, due_at: float) -> None:
-        if self.life == life and self.core.decision is None and self.core.due_at == due_at:
+    def _wake(self, boot: int, due_at: float) -> None:
+        if self.boot == boot and self.core.decision is None and self.core.due_at == due_at:
             self.pump()
 
     def _greet(self, effect: SendGreet) -> None:
@@ -317,11 +317,13 @@ class SimNode:
         match self.core.decision:
             case Restart(identity):
                 self._serve_soon(identity)
-            case Found(identity):
+            case Bootstrap(identity):
                 if self.disk.saves_until_power_cut != 0:
                     self.founded.append(identity.cluster_id)
                 node = MemberNode(0, self.address, 1, (), 1, store_id=self.disk.store_id)
-                record_membership(self.disk, identity, *founding_records(identity, node, GROUP_IDS))
+                record_membership(
+                    self.disk, identity, *bootstrap_records(identity, node, GROUP_IDS)
+                )
                 self._serve_soon(identity)
             case Join(response):
                 identity, topology, routing = membership_of_response(response)
@@ -334,14 +336,14 @@ class SimNode:
 
     def _serve_soon(self, identity: Identity) -> None:
         """Become ready after what it takes to open the groups."""
-        life = self.life
+        boot = self.boot
 
         def serve() -> None:
-            if self.life != life:
+            if self.boot != boot:
                 return
             if identity.cluster_id not in self.world.clusters:
-                assert identity.is_founder
-                self.world.commit(identity.cluster_id, FoundCluster(identity.cluster_id))
+                assert identity.is_bootstrap_node
+                self.world.commit(identity.cluster_id, BootstrapCluster(identity.cluster_id))
                 self.world.commit(
                     identity.cluster_id,
                     NodeJoin(identity.node_id, self.disk.store_id, self.address, incarnation=1),
@@ -362,7 +364,7 @@ class SimNode:
         self.world.later(self.world.random.uniform(0.05, 0.5), serve)
 
     def _announce(self, announcement: Announcement) -> None:
-        world, life = self.world, self.life
+        world, boot = self.world, self.boot
 
         def greet(seed: str) -> None:
             def end(answer: bytes | None, error: str) -> None:
@@ -378,7 +380,7 @@ class SimNode:
             world.call(self, seed, GREET, payload, self.settings.greet_timeout_seconds, end)
 
         def step() -> None:
-            if self.life != life:
+            if self.boot != boot:
                 return
             for seed in announcement.take_due(world.now):
                 greet(seed)

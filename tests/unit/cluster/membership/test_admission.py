@@ -23,8 +23,8 @@ from cluster.membership.message import JoinRequest, JoinResponse, decode_message
 from cluster.membership.tokens import create_token, registration
 from cluster.metadata.command import (
     Batch,
+    BootstrapCluster,
     FinishDecommission,
-    FoundCluster,
     NodeJoin,
     NodeLeave,
     PromoteToActive,
@@ -45,7 +45,7 @@ class Cluster(ClusterState):
 
     def __init__(self) -> None:
         super().__init__()
-        self.commit(FoundCluster("c1"))
+        self.commit(BootstrapCluster("c1"))
         self.commit(NodeJoin(1, "s1", A))
 
     def commit(self, *commands: Any) -> str:

@@ -8,8 +8,8 @@ from cluster.ids import VSHARD_COUNT
 from cluster.membership.catalog import Identity, RoutingSnapshot, SavedMembership, Topology
 from cluster.membership.config import StartSettings
 from cluster.membership.core import (
+    Bootstrap,
     Effect,
-    Found,
     GiveUp,
     Join,
     Restart,
@@ -54,7 +54,7 @@ def core_at(
         now=100.0,
         alone=alone,
     )
-    core.on_seeds(seeds, {}, may_found=True, is_static=is_static)
+    core.on_seeds(seeds, {}, may_bootstrap=True, is_static=is_static)
     return core
 
 
@@ -88,7 +88,7 @@ def asked(effects: list[Effect]) -> list[str]:
 
 # A store with the rows of a node by itself
 
-ALONE = Identity("own", 1, is_founder=True)
+ALONE = Identity("own", 1, is_bootstrap_node=True)
 
 
 def test_a_store_with_rows_becomes_the_first_member_whoever_is_the_smallest_seed() -> None:
@@ -97,7 +97,7 @@ def test_a_store_with_rows_becomes_the_first_member_whoever_is_the_smallest_seed
     core.on_greet_reply(A, empty(A), 100.1)
     assert core.decision is None
     core.on_greet_reply(B, empty(B), 100.1)
-    assert core.decision == Found(ALONE)
+    assert core.decision == Bootstrap(ALONE)
 
 
 def test_seeds_that_are_not_there_yet_hold_it_up_for_a_moment() -> None:
@@ -107,7 +107,7 @@ def test_seeds_that_are_not_there_yet_hold_it_up_for_a_moment() -> None:
         assert greeted(core, now) == [B, C]
         core.on_greet_failed(B, "connection refused", now)
         core.on_greet_failed(C, "connection refused", now)
-    assert core.decision == Found(ALONE)
+    assert core.decision == Bootstrap(ALONE)
 
 
 @pytest.mark.parametrize(
@@ -133,11 +133,11 @@ def test_a_name_service_may_list_a_store_with_rows_later() -> None:
     greeted(core, 100.0)
     core.on_greet_reply(A, empty(A), 100.1)
     assert core.decision is None
-    core.on_seeds((A, B), {}, may_found=True, is_static=False)
+    core.on_seeds((A, B), {}, may_bootstrap=True, is_static=False)
     assert core.due_at is not None
     greeted(core, core.due_at)
     core.on_greet_reply(A, empty(A), 100.5)
-    assert core.decision == Found(ALONE)
+    assert core.decision == Bootstrap(ALONE)
 
 
 def test_two_nodes_on_copies_of_a_store_do_not_take_each_other_for_themselves() -> None:
@@ -241,13 +241,13 @@ def test_a_stranger_that_is_empty_wakes_nobody() -> None:
 # Founding
 
 
-def test_the_smallest_seed_founds_with_a_majority() -> None:
+def test_the_smallest_seed_bootstraps_with_a_majority() -> None:
     core = core_at(A)
     assert greeted(core, 100.0) == [B, C]
     core.on_greet_reply(B, empty(B), 100.1)
     assert core.decision is None, "an answer is outstanding, and it may name a cluster"
     core.on_greet_failed(C, "x", 101.0)
-    assert core.decision == Found(Identity("new", 1, is_founder=True))
+    assert core.decision == Bootstrap(Identity("new", 1, is_bootstrap_node=True))
 
 
 def test_without_a_majority_it_waits() -> None:
@@ -262,7 +262,7 @@ def test_without_a_majority_it_waits() -> None:
     core.on_greet_failed(B, "x", 100.4)
     core.on_greet_reply(C, empty(C), 100.4)
     core.on_greet_failed(D, "x", 100.4)
-    assert isinstance(core.decision, Found)
+    assert isinstance(core.decision, Bootstrap)
 
 
 def test_greetings_count_as_answers() -> None:
@@ -274,7 +274,7 @@ def test_greetings_count_as_answers() -> None:
     greeted(core, 107.0)
     core.on_greet_failed(B, "x", 107.0)
     core.on_greet_failed(C, "x", 107.0)
-    assert isinstance(core.decision, Found)
+    assert isinstance(core.decision, Bootstrap)
 
 
 def test_who_waits_for_somebody_else_is_no_vote() -> None:
@@ -301,17 +301,17 @@ def test_another_name_of_this_node_is_found_out() -> None:
     assert greeted(core, 100.0) == ["localhost:1", "localhost:2"]
     core.on_greet_reply("localhost:1", empty("127.0.0.1:1", "localhost:1"), 100.0)
     core.on_greet_reply("localhost:2", empty("127.0.0.1:2", "localhost:1"), 100.0)
-    assert isinstance(core.decision, Found)
+    assert isinstance(core.decision, Bootstrap)
 
 
-def test_not_the_smallest_or_not_in_the_list_or_a_replica_founds_nothing() -> None:
+def test_not_the_smallest_or_not_in_the_list_or_a_replica_bootstraps_nothing() -> None:
     for core in (core_at(B), core_at(D), core_at(A, role="replica")):
         for seed in greeted(core, 100.0):
             core.on_greet_reply(seed, empty(seed), 100.0)
         assert core.decision is None
 
 
-def test_once_a_cluster_was_named_this_start_founds_none() -> None:
+def test_once_a_cluster_was_named_this_start_bootstraps_none() -> None:
     """Not even when its member came back with an empty store."""
     core = core_at(A)
     greeted(core, 100.0)
@@ -342,20 +342,22 @@ def test_an_answer_that_was_overtaken_is_dropped() -> None:
     assert asked(core.effects()) == [B]
 
 
-def test_a_node_by_itself_founds_at_once() -> None:
-    assert core_at(A, ()).decision == Found(Identity("new", 1, is_founder=True))
+def test_a_standalone_node_bootstraps_at_once() -> None:
+    assert core_at(A, ()).decision == Bootstrap(Identity("new", 1, is_bootstrap_node=True))
     alone = core_at(A, (A,))
     alone.on_timer(100.0)
-    assert isinstance(alone.decision, Found)
+    assert isinstance(alone.decision, Bootstrap)
 
 
-def test_a_given_id_is_the_founders() -> None:
-    assert core_at(A, (), node_id=7).decision == Found(Identity("new", 7, is_founder=True))
+def test_a_given_id_is_the_bootstrap_nodes() -> None:
+    assert core_at(A, (), node_id=7).decision == Bootstrap(
+        Identity("new", 7, is_bootstrap_node=True)
+    )
 
 
-def test_a_list_that_dns_has_not_filled_yet_founds_nothing() -> None:
+def test_a_list_that_dns_has_not_filled_yet_bootstraps_nothing() -> None:
     core = core_at(A, (A,))
-    core.on_seeds((A,), {"srv:x": "no record"}, may_found=False)
+    core.on_seeds((A,), {"srv:x": "no record"}, may_bootstrap=False)
     core.on_timer(100.0)
     assert core.decision is None
     assert core.sentences() == (
@@ -368,9 +370,9 @@ def test_a_list_that_dns_has_not_filled_yet_founds_nothing() -> None:
 # What the store knows
 
 
-def saved(*, is_founder: bool = False, parts: int = 3) -> SavedMembership:
+def saved(*, is_bootstrap_node: bool = False, parts: int = 3) -> SavedMembership:
     records = (
-        Identity("c1", 2, is_founder=is_founder),
+        Identity("c1", 2, is_bootstrap_node=is_bootstrap_node),
         Topology(5, ()),
         RoutingSnapshot(4, (), ()),
     )
@@ -380,16 +382,16 @@ def saved(*, is_founder: bool = False, parts: int = 3) -> SavedMembership:
 def test_a_complete_record_restarts_without_the_network() -> None:
     core = core_at(saved=saved())
     assert core.decision == Restart(
-        Identity("c1", 2, is_founder=False), Topology(5, ()), RoutingSnapshot(4, (), ())
+        Identity("c1", 2, is_bootstrap_node=False), Topology(5, ()), RoutingSnapshot(4, (), ())
     )
     assert core.effects() == []
     assert isinstance(core_at(seeds=(), saved=saved()).decision, Restart)
 
 
 @pytest.mark.parametrize("parts", [1, 2])
-def test_a_founder_cut_short_goes_on_with_its_cluster(parts: int) -> None:
-    core = core_at(saved=saved(is_founder=True, parts=parts))
-    assert core.decision == Found(Identity("c1", 2, is_founder=True))
+def test_a_bootstrap_node_cut_short_goes_on_with_its_cluster(parts: int) -> None:
+    core = core_at(saved=saved(is_bootstrap_node=True, parts=parts))
+    assert core.decision == Bootstrap(Identity("c1", 2, is_bootstrap_node=True))
 
 
 @pytest.mark.parametrize("parts", [1, 2])

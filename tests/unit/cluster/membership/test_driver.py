@@ -32,7 +32,7 @@ from cluster.membership.health import HealthMonitor
 from cluster.membership.message import JoinRequest, JoinResponse, MemberNode, decode_message
 from cluster.membership.resolver import DnsResolver, LookupFailed, names_to_try
 from cluster.membership.seeds import SrvRecord, parse_seeds
-from cluster.metadata.command import FoundCluster, NodeJoin
+from cluster.metadata.command import BootstrapCluster, NodeJoin
 from cluster.metadata.state import ClusterState
 from cluster.raft.message import Configuration
 from cluster.transport.api import Peer, RemoteError
@@ -91,7 +91,7 @@ class Node:
         self.identity.node_id, self.identity.cluster_id = identity.node_id, identity.cluster_id
         self.transport.reintroduce()
         if self.started.kind == "found":
-            self.commit(FoundCluster(identity.cluster_id))
+            self.commit(BootstrapCluster(identity.cluster_id))
             self.commit(NodeJoin(identity.node_id, local.store_id, self.address))
         self.driver.serve(identity, self.answer_join, self.on_foreign)
         return self.started
@@ -179,7 +179,7 @@ def test_three_nodes_one_cluster_and_a_restart_without_the_network() -> None:
     asyncio.run(scenario())
 
 
-def test_a_node_by_itself_founds_without_asking() -> None:
+def test_a_standalone_node_bootstraps_without_asking() -> None:
     async def scenario() -> None:
         async with some_nodes() as nodes:
             node = nodes.new(free_ports(1)[0], [])

@@ -3,12 +3,12 @@
 from itertools import permutations
 
 from cluster.membership.gossiped_status import (
-    Bulletin,
-    BulletinBoard,
+    GossipedStatus,
     LedGroup,
     PlacementPlan,
-    decode_bulletin,
-    encode_bulletin,
+    StatusBoard,
+    decode_status,
+    encode_status,
 )
 from cluster.membership.placement import TargetPlacement
 from cluster.raft.message import Configuration, EntryId
@@ -20,20 +20,20 @@ BEHIND = LedGroup(2, 5, Configuration((1, 2, 3), (4,)), EntryId(4, 80))
 def test_the_leader_is_of_the_newest_term_and_the_members_of_the_newest_entry() -> None:
     plan = PlacementPlan(7, {2: TargetPlacement((1, 2, 3), ())}, {2: (5, 3)})
     sent = [
-        (1, Bulletin(1, 1, lack_of_room="full")),
-        (1, Bulletin(1, 2, (OLD,), PlacementPlan(6))),
-        (2, Bulletin(1, 1, (BEHIND,), plan)),
+        (1, GossipedStatus(1, 1, space_shortage="full")),
+        (1, GossipedStatus(1, 2, (OLD,), PlacementPlan(6))),
+        (2, GossipedStatus(1, 1, (BEHIND,), plan)),
     ]
     for order in permutations(sent):
-        board = BulletinBoard()
-        for sender, bulletin in order * 2:
-            board.take(sender, decode_bulletin(encode_bulletin(bulletin)))
+        board = StatusBoard()
+        for sender, status in order * 2:
+            board.take(sender, decode_status(encode_status(status)))
         assert (board.leaders, board.members) == ({2: (5, 2)}, {2: OLD})
         assert (board.plan, board.full) == (plan, {})
 
 
 def test_a_process_that_has_started_again_leads_nothing() -> None:
-    board = BulletinBoard()
-    for bulletin in (Bulletin(1, 8, (OLD,)), Bulletin(2), Bulletin(1, 9, (OLD,))):
-        board.take(1, bulletin)
+    board = StatusBoard()
+    for status in (GossipedStatus(1, 8, (OLD,)), GossipedStatus(2), GossipedStatus(1, 9, (OLD,))):
+        board.take(1, status)
     assert (board.leaders, board.members) == ({2: (4, 0)}, {2: OLD})

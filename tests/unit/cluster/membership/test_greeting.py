@@ -21,31 +21,31 @@ def member(cluster_id: str, address: str = A) -> GreetReply:
 def test_an_empty_store_says_whom_it_waits_for() -> None:
     greeter = Greeter(LOCAL, None)
     assert greeter.greet() == Greet("", 0, "empty", B, 4, "sb", "")
-    greeter.on_seeds((A, B), may_found=True)
+    greeter.on_seeds((A, B), may_bootstrap=True)
     assert greeter.on_greet(greeter.greet()) == GreetReply("", 0, "empty", B, 4, "sb", A)
     assert not greeter.is_own_vote
 
 
 def test_the_vote_is_fixed_by_its_first_use() -> None:
     greeter = Greeter(LOCAL, None)
-    greeter.on_seeds((B, C), may_found=True)
+    greeter.on_seeds((B, C), may_bootstrap=True)
     assert greeter.is_own_vote
-    greeter.on_seeds((A, B, C), may_found=True)
+    greeter.on_seeds((A, B, C), may_bootstrap=True)
     assert greeter.vote == A, "nobody was told yet"
     greeter.greet()
-    greeter.on_seeds((B, C), may_found=True)
+    greeter.on_seeds((B, C), may_bootstrap=True)
     assert greeter.greet().bootstrapper == A
 
 
 def test_a_member_says_so() -> None:
     greeter = Greeter(LOCAL, None)
-    greeter.on_seeds((A, B), may_found=True)
-    greeter.become_member(Identity("c1", 2, is_founder=False))
+    greeter.on_seeds((A, B), may_bootstrap=True)
+    greeter.become_member(Identity("c1", 2, is_bootstrap_node=False))
     assert greeter.greet() == Greet("c1", 2, "member", B, 4, "sb", "")
 
 
 def test_nodes_of_other_clusters_are_noted_once() -> None:
-    greeter = Greeter(LOCAL, Identity("c1", 2, is_founder=False))
+    greeter = Greeter(LOCAL, Identity("c1", 2, is_bootstrap_node=False))
     for _ in range(3):
         greeter.on_greet(member("c2"))
     greeter.on_greet(member("c1"))

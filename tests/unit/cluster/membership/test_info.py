@@ -32,7 +32,7 @@ def test_a_member_and_a_node_that_is_none_yet() -> None:
         "secret": SECRET,
         "seeds": seeds,
     }
-    info = node_info(identity=Identity("c1", 3, is_founder=False), **facts)  # type: ignore[arg-type]
+    info = node_info(identity=Identity("c1", 3, is_bootstrap_node=False), **facts)  # type: ignore[arg-type]
     assert info == {
         "node_id": 3,
         "cluster_id": "c1",

@@ -91,12 +91,12 @@ def test_one_bad_record_does_not_hide_the_others() -> None:
     assert seeds.addresses == ("a:9",)
 
 
-def test_a_list_of_dns_must_have_grown_before_it_founds() -> None:
+def test_a_list_of_dns_must_have_grown_before_it_bootstraps() -> None:
     """Else every node that finds itself alone in DNS would found a cluster of its own."""
     seeds = SeedList(parse_seeds(["srv:x.example"]))
-    assert not seeds.may_found
+    assert not seeds.may_bootstrap
     seeds.on_answer("x.example", [SrvRecord("a", 9)])
-    assert not seeds.may_found
+    assert not seeds.may_bootstrap
     seeds.on_answer("x.example", [SrvRecord("a", 9), SrvRecord("b", 9)])
-    assert seeds.may_found
-    assert SeedList(parse_seeds(["a:9"])).may_found, "who lists itself alone means it"
+    assert seeds.may_bootstrap
+    assert SeedList(parse_seeds(["a:9"])).may_bootstrap, "who lists itself alone means it"

@@ -31,7 +31,7 @@ def machines(*sizes: int) -> list[PlacementNode]:
     return nodes
 
 
-def at_founder(count: int) -> list[GroupFacts]:
+def at_bootstrap_node(count: int) -> list[GroupFacts]:
     return [GroupFacts(group_id, (1,), (), 1) for group_id in range(2, 2 + count)]
 
 
@@ -45,8 +45,8 @@ def settled(nodes: list[PlacementNode], groups: list[GroupFacts], factor: int) -
             for g in groups
             for to in (targets[g.group_id],)
         ]
-        heirs = spread_leaders(nodes, after)
-        after = [g._replace(leader_id=heirs.get(g.group_id, g.leader_id)) for g in after]
+        successors = spread_leaders(nodes, after)
+        after = [g._replace(leader_id=successors.get(g.group_id, g.leader_id)) for g in after]
         if after == groups:
             return groups
         groups = after
@@ -61,7 +61,7 @@ def test_each_process_holds_and_leads_its_share(
     sizes: tuple[int, ...], factor: int, copies: int
 ) -> None:
     nodes = machines(*sizes)
-    groups = at_founder(len(nodes))
+    groups = at_bootstrap_node(len(nodes))
     for count in range(1, len(nodes) + 1):
         groups = settled(nodes[:count], groups, factor)
     everybody = [node.node_id for node in nodes]
@@ -75,7 +75,7 @@ def test_each_process_holds_and_leads_its_share(
 def test_no_machine_has_two_replicas_of_a_group(seed: int) -> None:
     chance = Random(seed)
     sizes = [chance.randint(1, 4) for _ in range(chance.randint(1, 6))]
-    nodes, groups = machines(*sizes), at_founder(chance.randint(1, 20))
+    nodes, groups = machines(*sizes), at_bootstrap_node(chance.randint(1, 20))
     for factor in chance.choices(range(1, 6), k=3):
         groups = settled(nodes, groups, factor)
         for group in groups:
@@ -94,22 +94,22 @@ def test_a_process_that_is_down_keeps_its_replicas_and_one_that_is_lost_does_not
 
 def test_few_groups_move_at_once_and_none_to_a_disk_that_is_nearly_full() -> None:
     nodes = machines(1, 1, 1)
-    nodes[2] = nodes[2]._replace(lacks_room=True)
-    targets = spread_replicas(nodes, at_founder(30), {}, 1)
+    nodes[2] = nodes[2]._replace(lacks_space=True)
+    targets = spread_replicas(nodes, at_bootstrap_node(30), {}, 1)
     moved = [target.voters for target in targets.values() if target.voters != (1,)]
     assert moved == [(2,)] * MOVING_GROUPS_MAX
-    assert spread_replicas(nodes, at_founder(30), targets, 1) == targets
+    assert spread_replicas(nodes, at_bootstrap_node(30), targets, 1) == targets
 
 
 def test_localities_count_more_than_evenness() -> None:
     places = zip(machines(*[1] * 5), "aaabc", strict=True)
     nodes = [node._replace(locality=(place,)) for node, place in places]
-    assert all(group.voters[1:] == (4, 5) for group in settled(nodes, at_founder(6), 3))
+    assert all(group.voters[1:] == (4, 5) for group in settled(nodes, at_bootstrap_node(6), 3))
 
 
 def test_a_machine_of_role_replica_has_every_group_once_and_no_vote() -> None:
     nodes = [n._replace(role="replica") if n.machine == 2 else n for n in machines(1, 2)]
-    groups = settled(nodes, at_founder(2), 3)
+    groups = settled(nodes, at_bootstrap_node(2), 3)
     assert [(group.voters, group.learners) for group in groups] == [((1,), (2,)), ((1,), (3,))]
 
 

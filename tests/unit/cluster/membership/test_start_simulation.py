@@ -97,7 +97,7 @@ def test_crashes_between_any_two_writes(seed: int) -> None:
     for _ in range(6):
         world.run(world.random.uniform(0.1, 3))
         victim = world.random.choice(nodes)
-        if world.random.random() < 0.5 and victim.life:
+        if world.random.random() < 0.5 and victim.boot:
             victim.crash()
         for node in nodes:
             if not node.is_up:
@@ -114,8 +114,8 @@ def test_crashes_between_any_two_writes(seed: int) -> None:
     assert all_ready(nodes), [node.failed for node in nodes]
     clusters = {node.cluster_id for node in nodes}
     assert len(clusters) == 1
-    founder = nodes[0]
-    assert set(founder.founded) == clusters, "it went on founding the same cluster"
+    bootstrap_node = nodes[0]
+    assert set(bootstrap_node.founded) == clusters, "it went on founding the same cluster"
     assert len({node.node_id for node in nodes}) == 3
 
 
@@ -125,16 +125,16 @@ def world_loss(seed: int) -> float:
 
 @pytest.mark.parametrize("seed", range(20))
 @pytest.mark.parametrize("down", [(), (1,), (2,)])
-def test_the_smallest_seed_with_a_lost_disk_founds_no_second_cluster(
+def test_the_smallest_seed_with_a_lost_disk_bootstraps_no_second_cluster(
     down: tuple[int, ...], seed: int
 ) -> None:
     world = World(seed)
     nodes = nodes_of(world, 3)
     start_all(world, nodes, [0.0, 0.0, 0.0])
     world.run(60, lambda: all_ready(nodes))
-    founder = nodes[0]
-    founder.crash()
-    founder.lose_disk()
+    bootstrap_node = nodes[0]
+    bootstrap_node.crash()
+    bootstrap_node.lose_disk()
     for index in down:
         nodes[index].crash()
     if world.random.random() < 0.5:
@@ -143,11 +143,13 @@ def test_the_smallest_seed_with_a_lost_disk_founds_no_second_cluster(
             node.crash()
             if nodes.index(node) not in down:
                 world.later(world.random.uniform(0, 5), node.start)
-    founder.start()
+    bootstrap_node.start()
     world.run(130)
-    assert len(founder.founded) == 1, "the lost disk's"
-    assert not founder.is_up
-    assert any("nodedb node forget 1" in line for line in founder.failed), founder.failed
+    assert len(bootstrap_node.founded) == 1, "the lost disk's"
+    assert not bootstrap_node.is_up
+    assert any("nodedb node forget 1" in line for line in bootstrap_node.failed), (
+        bootstrap_node.failed
+    )
 
 
 def test_the_smallest_seed_with_a_lost_disk_waits_alone_and_then_gives_up() -> None:
@@ -273,7 +275,7 @@ def test_waiting_together_is_quiet(seed: int) -> None:
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_half_of_the_network_founds_nothing(seed: int) -> None:
+def test_half_of_the_network_bootstraps_nothing(seed: int) -> None:
     """The smallest seed with one other of five: no majority, no cluster, until it heals."""
     world = World(seed)
     nodes = nodes_of(world, 5)

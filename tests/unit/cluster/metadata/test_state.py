@@ -4,6 +4,8 @@ import pytest
 
 from cluster.metadata.command import (
     Batch,
+    BootstrapCluster,
+    BootstrapGroup,
     CatalogCommand,
     CatalogFence,
     CaTrustChange,
@@ -13,8 +15,6 @@ from cluster.metadata.command import (
     DescriptorLeaseGrant,
     DescriptorLeaseRelease,
     ForgetDecisions,
-    FoundCluster,
-    FoundGroup,
     GroupReplicas,
     JoinTokenTransition,
     LeadershipTransfer,
@@ -79,7 +79,7 @@ def three_nodes() -> Log:
     joins = [node_join(n) for n in (1, 2, 3)]
     promotions = [PromoteToActive(n) for n in (1, 2, 3)]
     groups = SetGroups((GroupReplicas(0, (1, 2, 3)), GroupReplicas(1, (3, 1, 2))))
-    return Log(Batch((FoundCluster("c1"), *joins, *promotions, groups)))
+    return Log(Batch((BootstrapCluster("c1"), *joins, *promotions, groups)))
 
 
 # Batches and idempotence: M1
@@ -216,9 +216,9 @@ def test_a_transaction_is_decided_once() -> None:
 # Cluster id and version
 
 
-def test_a_cluster_is_founded_once() -> None:
-    log = Log(FoundCluster("c1"), FoundCluster("c1"))
-    assert log.refuse(FoundCluster("c2")) == "this is cluster c1, not c2"
+def test_a_cluster_is_bootstrapped_once() -> None:
+    log = Log(BootstrapCluster("c1"), BootstrapCluster("c1"))
+    assert log.refuse(BootstrapCluster("c2")) == "this is cluster c1, not c2"
     assert log.state.cluster_id == "c1"
 
 
@@ -276,16 +276,16 @@ def test_a_member_is_removed_and_the_last_voter_stays() -> None:
     assert log.state.routing_version == version, "nothing changed"
 
 
-def test_a_group_is_founded_by_active_nodes_and_remembers_them() -> None:
+def test_a_group_is_bootstrapped_by_active_nodes_and_remembers_them() -> None:
     log = three_nodes()
-    log.apply(FoundGroup(5, (2, 1)))
+    log.apply(BootstrapGroup(5, (2, 1)))
     assert log.state.groups[5] == GroupRecord(5, (1, 2), (), 0, (1, 2))
     log.apply(SetGroups((GroupReplicas(5, (2, 3), (1,)),)))
     assert log.state.groups[5] == GroupRecord(5, (2, 3), (1,), 0, (1, 2))
-    assert log.refuse(FoundGroup(5, (1,))) == "group 5 exists already"
-    assert log.refuse(FoundGroup(1025, (1,))) == "data groups are numbered from 1 to 1024"
-    assert log.refuse(FoundGroup(6, ())) == "group 6 needs a voter"
-    assert log.refuse(FoundGroup(6, (1, 9))) == "node 9 is not active: it cannot found a group"
+    assert log.refuse(BootstrapGroup(5, (1,))) == "group 5 exists already"
+    assert log.refuse(BootstrapGroup(1025, (1,))) == "data groups are numbered from 1 to 1024"
+    assert log.refuse(BootstrapGroup(6, ())) == "group 6 needs a voter"
+    assert log.refuse(BootstrapGroup(6, (1, 9))) == "node 9 is not active: it cannot found a group"
     assert type(log.state).decode(log.state.encode()).groups == log.state.groups
 
 
@@ -361,7 +361,7 @@ def test_a_node_has_its_own_setting_before_the_clusters() -> None:
     assert "longer than" in log.refuse(Setting(0, "a", long))
 
 
-def test_a_node_by_itself_has_settings_before_it_has_members() -> None:
+def test_a_standalone_node_has_settings_before_it_has_members() -> None:
     assert Log(Setting(1, "a", "1")).state.setting("a", 1) == "1"
 
 

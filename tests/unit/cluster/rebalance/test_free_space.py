@@ -47,7 +47,7 @@ def test_a_small_store_gives_rows_away_and_does_not_get_them_back() -> None:
     assert FULL_SHARE / 2 < fullness(vshards, stores)[1] <= FULL_SHARE
 
 
-def test_a_group_without_room_does_not_keep_the_others_uneven() -> None:
+def test_a_group_without_space_does_not_keep_the_others_uneven() -> None:
     stores = disks(1050, 9000, 9000)
     vshards = filled(MIB, dict.fromkeys(range(700, 800), 20.0) | dict.fromkeys(range(400, 410), 1))
     found = plan(vshards, LEADERS, IDLE, 0, stores=stores)
@@ -68,7 +68,7 @@ def test_nothing_moves_that_would_not_help(stores: Stores) -> None:
     assert not plan(filled(MIB), LEADERS, IDLE, 0, stores=stores).moves
 
 
-def test_room_goes_before_the_processor_but_not_before_other_moves() -> None:
+def test_space_goes_before_the_processor_but_not_before_other_moves() -> None:
     stores, busy = disks(500, 4000, 4000), IDLE | {2: 0.95}
     assert plan(filled(MIB), LEADERS, busy, 0, stores=stores).moves
     assert not plan(filled(MIB), LEADERS, busy, 5, stores=stores).moves
@@ -84,11 +84,11 @@ def test_a_disk_that_others_have_filled_gets_no_rows_however_few_it_has() -> Non
     assert not plan(filled(MIB), LEADERS, IDLE, 0, stores=stores).moves
 
 
-def test_a_round_for_room_leaves_the_load_alone() -> None:
+def test_a_round_for_space_leaves_the_load_alone() -> None:
     vshards = filled(MIB, dict.fromkeys(range(700, 800), 20.0))
     assert plan(vshards, LEADERS, IDLE, 0).moves
-    assert not plan(vshards, LEADERS, IDLE, 0, is_for_room=True).moves
-    assert plan(vshards, LEADERS, IDLE, 0, stores=disks(500, 4000, 4000), is_for_room=True).moves
+    assert not plan(vshards, LEADERS, IDLE, 0, is_for_space=True).moves
+    assert plan(vshards, LEADERS, IDLE, 0, stores=disks(500, 4000, 4000), is_for_space=True).moves
 
 
 def test_a_tenant_too_large_to_help_stays_and_its_neighbours_leave() -> None:
@@ -101,7 +101,7 @@ def test_a_tenant_too_large_to_help_stays_and_its_neighbours_leave() -> None:
     assert max(shares) <= min(shares) * (1 + TOLERANCE)
 
 
-def test_groups_are_not_merged_into_a_store_without_room() -> None:
+def test_groups_are_not_merged_into_a_store_without_space() -> None:
     limits = Limits(split_bytes=9000 * MIB, groups_min=2)
     (move,) = plan(filled(MIB), LEADERS, IDLE, 0, limits, stores=disks(9000, 9000, 9000)).moves
     assert (move.source, move.target) == (3, 2)
@@ -110,7 +110,7 @@ def test_groups_are_not_merged_into_a_store_without_room() -> None:
 
 @pytest.mark.sample(17)
 @pytest.mark.parametrize("seed", range(40))
-def test_load_and_room_come_to_rest(seed: int) -> None:
+def test_load_and_space_come_to_rest(seed: int) -> None:
     chance = random.Random(seed)
     copy_count = chance.choice((1, 3))
     replicas = {group_id: chance.sample(range(1, 7), copy_count) for group_id in range(1, 7)}

@@ -133,7 +133,7 @@ def test_a_restarted_sender_is_heard_at_once() -> None:
         assert flaw_of(receiver.open(after.seal(b"new", recipient=B, boot=8))) is None
 
 
-def test_an_earlier_life_is_refused_and_the_newest_boot_named() -> None:
+def test_an_earlier_boot_is_refused_and_the_newest_boot_named() -> None:
     receiver = opener()
     before, after = sealer(), sealer()
     old = [before.seal(b"old", recipient=B, boot=7) for _ in range(3)]

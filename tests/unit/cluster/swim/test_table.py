@@ -151,7 +151,7 @@ def test_another_node_with_our_id_is_reported_and_answered_once_per_interval() -
     assert table.conflicts == ["10.0.0.99:9400"]
 
 
-def test_an_earlier_life_at_another_address_is_no_conflict() -> None:
+def test_an_earlier_boot_at_another_address_is_no_conflict() -> None:
     table = make()
     earlier = Member(NodeId(1), "10.0.0.99:9400", DEAD, 8, boot=4)
     assert table.merge(update_of(earlier), 0.0) is MergeOutcome.REFUTE

@@ -24,7 +24,7 @@ ROWS = random_rows(8000, seed=1)
 @pytest.fixture
 def repository(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Repository:
     """Has pieces of a 32nd of their size, and cuts them at the same rows in every run."""
-    for name in ("PIECE_BYTES_MIN", "PIECE_BYTES_MEAN", "PIECE_BYTES_MAX"):
+    for name in ("CHUNK_BYTES_MIN", "CHUNK_BYTES_MEAN", "CHUNK_BYTES_MAX"):
         monkeypatch.setattr(chunks, name, getattr(chunks, name) // 32)
     with monkeypatch.context() as patch:
         patch.setattr("secrets.token_bytes", bytes)
@@ -59,7 +59,7 @@ def test_all_kinds_of_tables_come_back(repository: Repository) -> None:
     stored = sum(each.size for folder in ("pieces/", MANIFESTS) for each in repository.list(folder))
     assert summary.stored_bytes == summary.uploaded_bytes == stored < len(join_rows(ROWS)) * 0.6
     sizes = [each.size for each in StoredBackup(repository, summary).stored.tables[4]]
-    assert max(sizes) <= chunks.PIECE_BYTES_MAX + 44
+    assert max(sizes) <= chunks.CHUNK_BYTES_MAX + 44
     assert verdicts(repository) == [[]]
 
 
@@ -123,9 +123,9 @@ def test_a_long_series_never_needs_a_chain(repository: Repository) -> None:
         taken.append((take_backup(repository, SendingCluster({1: rows})), rows))
     for summary, rows in taken:
         assert rows_in(repository, summary) == {1: rows}
-        for piece in StoredBackup(repository, summary).stored.all_pieces():
-            assert len(piece.bases) <= 2
-            assert not any(base.bases for base in piece.bases)
+        for chunk in StoredBackup(repository, summary).stored.all_chunks():
+            assert len(chunk.bases) <= 2
+            assert not any(base.bases for base in chunk.bases)
 
 
 def test_a_full_backup_shares_nothing(repository: Repository) -> None:
@@ -137,7 +137,7 @@ def test_a_full_backup_shares_nothing(repository: Repository) -> None:
 
 
 @pytest.mark.parametrize("damage", ["missing", "cut"])
-def test_a_lost_piece_is_named_and_not_relied_on(
+def test_a_lost_chunk_is_named_and_not_relied_on(
     repository: Repository, tmp_path: Path, damage: str
 ) -> None:
     backup = StoredBackup(repository, take_backup(repository, SendingCluster({1: ROWS, 2: [b"a"]})))
@@ -185,7 +185,7 @@ def test_after_a_damaged_backup_comes_a_full_one(
     assert [len(each) for each in verdicts(repository)] == [0, 1, 0]
 
 
-def test_pieces_in_another_order_are_found(repository: Repository) -> None:
+def test_chunks_in_another_order_are_found(repository: Repository) -> None:
     backup = StoredBackup(repository, take_backup(repository, SendingCluster({1: ROWS})))
     backup.stored.tables[1].reverse()
     repository.put_record(MANIFESTS + backup.summary.id, backup.stored)

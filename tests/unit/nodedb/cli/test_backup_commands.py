@@ -73,7 +73,7 @@ def test_plan_tells_what_a_restore_fetches(desk: Desk, monkeypatch: pytest.Monke
     backup, get, fetched = StoredBackup(desk.repository, desk.old), desk.repository.store.get, {}
     monkeypatch.setattr(desk.repository.store, "get", lambda n: fetched.setdefault(n, get(n)))
     backup.catalog()
-    assert plan["load_bytes"] == sum(map(len, backup.pieces(1)))
+    assert plan["load_bytes"] == sum(map(len, backup.chunks(1)))
     assert (plan["object_count"], plan["row_count"]) == (len(fetched), 1000)
     assert plan["fetch_bytes"] == sum(map(len, fetched.values()))
     said = desk.run("plan --database shop")

@@ -17,7 +17,7 @@ from nodedb.backup.stream import (
     join_rows,
     split_rows,
 )
-from nodedb.cli.backup.files import PIECE_BYTES, BackupReader, BackupWriter
+from nodedb.cli.backup.files import CHUNK_BYTES, BackupReader, BackupWriter
 from nodedb.cli.failure import CommandFailed
 from nodedb.cli.main import main
 
@@ -76,7 +76,7 @@ def test_a_whole_backup(backup: Path, capsys: pytest.CaptureFixture[str]) -> Non
     assert reader.faults() == []
     assert reader.manifest.taken_at == "2023-11-14T22:13:20.000Z"
     assert reader.catalog() == b"the catalog"
-    assert split_rows(b"".join(reader.pieces(20))) == ROWS
+    assert split_rows(b"".join(reader.chunks(20))) == ROWS
     assert [path.name for path in backup.parent.iterdir()] == ["backup"]
     assert main(["backup", "verify", str(backup)]) == 0
     assert "2 tables, 1,000 rows" in capsys.readouterr().out
@@ -199,8 +199,8 @@ def test_nothing_is_overwritten(backup: Path) -> None:
     assert (strange / "letter").read_text() == "dear"
 
 
-def test_rows_longer_than_a_piece(tmp_path: Path) -> None:
-    rows = [b"a", b"b" * (2 * PIECE_BYTES), b"c", b"d" * PIECE_BYTES, b"e"]
+def test_rows_longer_than_a_chunk(tmp_path: Path) -> None:
+    rows = [b"a", b"b" * (2 * CHUNK_BYTES), b"c", b"d" * CHUNK_BYTES, b"e"]
     writer = BackupWriter(tmp_path / "backup")
     for message in (HEADER, TableRows(20, join_rows(rows)), end_of(20, rows), end_of(30, [])):
         writer.take(message)
@@ -208,4 +208,4 @@ def test_rows_longer_than_a_piece(tmp_path: Path) -> None:
     writer.finish()
     reader = BackupReader(tmp_path / "backup")
     assert reader.faults() == []
-    assert [row for piece in reader.pieces(20) for row in split_rows(piece)] == rows
+    assert [row for piece in reader.chunks(20) for row in split_rows(piece)] == rows

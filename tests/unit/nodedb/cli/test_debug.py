@@ -13,8 +13,8 @@ import pytest
 
 from cluster.metadata.command import (
     Batch,
+    BootstrapCluster,
     CatalogCommand,
-    FoundCluster,
     NodeJoin,
     Setting,
     TimestampWindow,
@@ -24,7 +24,7 @@ from cluster.raft.message import ConfChange, Configuration, encode_conf_change
 from nodedb.cli.debug import describe_entry
 from nodedb.cli.main import main
 from nodedb.kv.group import DataGroup
-from nodedb.kv.log_commands import ClearStorage, RowWrites, encode_effects
+from nodedb.kv.log_commands import ClearStorage, RowWrites, encode_log_command
 from nodedb.kv.metadata.state import MetadataState
 from nodedb.runtime.errors import StorageError
 from nodedb.storage.lmdb_engine import LmdbEngine
@@ -37,7 +37,7 @@ JOIN = NodeJoin(2, "store-2", "127.0.0.1:9402", sql_address="127.0.0.1:5402")
 CHANGE = CatalogCommand(Change(statements=("CREATE TABLE",), user="ann", next_id=12).encode())
 METADATA = [
     b"",
-    encode_command(FoundCluster("c1")),
+    encode_command(BootstrapCluster("c1")),
     encode_command(JOIN),
     encode_command(Batch((TimestampWindow(900), CHANGE))),
     encode_command(Setting(0, "gc_ttl", "5min")),
@@ -47,8 +47,8 @@ CONF_CHANGE = encode_conf_change(ConfChange("add_learner", 2, Configuration((1,)
 ROWS = [
     b"",
     CONF_CHANGE,
-    encode_effects(RowWrites(10, 1, [(0, b"\0\0\0\1\0\1a", b"x"), (0, b"\0\0\0\1\0\1b", b"")])),
-    encode_effects(ClearStorage((b"\0\0\0\1",))),
+    encode_log_command(RowWrites(10, 1, [(0, b"\0\0\0\1\0\1a", b"x"), (0, b"\0\0\0\1\0\1b", b"")])),
+    encode_log_command(ClearStorage((b"\0\0\0\1",))),
     b"\x77 of another version",
 ]
 
@@ -313,7 +313,7 @@ class TestRefused:
             lambda: store.engine.switch_staged([], 1, index=1, term=1),
             lambda: store.engine.set_applied(1, 1, 1),
             lambda: store.engine.clear_applied(1),
-            lambda: store.engine.ensure_room(1),
+            lambda: store.engine.ensure_free_space(1),
             store.engine.commit,
             store.engine.sync,
         ):

@@ -15,7 +15,7 @@ from cluster.ids import FIRST_DATA_GROUP
 from nodedb.kv.fault_points import PHASES, FaultPoints, Place, fault_points
 from nodedb.kv.group import APPLY_SLICE_ROWS
 from nodedb.kv.keys import HEADER, HEADER_BYTES, index_prefix, vshard_of
-from nodedb.kv.log_commands import RowWrites, encode_effects
+from nodedb.kv.log_commands import RowWrites, encode_log_command
 from nodedb.kv.replication.applier import COMMIT_INTERVAL_SECONDS
 from nodedb.kv.replication.fault_log import FaultDirectory, FaultFlusher
 from nodedb.storage.wal import Wal
@@ -38,8 +38,8 @@ def propose(node: SimulatedNode, writes: Expected) -> list[bool]:
     That the outcome is unknown (40003) is no acknowledgement, and the only error there is here.
     """
     timestamp = node.transactions.allocate_timestamp()
-    effects = RowWrites(timestamp, 1, [(vshard_of(k[6:]), k, v) for k, v in writes.items()])
-    waiter = node.replicator.propose(FIRST_DATA_GROUP, encode_effects(effects), effects)
+    command = RowWrites(timestamp, 1, [(vshard_of(k[6:]), k, v) for k, v in writes.items()])
+    waiter = node.replicator.propose(FIRST_DATA_GROUP, encode_log_command(command), command)
     acknowledged: list[bool] = []
 
     def decided() -> None:
@@ -67,10 +67,10 @@ class Load:
             value = self.random.randbytes(8) * (size // 8)
             writes = {PREFIX + b"%02d\1" % number: value, PREFIX + b"%02d\2" % number: value}
             self.open.append((writes, propose(node, writes)))
-        node.schedule.run()
+        node.timers.run()
         self.settle()
         if self.random.random() < 0.5:
-            node.schedule.advance(COMMIT_INTERVAL_SECONDS)
+            node.timers.advance(COMMIT_INTERVAL_SECONDS)
 
     def settle(self) -> None:
         """Expect what was acknowledged."""
@@ -119,11 +119,11 @@ def crash_at(place: Place, nth: int, *, power_loss: bool, seed: int) -> bool:
         points = FaultPoints(f"{place.value}:{nth}", lose_power)
         try:
             node = SimulatedNode(disk, engine, segment_bytes=SEGMENT_BYTES, pass_place=points)
-            node.schedule.seconds = schedule_seconds
+            node.timers.seconds = schedule_seconds
             load.check(node)
             for _ in range(TURNS):
                 load.turn(node)
-                schedule_seconds = node.schedule.seconds + 1
+                schedule_seconds = node.timers.seconds + 1
         except PowerLoss:
             was_met = True
         if power_loss:
@@ -132,7 +132,7 @@ def crash_at(place: Place, nth: int, *, power_loss: bool, seed: int) -> bool:
             disk.kill()
         engine.crash(keep_last_commit=chance.random() < 0.5)
         after = SimulatedNode(disk, engine, segment_bytes=SEGMENT_BYTES)
-        after.schedule.seconds = schedule_seconds
+        after.timers.seconds = schedule_seconds
         load.check(after)
         for _ in range(5):
             load.turn(after)
@@ -141,7 +141,7 @@ def crash_at(place: Place, nth: int, *, power_loss: bool, seed: int) -> bool:
         # Left without a commit, so that the next start has to recover.
         disk.kill()
         after.engine.crash(keep_last_commit=True)
-        schedule_seconds = after.schedule.seconds + 1
+        schedule_seconds = after.timers.seconds + 1
     return was_met
 
 

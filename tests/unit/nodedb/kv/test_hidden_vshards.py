@@ -15,20 +15,20 @@ def row(payload: bytes) -> list[e.Write]:
     return [(VSHARD, KEY, payload)]
 
 
-def cut(timestamp: int, *, is_leaving: bool) -> list[e.Effects]:
+def cut(timestamp: int, *, is_leaving: bool) -> list[e.LogCommand]:
     name = timestamp - 1
     return [
-        e.CutFence(name, (VSHARD,), is_leaving),
+        e.CutoverFence(name, (VSHARD,), is_leaving),
         e.Intent(name, name, 0, []),
         e.Outcome(name, timestamp, is_decision=False),
     ]
 
 
-def after(*entries: e.Effects) -> DataGroup:
+def after(*entries: e.LogCommand) -> DataGroup:
     """Return a group that was restarted after each entry."""
     group = DataGroup(2, MemoryEngine())
     for entry in entries:
-        group.apply_payload(e.encode_effects(entry), 0)
+        group.apply_payload(e.encode_log_command(entry), 0)
         group.save()
         group.reload()
     return group
@@ -73,7 +73,7 @@ def test_rows_that_have_left_show_below_the_cut_only() -> None:
     for group in after(*left), after(*left, SWEEP):
         assert shown(group, 19, 20) == [b"a", b""]
         assert shown(group, 20, prefix=SYSTEM) == [b"s"]
-        assert group.records.vshard_fences.last_cut == 20
+        assert group.records.vshard_fences.last_cutover == 20
 
 
 def test_nothing_is_hidden_once_the_cut_is_below_the_watermark() -> None:

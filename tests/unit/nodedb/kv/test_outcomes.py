@@ -28,14 +28,14 @@ def apply(group: DataGroup, *entries: Intent | OneGroupCommit | Outcome | Forget
 def test_the_first_decision_counts() -> None:
     group = DataGroup(1, MemoryEngine())
     apply(group, intent(5, 10, b"k"), Outcome(5, 20, is_decision=True, groups=(1, 2)))
-    apply(group, Outcome(5, 0, is_decision=True, marked=30))
+    apply(group, Outcome(5, 0, is_decision=True, aborted_at=30))
     assert group.newest_version(PREFIX + b"k") == (20, b"new")
     assert group.records.outcome(5) == 20
 
 
 def test_nothing_comes_of_a_transaction_behind_its_abort_mark() -> None:
     group = DataGroup(1, MemoryEngine())
-    marks = [Outcome(name, 0, is_decision=True, marked=9) for name in (5, 6)]
+    marks = [Outcome(name, 0, is_decision=True, aborted_at=9) for name in (5, 6)]
     apply(group, *marks, intent(5, 10, b"k"), OneGroupCommit(6, 20, [write(b"k")]))
     assert not group.records.intents
     assert group.newest(PREFIX + b"k") is None
@@ -77,7 +77,7 @@ def test_replicas_are_equal_whatever_they_remember() -> None:
         OneGroupCommit(6, 12, [write(b"b")]),
         Outcome(5, 20, is_decision=True, groups=(1, 2)),
         ForgetOutcomes((5,)),
-        Outcome(5, 0, is_decision=True, marked=25),
+        Outcome(5, 0, is_decision=True, aborted_at=25),
         OneGroupCommit(7, 26, [write(b"a", b"newer")]),
         ForgetOutcomes((5,), 25),
     ]

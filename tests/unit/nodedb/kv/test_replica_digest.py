@@ -17,8 +17,8 @@ class Replica:
         self.group = DataGroup(1, self.engine)
         self.engine.before_commit(self.group.save)
 
-    def apply(self, index, effects):
-        self.group.apply(effects, index)
+    def apply(self, index, command):
+        self.group.apply(command, index)
         self.engine.set_applied(1, index, 1)
 
     def collect(self, chance):
@@ -44,11 +44,11 @@ def test_replicas_are_equal_at_every_entry(seed):
     for index in range(1, 150):
         kind = chance.random()
         if kind < 0.1:
-            effects = CollectGarbage(max(index - chance.randrange(20), 1) * 10)
+            command = CollectGarbage(max(index - chance.randrange(20), 1) * 10)
         elif kind < 0.13:
             # A storage id that is cleared is never written again; here, as good as never.
             prefix = b"\0\0\0" + bytes([chance.randrange(4, 6)])
-            effects = ClearStorage((prefix,))
+            command = ClearStorage((prefix,))
         else:
             writes = []
             for wanted in {key(chance) for _ in range(chance.randrange(1, 5))}:
@@ -58,11 +58,11 @@ def test_replicas_are_equal_at_every_entry(seed):
             if index < 30:
                 writes.append((1, b"\0\0\0\4\0\1" + b"%d" % index, b"to be cleared"))
                 writes.append((2, b"\0\0\0\5\0\1" + b"%d" % (index % 9), b"x" * index))
-            effects = RowWrites(index * 10, index, writes)
-        if isinstance(effects, ClearStorage) and index < 30:
+            command = RowWrites(index * 10, index, writes)
+        if isinstance(command, ClearStorage) and index < 30:
             continue
         for replica in replicas:
-            replica.apply(index, effects)
+            replica.apply(index, command)
         for replica in replicas[1:]:
             replica.collect(chance)
         digests = [replica.digest() for replica in replicas]

@@ -180,7 +180,7 @@ class FakeSession:
     def reported_parameters(self) -> list[tuple[str, str]]:
         return [("server_version", "15.8"), ("client_encoding", "UTF8")]
 
-    def check_room(self, byte_count: int) -> None:
+    def check_memory(self, byte_count: int) -> None:
         pass
 
     def index_caller(self, table: object) -> None:

@@ -22,7 +22,7 @@ from nodedb.pgwire.config import PgWireSettings
 from nodedb.pgwire.driver import PgWireServer
 from nodedb.pgwire.outbox import ClientOutbox
 from nodedb.runtime.config.hba import parse_rule
-from nodedb.runtime.tasks import LoopSchedule
+from nodedb.runtime.tasks import LoopTimers
 from sql.errors import AdminShutdown
 
 LOOPBACK = PgWireSettings(insecure_networks=("127.0.0.0/8",))
@@ -36,7 +36,7 @@ def run(request: pytest.FixtureRequest) -> Callable[[Coroutine[Any, Any, None]],
 
 
 def outbox_of(loop: asyncio.AbstractEventLoop) -> ClientOutbox:
-    return ClientOutbox(LoopSchedule(loop).first, loop.time)
+    return ClientOutbox(LoopTimers(loop).first, loop.time)
 
 
 @asynccontextmanager

@@ -8,7 +8,7 @@ import pytest
 import uvloop
 
 from nodedb.pgwire.outbox import SHORT_BYTES_MAX, WAIT_SECONDS_MAX, ClientOutbox
-from nodedb.runtime.tasks import LoopSchedule
+from nodedb.runtime.tasks import LoopTimers
 
 
 class NotingSocket:
@@ -74,19 +74,19 @@ def test_what_comes_first_passes_work_that_was_due_before(run: Callable[..., Non
     calls: list[str] = []
 
     async def main() -> None:
-        schedule, done = LoopSchedule(asyncio.get_running_loop()), asyncio.Event()
+        timers, done = LoopTimers(asyncio.get_running_loop()), asyncio.Event()
 
         def commit() -> None:
             calls.append("commit")
-            schedule.first(partial(calls.append, "its answer"))
+            timers.first(partial(calls.append, "its answer"))
 
-        schedule.soon(commit)
-        schedule.soon(partial(calls.append, "a slice"))
-        schedule.first(partial(calls.append, "an answer"))
-        schedule.soon(done.set)
+        timers.soon(commit)
+        timers.soon(partial(calls.append, "a slice"))
+        timers.first(partial(calls.append, "an answer"))
+        timers.soon(done.set)
         await done.wait()
         done.clear()
-        schedule.first(done.set)
+        timers.first(done.set)
         await done.wait()
 
     run(main())

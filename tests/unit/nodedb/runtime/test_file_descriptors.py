@@ -27,11 +27,11 @@ def test_a_usual_limit_is_enough_for_the_default() -> None:
 
 _WITHOUT_DESCRIPTORS = """
 import errno, logging, os, resource, sys
-from nodedb import descriptors
+from nodedb.runtime import file_descriptors
 from nodedb.storage.log_file import RealLogDirectory
 
 resource.setrlimit(resource.RLIMIT_NOFILE, (40, 60))
-budget = descriptors.take_budget(1000)
+budget = file_descriptors.take_budget(1000)
 assert budget.limit == 60 == resource.getrlimit(resource.RLIMIT_NOFILE)[0], budget
 directory = RealLogDirectory(sys.argv[1])
 taken = []

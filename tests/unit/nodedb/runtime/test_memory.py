@@ -10,13 +10,13 @@ from nodedb.runtime.memory import (
     memory_releaser,
     private_bytes,
 )
-from tests.unit.nodedb.txn.simulation import SimulatedSchedule
+from tests.unit.nodedb.txn.simulation import SimulatedTimers
 
 MIB = 1 << 20
 
 
 def test_memory_is_released_when_the_process_has_grown() -> None:
-    schedule = SimulatedSchedule()
+    timers = SimulatedTimers()
     sizes = {"resident": 50 * MIB, "used": 50 * MIB}
     released_at = []
 
@@ -24,19 +24,19 @@ def test_memory_is_released_when_the_process_has_grown() -> None:
         released_at.append(sizes["resident"] // MIB)
         sizes["resident"] = sizes["used"]
 
-    MemoryReturn(schedule, lambda: sizes["resident"], release).run()
+    MemoryReturn(timers, lambda: sizes["resident"], release).run()
     sizes["resident"] += GROWN_BYTES - 1
-    schedule.advance(PERIOD_SECONDS)
+    timers.advance(PERIOD_SECONDS)
     assert not released_at
     sizes["resident"] = sizes["used"] = 90 * MIB
     for _ in range(60):
-        schedule.advance(PERIOD_SECONDS)
+        timers.advance(PERIOD_SECONDS)
     assert 2 < len(released_at) < 8, "all in use: less and less often"
     sizes["used"] = 50 * MIB
-    schedule.advance(PERIOD_SECONDS_MAX)
+    timers.advance(PERIOD_SECONDS_MAX)
     assert sizes["resident"] == 50 * MIB
     count = len(released_at)
-    schedule.advance(PERIOD_SECONDS_MAX)
+    timers.advance(PERIOD_SECONDS_MAX)
     assert len(released_at) == count
 
 

@@ -21,7 +21,7 @@ from nodedb.runtime.memory import (
 from nodedb.runtime.waiter import Interrupts
 from nodedb.session.context.time_slice import TimeSlice
 from sql.errors import OutOfMemory
-from tests.unit.nodedb.txn.simulation import SimulatedSchedule, Task
+from tests.unit.nodedb.txn.simulation import SimulatedTimers, Task
 
 MIB = 1 << 20
 
@@ -49,7 +49,7 @@ def test_the_least_limit_counts_and_leaves_a_reserve(kind: str) -> None:
     memory = NodeMemory(NO_LIMITS._replace(**{kind: 800 * MIB}), process.usage)
     assert memory.limit_bytes == 800 * MIB
     room = 800 * MIB - 800 * MIB // RESERVE_SHARE - process.bytes
-    assert memory.room_bytes() == room
+    assert memory.available_bytes() == room
     memory.ensure(room)
     with pytest.raises(OutOfMemory) as caught:
         memory.ensure(room + 1)
@@ -70,20 +70,20 @@ def test_garbage_is_given_back_before_anybody_is_refused() -> None:
 
 
 def test_what_was_freed_after_a_release_is_given_back_after_the_next_look() -> None:
-    process, schedule = Process(), SimulatedSchedule()
+    process, timers = Process(), SimulatedTimers()
     memory = NodeMemory(NO_LIMITS._replace(resident=800 * MIB), process.usage, process.release)
-    memory.watch(schedule)
+    memory.watch(timers)
     process.bytes = 750 * MIB
     assert not memory.has_room(MIB)
     process.garbage = 600 * MIB
-    schedule.advance(PERIOD_SECONDS)
+    timers.advance(PERIOD_SECONDS)
     assert memory.has_room(MIB)
 
 
 def test_only_a_long_call_that_grows_into_the_reserve_is_ended() -> None:
-    process, schedule = Process(), SimulatedSchedule()
+    process, timers = Process(), SimulatedTimers()
     memory = NodeMemory(NO_LIMITS._replace(resident=800 * MIB), process.usage)
-    time_slice = TimeSlice(schedule, schedule, Interrupts(), memory)
+    time_slice = TimeSlice(timers, timers, Interrupts(), memory)
 
     def pause_at(mebibytes: int) -> None:
         process.bytes = mebibytes * MIB
@@ -91,8 +91,8 @@ def test_only_a_long_call_that_grows_into_the_reserve_is_ended() -> None:
 
     pause_at(100)
     pause_at(690)
-    schedule.advance(1)
-    time_slice.start = schedule.monotonic()
+    timers.advance(1)
+    time_slice.start = timers.monotonic()
     pause_at(750)  # Others took that before this statement began.
     pause_at(750)
     with pytest.raises(OutOfMemory):
@@ -100,19 +100,19 @@ def test_only_a_long_call_that_grows_into_the_reserve_is_ended() -> None:
 
 
 def test_nothing_is_free_while_memory_is_short() -> None:
-    process, schedule = Process(), SimulatedSchedule()
+    process, timers = Process(), SimulatedTimers()
     memory = NodeMemory(NO_LIMITS._replace(resident=800 * MIB), process.usage)
-    memory.watch(schedule)
+    memory.watch(timers)
     assert memory.free_bytes == STEP_BYTES
     process.bytes = 720 * MIB
-    schedule.advance(PERIOD_SECONDS)
+    timers.advance(PERIOD_SECONDS)
     assert memory.is_short
     assert memory.free_bytes == STEP_BYTES, "small statements go on beside who has filled the node"
     process.bytes = 790 * MIB
-    schedule.advance(PERIOD_SECONDS)
+    timers.advance(PERIOD_SECONDS)
     assert memory.free_bytes == 0
     process.bytes = 100 * MIB
-    schedule.advance(PERIOD_SECONDS)
+    timers.advance(PERIOD_SECONDS)
     assert memory.free_bytes == STEP_BYTES
 
 

@@ -50,7 +50,7 @@ class World:
         """Let a time slice pass, and the signal come."""
         if self._is_armed:
             self.tick_count += 1
-            self.sessions.node.schedule.seconds += 1
+            self.sessions.node.timers.seconds += 1
             self._has_ticked = True
             self.watch.on_tick(0, sys._getframe())
             self._has_ticked = False
@@ -78,7 +78,7 @@ class World:
         runner.on_pause = user.session.pause
         self._is_armed = True
         runner.step()
-        ready = self.sessions.node.schedule.ready
+        ready = self.sessions.node.timers.ready
         while not ends:
             if self._has_ticked:
                 self.pause_count += 1
@@ -89,7 +89,7 @@ class World:
                 ready.extend(held)
                 self._is_armed, self._has_ticked = True, False
             assert ready or ends
-            self.sessions.node.schedule.turn()
+            self.sessions.node.timers.turn()
         self._is_armed = False
         return answers[0] if ends[0] is None else ends[0].sqlstate
 

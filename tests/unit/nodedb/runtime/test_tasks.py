@@ -6,13 +6,13 @@ import asyncio
 
 import pytest
 
-from nodedb.runtime.tasks import Supervisor, loop_result
+from nodedb.runtime.tasks import BackgroundTasks, loop_result
 from nodedb.runtime.waiter import Waiter
 
 
 def test_a_failure_is_told_and_others_go_on(caplog: pytest.LogCaptureFixture) -> None:
     async def run() -> None:
-        supervisor = Supervisor("thing")
+        background = BackgroundTasks("thing")
         done: list[int] = []
 
         async def fail() -> None:
@@ -21,12 +21,12 @@ def test_a_failure_is_told_and_others_go_on(caplog: pytest.LogCaptureFixture) ->
         async def work() -> None:
             done.append(1)
 
-        tasks = [supervisor.start("failing", fail()), supervisor.start("working", work())]
+        tasks = [background.start("failing", fail()), background.start("working", work())]
         await asyncio.gather(*[task for task in tasks if task is not None])
         assert done == [1]
-        assert supervisor.failure_count == 1
-        assert supervisor.last_failure == "failing: broken"
-        await supervisor.stop()
+        assert background.failure_count == 1
+        assert background.last_failure == "failing: broken"
+        await background.stop()
 
     asyncio.run(run())
     assert "thing: failing failed" in caplog.text
@@ -34,7 +34,7 @@ def test_a_failure_is_told_and_others_go_on(caplog: pytest.LogCaptureFixture) ->
 
 def test_a_loop_that_fails_is_run_again() -> None:
     async def run() -> None:
-        supervisor = Supervisor("thing")
+        background = BackgroundTasks("thing")
         calls: list[int] = []
 
         def step() -> None:
@@ -45,23 +45,23 @@ def test_a_loop_that_fails_is_run_again() -> None:
             calls.append(2)
             raise RuntimeError("each time too")
 
-        supervisor.repeat("plain", 0.001, step)
-        supervisor.repeat("awaited", 0.001, slow_step)
+        background.repeat("plain", 0.001, step)
+        background.repeat("awaited", 0.001, slow_step)
         async with asyncio.timeout(10):
             while calls.count(1) < 3 or calls.count(2) < 3:  # noqa: ASYNC110
                 await asyncio.sleep(0.001)
-        await supervisor.stop()
+        await background.stop()
         count = len(calls)
         await asyncio.sleep(0.01)
         assert len(calls) == count
-        assert supervisor.failure_count == count
+        assert background.failure_count == count
 
     asyncio.run(run())
 
 
 def test_a_step_is_not_taken_again_while_it_lasts() -> None:
     async def run() -> None:
-        supervisor = Supervisor("thing")
+        background = BackgroundTasks("thing")
         gate, turns = asyncio.Event(), asyncio.Queue[int]()
         begun: list[int] = []
 
@@ -69,21 +69,21 @@ def test_a_step_is_not_taken_again_while_it_lasts() -> None:
             begun.append(1)
             await gate.wait()
 
-        supervisor.repeat("slow", 0.001, slow_step)
-        supervisor.repeat("quick", 0.001, lambda: turns.put_nowait(len(begun)))
+        background.repeat("slow", 0.001, slow_step)
+        background.repeat("quick", 0.001, lambda: turns.put_nowait(len(begun)))
         async with asyncio.timeout(10):
             assert max([await turns.get() for _ in range(20)]) == 1
             gate.set()
             while await turns.get() < 3:
                 pass
-        await supervisor.stop()
+        await background.stop()
 
     asyncio.run(run())
 
 
 def test_stopping_ends_all_and_starts_nothing_more() -> None:
     async def run() -> None:
-        supervisor = Supervisor("thing")
+        background = BackgroundTasks("thing")
         ended: list[str] = []
 
         async def wait_for_ever() -> None:
@@ -92,16 +92,16 @@ def test_stopping_ends_all_and_starts_nothing_more() -> None:
             finally:
                 ended.append("first")
 
-        supervisor.start("first", wait_for_ever())
+        background.start("first", wait_for_ever())
         await asyncio.sleep(0)
-        await supervisor.stop()
+        await background.stop()
         assert ended == ["first"]
-        assert supervisor.start("second", wait_for_ever()) is None
-        supervisor.repeat("third", 0.0, lambda: ended.append("third"))
+        assert background.start("second", wait_for_ever()) is None
+        background.repeat("third", 0.0, lambda: ended.append("third"))
         await asyncio.sleep(0.01)
         assert ended == ["first"]
-        assert supervisor.failure_count == 0
-        await supervisor.stop()
+        assert background.failure_count == 0
+        await background.stop()
 
     asyncio.run(run())
 

@@ -12,8 +12,8 @@ import pytest
 from nodedb.kv.replication.log_retention import COMMIT_BYTES
 from nodedb.runtime.config import NodeConfig
 from nodedb.runtime.errors import StorageError
-from nodedb.server.disk_space import RoomKeeper
-from nodedb.storage.free_space import Room
+from nodedb.server.disk_space import DiskSpaceMonitor
+from nodedb.storage.free_space import FreeSpace
 from sql.errors import DiskFull
 from tests.unit.nodedb.txn.simulation import SimulatedNode
 
@@ -35,16 +35,16 @@ class FakeEngine:
         self.has_failed = False
         self.rewrites = 0
 
-    def room(self) -> Room:
+    def free_space(self) -> FreeSpace:
         left = self.disk_free + self.free - RESERVE
-        return Room(
+        return FreeSpace(
             1000 * MIB, self.free, self.disk_free, self.free, left, self.disk_free < 1000 * MIB
         )
 
-    def claim_room(self) -> Room:
+    def claim_free_space(self) -> FreeSpace:
         if self.has_failed:
             raise StorageError("closed")
-        return self.room()
+        return self.free_space()
 
     def lend(self, byte_count: int) -> bool:
         return byte_count < 0
@@ -68,57 +68,57 @@ def engine() -> FakeEngine:
 
 
 @pytest.fixture
-def keeper(node: SimulatedNode, engine: FakeEngine) -> RoomKeeper:
-    keeper = RoomKeeper(
+def monitor(node: SimulatedNode, engine: FakeEngine) -> DiskSpaceMonitor:
+    monitor = DiskSpaceMonitor(
         engine,  # type: ignore[arg-type]  as much of one as is asked for
         node.wal,
         node.replicator,
-        node.schedule,
+        node.timers,
         NodeConfig(store=Path("/store"), disk_reserve_bytes=RESERVE),
     )
-    keeper.run([], None)
-    return keeper
+    monitor.run([], None)
+    return monitor
 
 
 def test_levels_come_and_go_once_each(
     node: SimulatedNode,
     engine: FakeEngine,
-    keeper: RoomKeeper,
+    monitor: DiskSpaceMonitor,
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     caplog.set_level("INFO", "nodedb.room")
     reasons: list[str] = []
-    keeper.run([], SimpleNamespace(let_others_lead=reasons.append))
+    monitor.run([], SimpleNamespace(let_others_lead=reasons.append))
     for left in (500, 65, 63, 65, 1, 0, -1, 3, -1, 9, 71, 73, 500):
         engine.disk_free = RESERVE + left * MIB
-        node.schedule.advance(1.0)
-        node.schedule.advance(0.1)
+        node.timers.advance(1.0)
+        node.timers.advance(0.1)
     assert [bool(reason) for reason in reasons] == [True, True, True, False]
     told = [record.getMessage() for record in caplog.records]
     assert len(told) == 4
     assert "getting short" in told[0]
     assert "no room is left" in told[1]
     assert "there is room again" in told[3]
-    assert keeper.report() == {
+    assert monitor.report() == {
         "level": "ample",
         "left_bytes": 500 * MIB,
         "disk_free_bytes": RESERVE + 500 * MIB,
     }
-    assert keeper.describe() == "ample, 500 MiB left"
+    assert monitor.describe() == "ample, 500 MiB left"
 
 
-def test_little_room_means_small_commits(
-    node: SimulatedNode, engine: FakeEngine, keeper: RoomKeeper
+def test_little_space_means_small_commits(
+    node: SimulatedNode, engine: FakeEngine, monitor: DiskSpaceMonitor
 ) -> None:
-    room = node.replicator.log_room
+    free_space = node.replicator.retention
 
     def commits_at(byte_count: int) -> bool:
-        return byte_count >= room.commit_bytes and room.is_commit_due(byte_count)
+        return byte_count >= free_space.commit_bytes and free_space.is_commit_due(byte_count)
 
     assert commits_at(COMMIT_BYTES)
     assert not commits_at(COMMIT_BYTES - 1)
     engine.disk_free = 500 * MIB
-    keeper._look()
+    monitor._look()
     assert commits_at(COMMIT_BYTES // 2)
     assert not commits_at(64 * 1024 - 1)
     # Others have filled the disk since the last look.
@@ -126,15 +126,15 @@ def test_little_room_means_small_commits(
     assert commits_at(1)
     engine.disk_free = 10_000 * MIB
     assert not commits_at(COMMIT_BYTES - 1)
-    keeper._look()
+    monitor._look()
     assert commits_at(COMMIT_BYTES)
     assert node.wal.flush_bytes_max == sys.maxsize
 
 
 def test_a_long_transaction_that_does_not_fit_is_refused(
-    node: SimulatedNode, engine: FakeEngine, keeper: RoomKeeper
+    node: SimulatedNode, engine: FakeEngine, monitor: DiskSpaceMonitor
 ) -> None:
-    del keeper
+    del monitor
     engine.disk_free = 20 * MIB
     node.replicator.check_size(b"x" * 1000)
     node.replicator.check_size(bytes(MIB))
@@ -143,31 +143,33 @@ def test_a_long_transaction_that_does_not_fit_is_refused(
     assert "Node 1 has 4 MiB left" in str(refused.value.detail)
 
 
-def test_a_file_that_is_mostly_free_is_written_anew(engine: FakeEngine, keeper: RoomKeeper) -> None:
+def test_a_file_that_is_mostly_free_is_written_anew(
+    engine: FakeEngine, monitor: DiskSpaceMonitor
+) -> None:
     engine.disk_free = 500 * MIB
-    keeper._look()
+    monitor._look()
     assert engine.rewrites == 0
     engine.free = 900 * MIB
-    keeper._look()
-    keeper._look()
+    monitor._look()
+    monitor._look()
     assert engine.rewrites == 1, "once in a while"
-    waiters: list[Waiter[None]] = [keeper.begin_rewrite(), keeper.begin_rewrite()]
+    waiters: list[Waiter[None]] = [monitor.begin_rewrite(), monitor.begin_rewrite()]
     assert all(waiter.done for waiter in waiters)
 
 
 def test_it_ends_with_the_engine(
-    node: SimulatedNode, engine: FakeEngine, keeper: RoomKeeper
+    node: SimulatedNode, engine: FakeEngine, monitor: DiskSpaceMonitor
 ) -> None:
-    del keeper
+    del monitor
     engine.has_failed = True
-    node.schedule.advance(1.0)
-    assert not node.schedule.timers
+    node.timers.advance(1.0)
+    assert not node.timers.due_timers
 
 
 @pytest.mark.parametrize(("left_mib", "kept_mib"), [(5000, 512), (200, 200), (10, 0)])
 def test_the_log_keeps_no_more_for_peers_than_is_left(
-    node: SimulatedNode, engine: FakeEngine, keeper: RoomKeeper, left_mib: int, kept_mib: int
+    node: SimulatedNode, engine: FakeEngine, monitor: DiskSpaceMonitor, left_mib: int, kept_mib: int
 ) -> None:
     engine.disk_free = RESERVE + left_mib * MIB
-    keeper.run([], None)
-    assert node.replicator.log_room.kept_bytes_max == kept_mib * MIB
+    monitor.run([], None)
+    assert node.replicator.retention.kept_bytes_max == kept_mib * MIB

@@ -36,13 +36,13 @@ class Sessions:
         self.node = SimulatedNode()
         command = CatalogCommand(bootstrap_catalog("").encode())
         self.node.replicator.propose(METADATA_GROUP, encode_command(command), command)
-        self.node.schedule.run()
+        self.node.timers.run()
         self.manager = SessionManager(
             transactions=self.node.transactions,
             metadata=self.node.metadata,
             virtual_tables=virtual_tables(),
-            schedule=self.node.schedule,
-            clock=self.node.schedule,
+            timers=self.node.timers,
+            clock=self.node.timers,
             make_scram_secret=lambda text: text,
             collect_garbage=_nothing,
             defaults=defaults,
@@ -83,7 +83,7 @@ class User:
 
     def __init__(self, sessions: Sessions, name: str, parameters: dict[str, str]) -> None:
         self.sessions = sessions
-        self._schedule = sessions.node.schedule
+        self._timers = sessions.node.timers
         self.session = sessions.manager.open_session(
             user=name, database="nodedb", parameters=parameters, peer="192.0.2.1:4711", tls=False
         )
@@ -99,7 +99,7 @@ class User:
     def start(self, text: str) -> Task:
         """Begin a simple query that may have to wait."""
         task = Task(self._guarded(self._query(text)))
-        self._schedule.run()
+        self._timers.run()
         return task
 
     def fails(self, text: str) -> str:
@@ -134,7 +134,7 @@ class User:
         return self._fails(self._execute(values, name, portal, 0))
 
     def pass_time(self, seconds: float) -> None:
-        self._schedule.advance(seconds)
+        self._timers.advance(seconds)
 
     def sync(self) -> None:
         self._finish(self.session.sync())
@@ -153,12 +153,12 @@ class User:
 
     def _finish(self, coroutine: Coroutine[Any, Any, Any]) -> Any:
         task = Task(self._guarded(coroutine))
-        self._schedule.run()
+        self._timers.run()
         return task.result()
 
     def _fails(self, coroutine: Coroutine[Any, Any, Any]) -> str:
         task = Task(self._guarded(coroutine))
-        self._schedule.run()
+        self._timers.run()
         error: Any = task.error
         assert error is not None, "it has not failed"
         return f"{error.sqlstate} {error.message}"

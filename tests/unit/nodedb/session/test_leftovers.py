@@ -17,20 +17,20 @@ COUNT, PORTION = 1000, 100
 
 @pytest.mark.parametrize("is_prepared", [False, True])
 def test_constants_go_some_at_a_time(is_prepared: bool, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(leftovers, "ITEMS_PER_TURN", PORTION)
+    monkeypatch.setattr(leftovers, "ITEMS_PER_ITERATION", PORTION)
     monkeypatch.setattr(session, "LONG_TEXT_CHARACTERS", 100)
     sessions = Sessions()
-    user, schedule = sessions.user(), sessions.node.schedule
+    user, timers = sessions.user(), sessions.node.timers
     # Too long for any cache.
     text = f"SELECT 1 IN ({','.join(map(str, range(COUNT)))}) -- {'x' * 70_000}"
-    counts, turn = [], schedule.turn
+    counts, turn = [], timers.turn
 
     def counting() -> None:
         counts.append(sys.getrefcount(Const))  # Each instance refers to its class.
         turn()
         counts.append(sys.getrefcount(Const))
 
-    monkeypatch.setattr(schedule, "turn", counting)
+    monkeypatch.setattr(timers, "turn", counting)
     if is_prepared:
         user.prepare(text)
         user.prepare("SELECT")

@@ -14,13 +14,13 @@ ROWS = 3000
 COUNT = "SELECT count(*), sum(id), sum(n) FROM t WHERE "
 
 
-def filled() -> tuple[Sessions, User, posting_cache.KeptPostings]:
+def filled() -> tuple[Sessions, User, posting_cache.PostingCache]:
     sessions = Sessions()
     user = sessions.user()
     user.run("CREATE TABLE t (id int PRIMARY KEY, v int[], n int DEFAULT 0)")
     user.run(f"INSERT INTO t SELECT i, ARRAY[i % 2, 10 + i % 40] FROM generate_series(1, {ROWS}) i")
     user.run("CREATE INDEX ON t USING gin (v)")
-    return sessions, user, user.context.node.transactions.group.kept.postings
+    return sessions, user, user.context.node.transactions.group.row_cache.postings
 
 
 def searched(user: User, tags: str) -> None:
@@ -61,7 +61,7 @@ def test_an_older_snapshot_does_not_see_what_newer_ones_keep() -> None:
 
 def test_fetched_rows_are_kept_for_those_who_see_the_newest() -> None:
     sessions, old, _ = filled()
-    new, kept = sessions.user(), old.context.node.transactions.group.kept
+    new, kept = sessions.user(), old.context.node.transactions.group.row_cache
     query = "SELECT sum(n) FROM t WHERE v @> '{1}'"
     old.run("BEGIN ISOLATION LEVEL REPEATABLE READ")
     old.run(query)

@@ -68,7 +68,7 @@ def test_a_row_that_was_waited_for_shows_its_newest_version(users: tuple[User, U
     assert waiting.result() == [(19, 1), (21, -21)]
 
 
-def test_temporary_heirs_are_read_by_their_own_session_only() -> None:
+def test_temporary_children_are_read_by_their_own_session_only() -> None:
     sessions = Sessions()
     one, other = sessions.user(), sessions.user()
     one.run("CREATE TABLE t (n int); CREATE TEMP TABLE own () INHERITS (t)")

@@ -134,6 +134,6 @@ def test_an_update_that_has_waited_tests_the_new_row() -> None:
     one.run("BEGIN; UPDATE t SET v = '{2}' WHERE id = 1")
     other.start("UPDATE t SET v = v || 3 WHERE v @> '{1}'")
     one.run("COMMIT")
-    sessions.node.schedule.run()
+    sessions.node.timers.run()
     assert one.run("SELECT id FROM t WHERE v && '{1,3}'") == [(2,)]
     assert one.run("SELECT id FROM t WHERE v @> '{3}'") == [(2,)]

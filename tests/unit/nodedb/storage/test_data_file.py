@@ -68,20 +68,20 @@ def test_the_engine_syncs_its_directories(tmp_path, monkeypatch):
     assert synced == [str(tmp_path), str(tmp_path / "data")]
 
 
-def test_allocating_goes_as_far_as_there_is_room(tmp_path, monkeypatch):
+def test_allocating_goes_as_far_as_there_is_space(tmp_path, monkeypatch):
     (tmp_path / FILE_NAME).write_bytes(b"kept")
     file = DataFile(str(tmp_path))
-    real, room = __import__("os").posix_fallocate, 5 << 20
+    real, free_space = __import__("os").posix_fallocate, 5 << 20
 
     def allocate(fd, start, length):
-        if start + length > room:
+        if start + length > free_space:
             raise OSError(28, "No space left on device")
         real(fd, start, length)
 
     monkeypatch.setattr("os.posix_fallocate", allocate)
     assert file.allocate(0, 4 << 20)
     assert not file.allocate(0, 16 << 20)
-    assert 4 << 20 <= file.size() <= room
+    assert 4 << 20 <= file.size() <= free_space
     assert file.allocated_bytes() >= 4 << 20
     assert (tmp_path / FILE_NAME).read_bytes()[:4] == b"kept"
     file.cut(4)

@@ -135,14 +135,14 @@ def test_memory_engine_synced_commit_is_never_lost():
 
 def has_room(engine, byte_count=100_000):
     try:
-        engine.ensure_room(byte_count)
+        engine.ensure_free_space(byte_count)
     except MapFull:
         return False
     return True
 
 
 class TestFullMap:
-    def test_room_is_refused_before_the_map_is_full_and_deleting_goes_on(self, path):
+    def test_space_is_refused_before_the_map_is_full_and_deleting_goes_on(self, path):
         engine = open_engine(path, map_bytes=1 << 20, map_reserve_bytes=1 << 20)
         rows = engine.space("rows")
         number = 0
@@ -157,7 +157,7 @@ class TestFullMap:
         for _ in range(3):
             rows.put(b"k", b"")
             engine.commit()
-        engine.ensure_room(100_000)
+        engine.ensure_free_space(100_000)
         rows.put(b"again", ROW)
         engine.close()
 
@@ -174,7 +174,7 @@ class TestFullMap:
             lambda: rows.put(b"a", b""),
             lambda: rows.scan(b"", None, 1),
             engine.commit,
-            lambda: engine.ensure_room(1),
+            lambda: engine.ensure_free_space(1),
         ):
             with pytest.raises(MapFull):
                 use()
@@ -184,24 +184,24 @@ class TestFullMap:
         assert engine.applied(1) == (1, 1)
         engine.close()
 
-    def test_freed_pages_count_as_room_unless_a_snapshot_holds_them(self, path):
+    def test_freed_pages_count_as_space_unless_a_snapshot_holds_them(self, path):
         engine = open_engine(path, map_bytes=1 << 20, map_reserve_bytes=1 << 20)
         rows = engine.space("rows")
         rows.put_many([(b"%08d" % number, ROW) for number in range(600)])
         engine.commit()
         rows.clear()
         engine.commit()
-        engine.ensure_room(500_000)
+        engine.ensure_free_space(500_000)
         snapshot = engine.read_snapshot()
         assert not has_room(engine, 500_000)
         snapshot.close()
-        engine.ensure_room(500_000)
+        engine.ensure_free_space(500_000)
         engine.close()
 
     def test_disk_reserve(self, path):
         engine = open_engine(path, disk_reserve_bytes=1 << 60)
         with pytest.raises(StorageFull):
-            engine.ensure_room(1)
+            engine.ensure_free_space(1)
         engine.space("rows").put(b"deleting", b"goes on")
         engine.close()
 

@@ -45,7 +45,7 @@ def end(engine):
 
 def test_the_file_shrinks_and_has_what_changed_meanwhile(engine, path):
     rows = engine.space("rows")
-    before = engine.room().file_bytes
+    before = engine.free_space().file_bytes
     assert engine.begin_rewrite()
     assert not engine.begin_rewrite(), "one at a time"
     rows.put(b"uncommitted", b"1")
@@ -58,7 +58,7 @@ def test_the_file_shrinks_and_has_what_changed_meanwhile(engine, path):
     engine.set_applied(1, 8, 2)
     expected = rows.scan(b"", None, 1000)
     end(engine)
-    assert engine.room().file_bytes < before // 10
+    assert engine.free_space().file_bytes < before // 10
     assert os.path.getsize(os.path.join(path, "data.mdb")) < before // 10
     assert not os.path.exists(os.path.join(path, DIRECTORY_NAME))
     for _ in range(2):
@@ -112,7 +112,7 @@ def test_a_crash_amid_of_it_leaves_the_file(engine, path):
 
 @pytest.mark.parametrize("way", ["cleared", "no copy"])
 def test_one_that_fails_changes_nothing(engine, path, way, monkeypatch):
-    before = engine.room().file_bytes
+    before = engine.free_space().file_bytes
     if way == "no copy":
         monkeypatch.setattr(
             "nodedb.storage.lmdb_rewrite.LmdbEnvironment",
@@ -123,13 +123,13 @@ def test_one_that_fails_changes_nothing(engine, path, way, monkeypatch):
         engine.space("rows").clear()
     count = engine.space("rows").count()
     end(engine)
-    assert engine.room().file_bytes >= before
+    assert engine.free_space().file_bytes >= before
     assert engine.space("rows").count() == count
     assert not os.path.exists(os.path.join(path, DIRECTORY_NAME))
     engine.space("rows").put(b"more", LONG)
     engine.sync()
 
 
-def test_no_room_for_a_copy(engine, monkeypatch):
+def test_no_space_for_a_copy(engine, monkeypatch):
     monkeypatch.setattr("nodedb.storage.free_space.free_bytes", lambda _: 1 << 20)
     assert not engine.begin_rewrite()

@@ -11,7 +11,7 @@ import pytest
 from cluster.membership.catalog import (
     Identity,
     SavedMembership,
-    founding_records,
+    bootstrap_records,
     record_membership,
 )
 from cluster.membership.message import MemberNode
@@ -22,9 +22,9 @@ from nodedb.storage.store import StoreDirectory
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-IDENTITY = Identity("c1", 2, is_founder=False)
+IDENTITY = Identity("c1", 2, is_bootstrap_node=False)
 NODE = MemberNode(2, "b:1", 1, (0, 1), 1, locality=("zone=a",), spki_pin=b"\x00\xff")
-TOPOLOGY, ROUTING = founding_records(IDENTITY, NODE, (0, 1, 2))
+TOPOLOGY, ROUTING = bootstrap_records(IDENTITY, NODE, (0, 1, 2))
 COMPLETE = SavedMembership(IDENTITY, TOPOLOGY, ROUTING)
 
 
@@ -147,7 +147,7 @@ def test_records_of_an_attempt_are_forgotten(store: StoreDirectory) -> None:
     assert file.raise_incarnation() == 1
     record_membership(file, IDENTITY, TOPOLOGY, ROUTING)
     file.forget()
-    assert file.load() == SavedMembership(Identity("c1", 1, is_founder=True))
+    assert file.load() == SavedMembership(Identity("c1", 1, is_bootstrap_node=True))
     assert file.raise_incarnation() == 2
     file.forget()
 
@@ -187,7 +187,10 @@ def test_an_identity_is_for_ever(store: StoreDirectory) -> None:
     catalog = MembershipFile(store)
     catalog.save_identity(IDENTITY)
     catalog.save_identity(IDENTITY)
-    for other in (Identity("c2", 2, is_founder=False), Identity("c1", 3, is_founder=False)):
+    for other in (
+        Identity("c2", 2, is_bootstrap_node=False),
+        Identity("c1", 3, is_bootstrap_node=False),
+    ):
         with pytest.raises(StoreMismatch, match="is node 2 of cluster c1, not node"):
             catalog.save_identity(other)
     assert catalog.load().identity == IDENTITY
@@ -202,13 +205,13 @@ def test_the_manifest_follows_the_identity(store: StoreDirectory) -> None:
     assert store.manifest.cluster_id == "c1"
 
 
-def test_the_store_of_a_node_by_itself_is_a_founders(store: StoreDirectory) -> None:
+def test_the_store_of_a_standalone_node_is_a_bootstrap_nodes(store: StoreDirectory) -> None:
     store.set_cluster_id("c9")
     catalog = MembershipFile(store)
-    assert catalog.load() == SavedMembership(Identity("c9", 1, is_founder=True))
+    assert catalog.load() == SavedMembership(Identity("c9", 1, is_bootstrap_node=True))
     with pytest.raises(StoreMismatch):
         catalog.save_identity(IDENTITY)
-    assert catalog.load() == SavedMembership(Identity("c9", 1, is_founder=True))
+    assert catalog.load() == SavedMembership(Identity("c9", 1, is_bootstrap_node=True))
 
 
 @pytest.mark.parametrize("name", ["identity.json", "topology.json", "routing.json"])

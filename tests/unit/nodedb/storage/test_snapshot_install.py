@@ -8,7 +8,7 @@ import pytest
 from nodedb.kv.group import DataGroup
 from nodedb.kv.log_commands import RowWrites
 from nodedb.runtime.errors import MapFull, StorageFull
-from nodedb.storage.lmdb_databases import _DROP_PAGES_MAX, PIECES
+from nodedb.storage.lmdb_databases import _DROP_PAGES_MAX, CHUNKS
 from nodedb.storage.log_file import RealLogDirectory
 from nodedb.storage.snapshot_digest import digest
 from nodedb.storage.snapshot_format import (
@@ -86,8 +86,8 @@ def databases(engine):
     """Return the names of all but those with pieces of long values, which go with their owners."""
     with engine._txn.cursor() as cursor:
         names = [key.decode() for key in cursor.iternext(keys=True, values=False)]
-    owners = [name for name in names if not name.startswith(PIECES)]
-    assert set(names) <= {*owners, *[PIECES + name for name in owners]}
+    owners = [name for name in names if not name.startswith(CHUNKS)]
+    assert set(names) <= {*owners, *[CHUNKS + name for name in owners]}
     return owners
 
 
@@ -353,7 +353,7 @@ class TestDataGroup:
 
 
 class TestFull:
-    def test_no_room_in_the_map(self, kind, source, tmp_path, inbox):
+    def test_no_space_in_the_map(self, kind, source, tmp_path, inbox):
         limit = {"map_bytes": 1 << 20} if kind == "lmdb" else {"size_max": 1 << 19}
         target = open_engine(kind, tmp_path / "other", **limit)
         fill(target, 10, seed=9, index=2)
@@ -369,7 +369,7 @@ class TestFull:
         assert target.space("group1.rows").get(b"the node") == b"lives on"
         target.close()
 
-    def test_no_room_on_the_disk(self, source, tmp_path, inbox):
+    def test_no_space_on_the_disk(self, source, tmp_path, inbox):
         target = open_lmdb(tmp_path / "other", disk_reserve_bytes=1 << 60)
         received = receive(inbox, read(source))
         with pytest.raises(StorageFull):
@@ -379,7 +379,7 @@ class TestFull:
         assert target.staged_names() == []
         target.close()
 
-    def test_room_ends_in_the_middle(self, kind, source, tmp_path, inbox):
+    def test_space_ends_in_the_middle(self, kind, source, tmp_path, inbox):
         """Others write meanwhile; what was loaded is given back."""
         limit = {"map_bytes": 1 << 22} if kind == "lmdb" else {"size_max": 1 << 22}
         target = open_engine(kind, tmp_path / "other", **limit)

@@ -3,9 +3,9 @@
 import lmdb
 import pytest
 
-from nodedb.storage.lmdb_databases import PIECES
+from nodedb.storage.lmdb_databases import CHUNKS
 from nodedb.storage.lmdb_engine import LmdbEngine
-from nodedb.storage.value_chunks import Pieces
+from nodedb.storage.value_chunks import ValueChunks
 
 LONG = bytes(range(256)) * 80
 KEY = b"k" * 600
@@ -20,8 +20,8 @@ def open_engine(path, **options):
     return LmdbEngine(path, **{"map_bytes": 1 << 26, "disk_reserve_bytes": 0} | options)
 
 
-def piece_count(engine, name="rows"):
-    with engine._txn.cursor(engine._databases.open(PIECES + name)) as cursor:
+def chunk_count(engine, name="rows"):
+    with engine._txn.cursor(engine._databases.open(CHUNKS + name)) as cursor:
         return len(list(cursor.iternext()))
 
 
@@ -54,24 +54,24 @@ def test_every_way_to_read_and_write(path):
     engine.close()
 
 
-def test_no_piece_is_left_behind(path):
+def test_no_chunk_is_left_behind(path):
     engine = open_engine(path)
     rows = engine.space("rows")
     rows.put(b"a", LONG)
-    each = piece_count(engine)
+    each = chunk_count(engine)
     assert each == 6
     rows.put(b"a", LONG + b"x")
     rows.put_many([(b"a", LONG), (b"b", LONG), (b"b", LONG), (b"c", b"short")])
-    assert piece_count(engine) == 2 * each
+    assert chunk_count(engine) == 2 * each
     rows.put(b"a", b"short")
-    assert piece_count(engine) == each
+    assert chunk_count(engine) == each
     assert rows.delete(b"b")
-    assert piece_count(engine) == 0
+    assert chunk_count(engine) == 0
     rows.put_many([(b"%d" % number, LONG) for number in range(5)])
     assert rows.delete_range(b"1", b"3", 9) == 2
-    assert piece_count(engine) == 3 * each
+    assert chunk_count(engine) == 3 * each
     rows.clear()
-    assert piece_count(engine) == 0
+    assert chunk_count(engine) == 0
     rows.put(b"a", LONG)
     engine.drop_space("rows")
     engine.commit()
@@ -94,24 +94,24 @@ def test_a_value_that_looks_like_a_stub(path):
     engine.close()
 
 
-def test_long_values_of_a_store_without_pieces(path, monkeypatch):
+def test_long_values_of_a_store_without_chunks(path, monkeypatch):
     """They were stored in one, and stay so until they are replaced."""
     with monkeypatch.context() as before:
-        before.setattr("nodedb.storage.lmdb_engine.piece_bytes_max", lambda _: 1 << 30)
+        before.setattr("nodedb.storage.lmdb_engine.chunk_bytes_max", lambda _: 1 << 30)
         engine = open_engine(path)
         engine.space("rows").put_many([(b"%d" % number, LONG) for number in range(4)])
         engine.close()
     engine = open_engine(path)
     rows = engine.space("rows")
-    assert rows.pieces is None
+    assert rows.chunks is None
     rows.put(b"1", LONG[::-1])
     assert rows.delete(b"2")
     assert rows.scan(b"", None, 9) == [(b"0", LONG), (b"1", LONG[::-1]), (b"3", LONG)]
-    assert piece_count(engine) == 6
+    assert chunk_count(engine) == 6
     engine.close()
 
 
-def test_scattered_free_pages_are_room_for_long_values(path):
+def test_scattered_free_pages_are_space_for_long_values(path):
     """Each second of many short rows goes: no run of free pages is left, and the file stays."""
     engine = open_engine(path)
     rows = engine.space("rows")
@@ -123,24 +123,24 @@ def test_scattered_free_pages_are_room_for_long_values(path):
             rows.delete(b"%08d" % number)
         engine.commit()
     engine.commit()
-    size = engine.room().file_bytes
+    size = engine.free_space().file_bytes
     for number in range(250):
         rows.put(b"long%08d" % number, LONG)
         if number % 25 == 0:
             engine.commit()
     engine.commit()
-    assert engine.room().file_bytes - size < 1 << 20
+    assert engine.free_space().file_bytes - size < 1 << 20
     engine.close()
 
 
-def test_a_lost_piece_is_corruption(tmp_path):
+def test_a_lost_chunk_is_corruption(tmp_path):
     env = lmdb.open(str(tmp_path), max_dbs=1)
     db = env.open_db(b"pieces")
     with env.begin(write=True) as txn:
-        pieces = Pieces(txn, db, 4080)
-        stub = pieces.store(LONG)
-        assert pieces.whole(stub) == LONG
+        chunks = ValueChunks(txn, db, 4080)
+        stub = chunks.store(LONG)
+        assert chunks.whole(stub) == LONG
         txn.delete(next(iter(txn.cursor(db)))[0], db=db)
         with pytest.raises(lmdb.CorruptedError):
-            pieces.whole(stub)
+            chunks.whole(stub)
     env.close()

@@ -347,7 +347,7 @@ class TestRecycling:
             wal.recycle()
         assert open_wal(disk).entries(1, 1, 200)[0] == (1, 1, payload(1, 1, 3000))
 
-    def test_spare_segment_is_ready_and_missing_room_is_told(self):
+    def test_spare_segment_is_ready_and_missing_space_is_told(self):
         disk = SimulatedDisk(1, quota=SEGMENT)
         wal = filled(disk, 3)
         wal.recycle()
@@ -379,7 +379,7 @@ class TestRecycling:
         wal.flush()
         assert open_wal(disk).last_index(1) == 16
 
-    def test_a_segment_that_is_needed_takes_room_that_was_kept(self):
+    def test_a_segment_that_is_needed_takes_space_that_was_kept(self):
         disk = SimulatedDisk(1, quota=SEGMENT)
         wal = filled(disk, 14)
         asked = []
@@ -536,7 +536,7 @@ class TestRecycling:
     def test_a_segment_opened_in_vain_leaves_no_gap(self):
         disk = SimulatedDisk(1)
         wal = filled(disk, 14)
-        wal._find_room(2 * BLOCK_BYTES)
+        wal._find_segment(2 * BLOCK_BYTES)
         assert wal._segments.live[-1].tail == 0
         append(wal, 1, 15, size=2 * SEGMENT)
         wal.flush()

@@ -10,7 +10,7 @@ from nodedb.runtime.errors import StorageError
 from nodedb.storage import writeback
 from nodedb.storage.data_file import FILE_NAME
 from nodedb.storage.disk_jobs import DiskThread
-from nodedb.storage.writeback import PIECE_COUNT, Writeback
+from nodedb.storage.writeback import CHUNK_COUNT, Writeback
 from tests.fault.test_engine_power_loss import open_engine
 
 FOR_EVER = 1e6
@@ -29,15 +29,15 @@ def engine(tmp_path):
 
 
 @pytest.fixture
-def pieces(monkeypatch):
-    pieces, call = queue.SimpleQueue(), writeback._sync_file_range
+def chunks(monkeypatch):
+    chunks, call = queue.SimpleQueue(), writeback._sync_file_range
 
     def noting(fd, offset, length, flags):
-        pieces.put((offset, offset + length))
+        chunks.put((offset, offset + length))
         return call(fd, offset, length, flags)
 
     monkeypatch.setattr(writeback, "_sync_file_range", noting)
-    return pieces
+    return chunks
 
 
 def after_a_crash(engine):
@@ -49,28 +49,28 @@ def after_a_crash(engine):
     return value
 
 
-def test_the_pieces_cover_the_file_and_the_commit_is_confirmed(engine, pieces, tmp_path):
+def test_the_chunks_cover_the_file_and_the_commit_is_confirmed(engine, chunks, tmp_path):
     engine.begin_commit(Writeback(0.0))
     engine.posted.get(timeout=60)()
-    starts, ends = zip(*(pieces.get_nowait() for _ in range(PIECE_COUNT)), strict=True)
+    starts, ends = zip(*(chunks.get_nowait() for _ in range(CHUNK_COUNT)), strict=True)
     assert starts == (0, *ends[:-1])
     assert ends[-1] >= (tmp_path / FILE_NAME).stat().st_size
     assert (engine.ends, after_a_crash(engine)) == ([None], b"1")
 
 
 @pytest.mark.parametrize("call", ["commit", "begin_commit", "sync", "close"])
-def test_who_needs_the_engine_ends_the_pauses(engine, pieces, call):
+def test_who_needs_the_engine_ends_the_pauses(engine, chunks, call):
     engine.begin_commit(Writeback(FOR_EVER))
-    pieces.get(timeout=60)
+    chunks.get(timeout=60)
     assert (engine.jobs.is_waiting, engine.jobs.is_pressing) == (True, False)
     getattr(engine, call)()
-    assert (pieces.empty(), after_a_crash(engine)) == (True, b"1")
+    assert (chunks.empty(), after_a_crash(engine)) == (True, b"1")
 
 
-def test_the_loop_makes_no_pauses_itself(engine, pieces):
+def test_the_loop_makes_no_pauses_itself(engine, chunks):
     engine.jobs.stop_waiting()
     engine.begin_commit(Writeback(FOR_EVER))
-    assert (pieces.empty(), after_a_crash(engine)) == (True, b"1")
+    assert (chunks.empty(), after_a_crash(engine)) == (True, b"1")
 
 
 @pytest.mark.parametrize(

@@ -39,12 +39,12 @@ class SimulatedTimer:
         self.callback = None
 
 
-class SimulatedSchedule:
+class SimulatedTimers:
     """A loop's turns and timers; ``wall_us`` and ``monotonic`` advance with ``advance`` only."""
 
     def __init__(self) -> None:
         self.ready: deque[Callable[[], None]] = deque()
-        self.timers: list[tuple[float, SimulatedTimer]] = []
+        self.due_timers: list[tuple[float, SimulatedTimer]] = []
         self.seconds = 0.0
         self.wall_step_us = 0
 
@@ -53,7 +53,7 @@ class SimulatedSchedule:
 
     def later(self, seconds: float, callback: Callable[[], None]) -> SimulatedTimer:
         timer = SimulatedTimer(callback)
-        self.timers.append((self.seconds + seconds, timer))
+        self.due_timers.append((self.seconds + seconds, timer))
         return timer
 
     def wall_us(self) -> int:
@@ -75,8 +75,8 @@ class SimulatedSchedule:
     def advance(self, seconds: float) -> None:
         """Let time pass; run the timers that are due."""
         self.seconds += seconds
-        due = [timer for at, timer in self.timers if at <= self.seconds]
-        self.timers = [entry for entry in self.timers if entry[0] > self.seconds]
+        due = [timer for at, timer in self.due_timers if at <= self.seconds]
+        self.due_timers = [entry for entry in self.due_timers if entry[0] > self.seconds]
         for timer in due:
             if timer.callback is not None:
                 timer.callback()
@@ -94,13 +94,13 @@ class SimulatedNode:
         disk: SimulatedDisk | None = None,
         engine: MemoryEngine | None = None,
         *,
-        schedule: SimulatedSchedule | None = None,
+        timers: SimulatedTimers | None = None,
         segment_bytes: int = 1 << 20,
         pass_place: PassPlace = pass_none,
     ) -> None:
         self.disk = disk or SimulatedDisk(1)
         self.engine = engine or MemoryEngine()
-        self.schedule = schedule or SimulatedSchedule()
+        self.timers = timers or SimulatedTimers()
         self.segment_bytes = segment_bytes
         self.fatal: StorageError | None = None
         directory = FaultDirectory(self.disk, pass_place)
@@ -112,9 +112,7 @@ class SimulatedNode:
         )
         directory.is_recovering = False
         self.engine._fsynced_index = self.wal.durable_index
-        self.replicator = Replicator(
-            self.wal, self.engine, self.schedule, self._on_fatal, pass_place
-        )
+        self.replicator = Replicator(self.wal, self.engine, self.timers, self._on_fatal, pass_place)
         self.metadata = MetadataState(self.engine)
         self.group = DataGroup(FIRST_DATA_GROUP, self.engine)
         self.replicator.start_group(METADATA_GROUP, self.metadata)
@@ -126,8 +124,8 @@ class SimulatedNode:
             group=self.group,
             replicator=self.replicator,
             oracle=self.oracle,
-            clock=self.schedule,
-            schedule=self.schedule,
+            clock=self.timers,
+            timers=self.timers,
         )
         self.sequences = Sequences(self.transactions)
         self._next_process_id = 1
@@ -147,10 +145,10 @@ class SimulatedNode:
         else:
             self.disk.kill()
         self.engine.crash(keep_last_commit=keep_last_commit)
-        schedule = SimulatedSchedule()
-        schedule.seconds = self.schedule.seconds
+        timers = SimulatedTimers()
+        timers.seconds = self.timers.seconds
         return SimulatedNode(
-            self.disk, self.engine, schedule=schedule, segment_bytes=self.segment_bytes
+            self.disk, self.engine, timers=timers, segment_bytes=self.segment_bytes
         )
 
     def start(self, coroutine: Coroutine[Any, None, Any]) -> Task:
@@ -160,7 +158,7 @@ class SimulatedNode:
     def finish(self, coroutine: Coroutine[Any, None, Any]) -> Any:
         """Run a coroutine and the loop to its end; return its result or raise its error."""
         task = Task(coroutine)
-        self.schedule.run()
+        self.timers.run()
         return task.result()
 
 

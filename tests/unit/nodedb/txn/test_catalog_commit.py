@@ -14,7 +14,7 @@ import pytest
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.metadata.command import CatalogCommand, CatalogFence, encode_command
 from nodedb.kv.group import APPLY_SLICE_ROWS
-from nodedb.kv.log_commands import FinishPrepared, PreparedRows, encode_effects
+from nodedb.kv.log_commands import FinishPrepared, PreparedRows, encode_log_command
 from nodedb.kv.metadata.changed import ChangeTimes
 from nodedb.runtime.waiter import Interrupts
 from nodedb.txn import prepared_rows
@@ -350,8 +350,8 @@ def test_a_disk_that_is_full_in_between(wave: int) -> None:
     assert leader.manager.finishing_count == 0
 
 
-def propose(node: Any, effects: Any) -> Any:
-    return node.replicator.propose(FIRST_DATA_GROUP, encode_effects(effects), effects)
+def propose(node: Any, command: Any) -> Any:
+    return node.replicator.propose(FIRST_DATA_GROUP, encode_log_command(command), command)
 
 
 def fill_to_the_brim(cluster: SmallCluster, leader: Any) -> None:
@@ -359,7 +359,7 @@ def fill_to_the_brim(cluster: SmallCluster, leader: Any) -> None:
     leader.disk.quota = 0
     for _ in range(60):
         filler = PreparedRows(1 << 60, (bytes(3000),))
-        waiters = [propose(leader, effects) for effects in (filler, FinishPrepared(1 << 60, 0))]
+        waiters = [propose(leader, command) for command in (filler, FinishPrepared(1 << 60, 0))]
         cluster.wait_for(lambda w=waiters: all(x.done for x in w))
         if any(isinstance(w.error, SqlError) for w in waiters):
             return

@@ -83,7 +83,7 @@ def prepared_node(disk: SimulatedDisk, dying: Dying) -> SimulatedNode:
     for number in range(FEW):
         transaction.put(key(OLD, number), b"old", 0)
     node.finish(commit(node, transaction, overlay))
-    node.schedule.advance(1)
+    node.timers.advance(1)
     return node
 
 
@@ -127,9 +127,9 @@ def run(fatal: int | None, row_count: int) -> tuple[Dying, SimulatedNode, Task |
     task = None
     try:
         task = begin_change(node, row_count)
-        node.schedule.run()
-        node.schedule.advance(1)
-        node.schedule.advance(1)
+        node.timers.run()
+        node.timers.advance(1)
+        node.timers.advance(1)
     except Crash:
         pass
     return dying, node, task
@@ -164,13 +164,13 @@ def test_a_full_disk_refuses_rows_and_catalog_together() -> None:
     node = prepared_node(SimulatedDisk(1), Dying(None))
     node.disk.quota -= node.disk.free_bytes()
     task = begin_change(node, FEW, b"x" * (1 << 20))
-    node.schedule.run()
+    node.timers.run()
     with pytest.raises(DiskFull):
         task.result()
     assert not is_changed(node, FEW)
     node.disk.quota += 1 << 30
     task = begin_change(node, FEW)
-    node.schedule.run()
+    node.timers.run()
     assert task.result()
     assert is_changed(node, FEW)
     assert is_changed(node.restarted(), FEW)

@@ -9,7 +9,7 @@ from nodedb.runtime.waiter import Runner
 from nodedb.txn.decisions import Decisions
 from nodedb.txn.distributed import COMMIT_SECONDS, Coordinator, DistributedTransaction, Level
 from sql.errors import SerializationFailure, StatementCompletionUnknown
-from tests.unit.nodedb.txn.simulation import SimulatedNode, SimulatedSchedule
+from tests.unit.nodedb.txn.simulation import SimulatedNode, SimulatedTimers
 
 FUTURE = 500
 
@@ -18,17 +18,17 @@ class Groups:
     """Two groups that grant everything; the second one has heard of a timestamp of the future."""
 
     def __init__(self, future: int) -> None:
-        self.schedule = SimulatedSchedule()
+        self.timers = SimulatedTimers()
         self.future = future
         self.given = 100
         self.told: list[r.Request] = []
         self.coordinator = Coordinator(
-            self._ask, self._allocate, NewestTimestamp(), self.schedule, self.schedule.monotonic
+            self._ask, self._allocate, NewestTimestamp(), self.timers, self.timers.monotonic
         )
 
     async def _allocate(self) -> int:
         """The oracle: a hundred a second."""
-        self.given = max(self.given + 1, 100 + int(self.schedule.seconds * 100))
+        self.given = max(self.given + 1, 100 + int(self.timers.seconds * 100))
         return self.given
 
     async def _ask(self, group_id: int, request: r.Request) -> r.Answer:
@@ -54,7 +54,7 @@ class Groups:
             outcome.append(await transaction.commit())
 
         Runner(run(), lambda error: outcome.append(error) if error else None).step()
-        self.schedule.run()
+        self.timers.run()
         return outcome
 
     def commit_one(self, *answers: r.Answer | None) -> BaseException:
@@ -86,7 +86,7 @@ class Groups:
 
     def pass_time(self, seconds: float) -> None:
         for _ in range(int(seconds * 100)):
-            self.schedule.advance(0.01)
+            self.timers.advance(0.01)
 
 
 def test_a_commit_is_above_every_prepare() -> None:

@@ -3,7 +3,7 @@
 import pytest
 
 from nodedb.kv.locks.table import ROW_UPDATE
-from nodedb.kv.replication.replicator import LOG_TURNS
+from nodedb.kv.replication.replicator import LOG_DELAY_ITERATIONS
 from nodedb.runtime.waiter import Waiter
 from nodedb.txn.running import SIBLINGS_MIN
 from tests.unit.nodedb.txn.simulation import SimulatedNode
@@ -28,14 +28,14 @@ def commit(session: Session) -> Waiter[int]:
 
 
 def test_commits_share_a_flush_while_they_keep_coming_but_it_waits_for_no_straggler() -> None:
-    node, (_, *sessions) = writers(SIBLINGS_MIN + LOG_TURNS)
+    node, (_, *sessions) = writers(SIBLINGS_MIN + LOG_DELAY_ITERATIONS)
     before, waiters = node.replicator.flush_count, []
     for session in sessions:
         waiters.append(commit(session))
-        for _ in range(LOG_TURNS):
-            node.schedule.turn()
+        for _ in range(LOG_DELAY_ITERATIONS):
+            node.timers.turn()
         assert not any(waiter.done for waiter in waiters)
-    node.schedule.turn()
+    node.timers.turn()
     assert all(waiter.done and waiter.error is None for waiter in waiters)
     assert node.replicator.flush_count == before + 1
 
@@ -43,7 +43,7 @@ def test_commits_share_a_flush_while_they_keep_coming_but_it_waits_for_no_stragg
 def test_among_few_a_commit_waits_for_nobody() -> None:
     node, sessions = writers(SIBLINGS_MIN - 1)
     waiter = commit(sessions[0])
-    node.schedule.turn()
+    node.timers.turn()
     assert waiter.done
 
 
@@ -53,5 +53,5 @@ def test_a_commit_does_not_wait_for_who_waits_for_a_lock(count: int, *, is_at_on
     assert node.transactions.locks.try_acquire(holder.transaction, b"a row", ROW_UPDATE)
     assert node.transactions.lock_waits.queue(other.transaction, b"a row", ROW_UPDATE, "updating")
     waiter = commit(holder)
-    node.schedule.turn()
+    node.timers.turn()
     assert waiter.done == is_at_once

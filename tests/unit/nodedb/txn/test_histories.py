@@ -166,22 +166,22 @@ class History:
             choice = chance.random()
             if self.paused and choice < 0.8:
                 self.paused.pop(chance.randrange(len(self.paused))).set_result(None)
-            elif choice < 0.97 or node.schedule.ready:
-                node.schedule.turn()
+            elif choice < 0.97 or node.timers.ready:
+                node.timers.turn()
             elif choice < 0.99:
-                node.schedule.advance(0.3)
+                node.timers.advance(0.3)
             else:
                 node.transactions.raise_watermark(node.group.last_timestamp)
                 node.transactions.collect(b"\0", 50)
             assert (
                 self.paused
-                or node.schedule.ready
+                or node.timers.ready
                 or choice >= 0.8
                 or all(task.done for task in tasks)
             ), f"seed {self.seed}: everybody waits"
         for task in tasks:
             task.result()
-        node.schedule.run()
+        node.timers.run()
 
     def read(self, table: Any, index_id: int = 0) -> list[Any]:
         node = self.node
@@ -248,7 +248,7 @@ def test_acknowledged_transactions_survive_power_losses_whole(seed: int) -> None
         history.lose_power()
         assert history.node.oracle.last >= max(history.node.group.last_timestamp, 1)
         assert history.node.transactions.allocate_timestamp() > last
-        history.node.schedule.run()
+        history.node.timers.run()
         history.check()
 
 

@@ -11,10 +11,10 @@ import pytest
 
 from nodedb.kv import disposal
 from nodedb.kv.log_commands import decode_slice
-from nodedb.kv.row_cache import KeptBatch
+from nodedb.kv.row_cache import CachedBatch
 from nodedb.txn import log_commit, manager, prepared_rows, sliced_sort
 from nodedb.txn.rows import row_locks, store
-from nodedb.txn.sliced_sort import in_sorted_pieces
+from nodedb.txn.sliced_sort import in_sorted_chunks
 from nodedb.txn.transaction import SORTED_AT_ONCE
 from sql.errors import (
     DiskFull,
@@ -38,7 +38,7 @@ def rows_of(numbers: range) -> list[Row]:
 def turns_of(node: SimulatedNode, task: Task) -> int:
     count = 0
     while not task.done:
-        node.schedule.turn()
+        node.timers.turn()
         count += 1
     return count
 
@@ -143,15 +143,15 @@ def test_a_batch_sees_the_row_that_was_changed_since() -> None:
 
 @pytest.mark.parametrize("count", [0, 1, 700, 20_000])
 @pytest.mark.parametrize("order", ["ascending", "descending", "random"])
-def test_keys_are_sorted_in_pieces(count: int, order: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_keys_are_sorted_in_chunks(count: int, order: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sliced_sort, "RUN_KEYS", 1000)
     keys = [b"%06d" % number for number in range(count)]
     given = keys[::-1] if order == "descending" else list(keys)
     if order == "random":
         random.Random(count).shuffle(given)
-    pieces = list(in_sorted_pieces(given))
-    assert [key for piece in pieces for key in piece] == keys
-    assert max(map(len, pieces)) < 2 * sliced_sort.PIECE_KEYS
+    chunks = list(in_sorted_chunks(given))
+    assert [key for chunk in chunks for key in chunk] == keys
+    assert max(map(len, chunks)) < 2 * sliced_sort.CHUNK_KEYS
 
 
 def test_a_long_commit_is_encoded_in_the_order_of_its_keys() -> None:
@@ -176,9 +176,9 @@ def test_a_rollback_frees_the_rows_at_once_and_the_memory_in_turns() -> None:
     session.rollback()
     assert len(node.transactions.locks) == 0
     assert Task(other.insert(*rows_of(range(5000, 6000)))).done
-    while node.schedule.ready:
+    while node.timers.ready:
         before = len(writes)
-        node.schedule.turn()
+        node.timers.turn()
         assert before - len(writes) <= disposal.FREED_AT_ONCE
     assert not writes
     assert len(node.transactions.locks._locks) == 1000
@@ -208,7 +208,7 @@ def test_a_savepoint_before_very_many_writes(monkeypatch: pytest.MonkeyPatch) ->
     assert len(session.rows()) == 91
     discarded = transaction.writes
     node.transactions.rollback_to(transaction, mark, release_locks=True)
-    node.schedule.run()
+    node.timers.run()
     assert (transaction.writes, transaction.byte_count, discarded) == (writes, byte_count, {})
     assert session.rows() == [(1, 1, "second"), (2, 2, "x")]
 
@@ -222,7 +222,7 @@ def test_writes_since_a_savepoint_are_taken_back_in_turns(monkeypatch: pytest.Mo
     mark, writes, byte_count = transaction.mark(), dict(transaction.writes), transaction.byte_count
     node.finish(change_all(session, rows_of(range(15)), None))
     node.finish(session.insert(*rows_of(range(10)), *rows_of(range(30, 50))))
-    assert turns_of(node, Task(node.transactions.undo_in_turns(transaction, mark))) > 10
+    assert turns_of(node, Task(node.transactions.undo_incrementally(transaction, mark))) > 10
     node.transactions.rollback_to(transaction, mark, release_locks=True)
     assert (transaction.writes, transaction.byte_count) == (writes, byte_count)
     assert session.rows() == rows_of(range(20))
@@ -266,7 +266,7 @@ def _small_pieces(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(log_commit, "LONG_BYTES", 1000)
     monkeypatch.setattr(log_commit, "APPLY_SLICE_ROWS", 10)
     monkeypatch.setattr(prepared_rows, "LONG_BYTES", 1000)
-    monkeypatch.setattr(prepared_rows, "PIECE_BYTES", 600)
+    monkeypatch.setattr(prepared_rows, "CHUNK_BYTES", 600)
 
 
 def begin_commit(session: Session) -> Task:
@@ -280,17 +280,17 @@ def begin_commit(session: Session) -> Task:
 
 def settled_count(node: SimulatedNode) -> int:
     """Return how many rows there are, once nothing is left of the pieces."""
-    node.schedule.run()
+    node.timers.run()
     assert not node.group.prepared
-    assert not node.group.pieces.counts
+    assert not node.group.chunks.counts
     assert not node.engine.space("group1.meta").scan(b"slice/", b"slice0", 1)
     return len(Session(node, PLAIN).rows())
 
 
 def until_pieces(node: SimulatedNode, task: Task) -> None:
-    while not node.group.pieces.counts:
+    while not node.group.chunks.counts:
         assert not task.done
-        node.schedule.turn()
+        node.timers.turn()
 
 
 @pytest.mark.usefixtures("_small_pieces")
@@ -301,7 +301,7 @@ def test_a_crash_in_any_turn_leaves_all_or_nothing(*, keep_last_commit: bool) ->
         node = SimulatedNode()
         task = begin_commit(Session(node, PLAIN))
         for _ in counts:
-            node.schedule.turn()
+            node.timers.turn()
             node.replicator.commit()
         is_done = task.done
         Task.bury([] if is_done else [task])
@@ -312,7 +312,7 @@ def test_a_crash_in_any_turn_leaves_all_or_nothing(*, keep_last_commit: bool) ->
 
 
 @pytest.mark.usefixtures("_small_pieces")
-def test_others_commit_between_the_pieces_and_are_validated_against() -> None:
+def test_others_commit_between_the_chunks_and_are_validated_against() -> None:
     node = SimulatedNode()
     session, other = Session(node, PLAIN), Session(node, PLAIN)
     session.transaction.is_snapshot = session.transaction.is_validated = True
@@ -329,13 +329,13 @@ def test_others_commit_between_the_pieces_and_are_validated_against() -> None:
 @pytest.mark.usefixtures("_small_pieces")
 def test_a_long_commit_is_cancelled_as_a_whole_until_it_is_decided() -> None:
     outcomes = []
-    for turn_count in itertools.count():
+    for iteration_count in itertools.count():
         node = SimulatedNode()
         session = Session(node, PLAIN)
         interrupts = session.transaction.interrupts
         task = begin_commit(session)
-        for _ in range(turn_count):
-            node.schedule.turn()
+        for _ in range(iteration_count):
+            node.timers.turn()
         if task.done:
             break
         interrupts.interrupt(QueryCanceled("canceling statement due to user request"))
@@ -357,7 +357,7 @@ def test_the_loss_of_its_client_ends_no_long_commit() -> None:
 
 
 @pytest.mark.usefixtures("_small_pieces")
-def test_who_inserts_a_key_of_the_pieces_waits_for_their_commit() -> None:
+def test_who_inserts_a_key_of_the_chunks_waits_for_their_commit() -> None:
     node = SimulatedNode()
     session, other = Session(node, PLAIN), Session(node, PLAIN)
     node.finish(session.insert((500, 0, "old")))
@@ -369,12 +369,12 @@ def test_who_inserts_a_key_of_the_pieces_waits_for_their_commit() -> None:
 
 
 @pytest.mark.usefixtures("_small_pieces")
-def test_a_disk_with_little_room_gets_one_entry(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_disk_with_little_space_gets_one_entry(monkeypatch: pytest.MonkeyPatch) -> None:
     def refuse(_byte_count: int) -> int:
         raise DiskFull("no room")
 
     node = SimulatedNode()
-    monkeypatch.setattr(node.replicator, "ensure_room", refuse)
+    monkeypatch.setattr(node.replicator, "ensure_free_space", refuse)
     before = node.wal.last_index(1)
     task = begin_commit(Session(node, PLAIN))
     assert settled_count(node) == ROWS
@@ -383,16 +383,16 @@ def test_a_disk_with_little_room_gets_one_entry(monkeypatch: pytest.MonkeyPatch)
 
 def test_forgotten_rows_are_freed_in_turns() -> None:
     node = SimulatedNode()
-    kept, memory = node.group.kept, node.transactions.memory
+    kept, memory = node.group.row_cache, node.transactions.memory
     kept.open(b"prefix", None, memory)
     scan = kept.open(b"prefix", None, memory)
     assert scan is not None
     for number in range(100):
-        scan.add(b"%d" % number, KeptBatch([(number,)], None, 1))
+        scan.add(b"%d" % number, CachedBatch([(number,)], None, 1))
     batches = scan.batches
     kept.forget(b"prefix")
     assert (scan.batches, kept.byte_count) == ({}, 0)
-    node.schedule.turn()
+    node.timers.turn()
     assert 0 < len(batches) < 100
-    node.schedule.run()
+    node.timers.run()
     assert not batches

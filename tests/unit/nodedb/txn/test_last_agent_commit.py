@@ -12,9 +12,9 @@ from nodedb.kv.locks.table import ACCESS_EXCLUSIVE, ROW_EXCLUSIVE
 from nodedb.runtime.errors import SurelyNotCommitted
 from nodedb.runtime.waiter import Interrupts
 from nodedb.txn.distributed import Coordinator, DistributedTransaction, Level
-from nodedb.txn.last_agent_commit import ShortCommit
+from nodedb.txn.last_agent_commit import LastAgentCommit
 from sql.errors import CannotConnectNow, StatementCompletionUnknown
-from tests.unit.nodedb.txn.simulation import SimulatedNode, SimulatedSchedule
+from tests.unit.nodedb.txn.simulation import SimulatedNode, SimulatedTimers
 
 NAME, ISSUED, FRESH, COMMITTED = 5, 10, 20, 30
 
@@ -31,15 +31,17 @@ class Script:
         } | answers
         self.fresh = FRESH
         self.asked: list[tuple[int, r.Request]] = []
-        schedule, newest = SimulatedSchedule(), NewestTimestamp()
+        timers, newest = SimulatedTimers(), NewestTimestamp()
         newest.observe(ISSUED)
-        coordinator = Coordinator(self._ask, self._allocate, newest, schedule, schedule.monotonic)
-        part = DistributedTransaction(coordinator, NAME, Level.READ_COMMITTED)
-        part.lock_leases = {1: 1, 2: 1}
-        self.commit = ShortCommit(coordinator, part, {1: [(0, b"a", b"x")], 2: [(0, b"b", b"x")]})
-        self.schedule, self.coordinator, self.part = schedule, coordinator, part
+        coordinator = Coordinator(self._ask, self._allocate, newest, timers, timers.monotonic)
+        participants = DistributedTransaction(coordinator, NAME, Level.READ_COMMITTED)
+        participants.lock_leases = {1: 1, 2: 1}
+        self.commit = LastAgentCommit(
+            coordinator, participants, {1: [(0, b"a", b"x")], 2: [(0, b"b", b"x")]}
+        )
+        self.timers, self.coordinator, self.participants = timers, coordinator, participants
         for _ in range(150):
-            schedule.advance(0.1)
+            timers.advance(0.1)
         self.steps = [f"{type(request).__name__} {group_id}" for group_id, request in self.asked]
 
     async def _allocate(self) -> int:
@@ -102,15 +104,15 @@ def test_a_request_from_before_the_term_is_renewed_and_keeps_its_age() -> None:
 def test_the_tables_of_an_unknown_commit_stay_locked_while_it_may_get_a_timestamp() -> None:
     script = Script(Commit=[None])
     manager, table_id = SimulatedNode().transactions, 16384
-    manager.router, manager.has_lives = SimpleNamespace(coordinator=script.coordinator), True
+    manager.router, manager.is_distributed = SimpleNamespace(coordinator=script.coordinator), True
     transaction = manager.begin(1, Interrupts())
-    transaction.part = script.part
+    transaction.participants = script.participants
     assert manager.locks.try_acquire(transaction, table_id, ROW_EXCLUSIVE)
     manager.end_commit(transaction, script.commit.error)
     manager.rollback(transaction)
     for _ in range(60):
-        script.schedule.advance(1)
+        script.timers.advance(1)
     assert not manager.locks.is_free(table_id, ACCESS_EXCLUSIVE)
     script.fresh = script.asked[-1][1].open_until + 1
-    script.schedule.advance(1)
+    script.timers.advance(1)
     assert manager.locks.is_free(table_id, ACCESS_EXCLUSIVE)

@@ -85,13 +85,13 @@ class Schedules:
 
     def _interleave(self, tasks: list[Task]) -> None:
         """Let the tasks and the loop go on by turns until all are done."""
-        schedule, chance = self.node.schedule, self.chance
+        timers, chance = self.node.timers, self.chance
         while not all(task.done for task in tasks):
-            if self.paused and (not schedule.ready or chance.random() < 0.7):
+            if self.paused and (not timers.ready or chance.random() < 0.7):
                 self.paused.pop(chance.randrange(len(self.paused))).set_result(None)
             else:
-                assert schedule.ready, "everybody waits"
-                schedule.turn()
+                assert timers.ready, "everybody waits"
+                timers.turn()
         for task in tasks:
             task.result()
 

@@ -22,9 +22,9 @@ def _small_pieces(monkeypatch: pytest.MonkeyPatch) -> None:
     """Make a few rows a long transaction, of several pieces with several slices each."""
     monkeypatch.setattr(log_commit, "LONG_BYTES", 1000)
     monkeypatch.setattr(log_commit, "APPLY_SLICE_ROWS", 10)
-    monkeypatch.setattr(log_commit, "PIECE_BYTES", 100)  # A slice ends behind seven rows.
+    monkeypatch.setattr(log_commit, "CHUNK_BYTES", 100)  # A slice ends behind seven rows.
     monkeypatch.setattr(prepared_rows, "LONG_BYTES", 1000)
-    monkeypatch.setattr(prepared_rows, "PIECE_BYTES", 600)
+    monkeypatch.setattr(prepared_rows, "CHUNK_BYTES", 600)
 
 
 def begin(node: Any, *, reads: int = -1) -> Task:
@@ -50,7 +50,7 @@ def facts(node: Any) -> tuple[bool, int, int]:
     slices = node.engine.space("group1.meta").scan(b"slice/", b"slice0", 1000)
     return (
         None not in newest,
-        len(node.group.prepared | node.group.pieces.counts.keys()),
+        len(node.group.prepared | node.group.chunks.counts.keys()),
         len(slices),
     )
 
@@ -151,7 +151,7 @@ def test_a_leader_that_is_cut_off_anywhere_leaves_all_or_nothing(steps: int) -> 
 
 
 @pytest.mark.parametrize("steps", range(0, 40, 4))
-def test_a_lead_that_is_lost_and_won_again_leaves_no_pieces(steps: int) -> None:
+def test_a_lead_that_is_lost_and_won_again_leaves_no_chunks(steps: int) -> None:
     """What this node began in one term it does not go on with in another."""
     cluster, leader = started()
     task = begin(leader)
@@ -162,13 +162,13 @@ def test_a_lead_that_is_lost_and_won_again_leaves_no_pieces(steps: int) -> None:
     check(cluster, task)
 
 
-def test_a_full_disk_refuses_it_and_the_pieces_go() -> None:
+def test_a_full_disk_refuses_it_and_the_chunks_go() -> None:
     cluster, leader = started()
     count = [0]
 
     def fill(_: object) -> None:
         count[0] += 1
-        if leader.group.pieces.counts:
+        if leader.group.chunks.counts:
             leader.disk.quota = 0
 
     leader.on_place = fill
@@ -182,7 +182,7 @@ def test_a_full_disk_refuses_it_and_the_pieces_go() -> None:
 
 
 @pytest.mark.parametrize("steps", range(0, 40, 4))
-def test_a_serializable_one_notices_what_was_committed_between_its_pieces(steps: int) -> None:
+def test_a_serializable_one_notices_what_was_committed_between_its_chunks(steps: int) -> None:
     """Each has read what the other writes: at most one of them commits on the old state."""
     cluster, leader = started()
     task = begin(leader, reads=ROWS + 1)

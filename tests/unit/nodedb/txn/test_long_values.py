@@ -183,7 +183,7 @@ def test_an_old_snapshot_has_the_old_value(sessions: Sessions) -> None:
     writer.run("DELETE FROM t")
     group, position = sessions.node.group, b"\0"
     sessions.node.transactions.raise_watermark(group.last_timestamp)
-    sessions.node.schedule.run()
+    sessions.node.timers.run()
     while following := group.collect(position, 1000)[0]:
         position = following
     assert reader.run("SELECT md5(v), doc ->> 'a' FROM t") == [(md5("a" * LENGTH), "1")]
@@ -238,11 +238,11 @@ def test_a_crash_in_any_turn_leaves_the_old_value_or_the_new() -> None:
         node.finish(node.transactions.prepare_commit(session.transaction))
         task = node.start(session.commit())
         for _ in found:
-            node.schedule.turn()
+            node.timers.turn()
         is_done = task.done
         node.engine.commit()
         node = node.restarted()
-        node.schedule.run()
+        node.timers.run()
         task.bury([task])
         (row,) = Session(node, PLAIN).rows()
         assert row == new if is_done else row in (old, new)

@@ -7,7 +7,7 @@ from typing import Any
 from cluster.metadata.oracle import physical_ms
 from nodedb.runtime.errors import StorageError
 from nodedb.runtime.waiter import Interrupts
-from nodedb.txn.mvcc_gc import REPLICATED_TTL_SECONDS_MIN, Collection
+from nodedb.txn.mvcc_gc import REPLICATED_TTL_SECONDS_MIN, GarbageCollector
 from tests.lib.small_cluster import SmallCluster, Task, row_key
 
 TTL_SECONDS = 40
@@ -30,7 +30,7 @@ def collected() -> tuple[SmallCluster, Any]:
     cluster = SmallCluster()
     leader = cluster.elect(1)
     for node in cluster.nodes.values():
-        Collection(node.manager, node.clock, node, TTL_SECONDS).schedule_rounds()
+        GarbageCollector(node.manager, node.clock, node, TTL_SECONDS).schedule_rounds()
     return cluster, leader
 
 
@@ -60,9 +60,9 @@ def test_who_does_not_lead_proposes_nothing() -> None:
     cluster, leader = collected()
     put(cluster, leader, b"x")
     for follower in (cluster.node(2), cluster.node(3)):
-        collection = Collection(follower.manager, follower.clock, follower, 0)
+        collection = GarbageCollector(follower.manager, follower.clock, follower, 0)
         assert collection._raise_watermark() is None
-    collection = Collection(leader.manager, leader.clock, leader, 0)
+    collection = GarbageCollector(leader.manager, leader.clock, leader, 0)
     waiter = collection._raise_watermark()
     assert waiter is not None
     cluster.wait_for(lambda: waiter.done)
@@ -89,7 +89,7 @@ def test_collecting_now_ends_by_itself() -> None:
     cluster, leader = collected()
     for number in range(4):
         put(cluster, leader, b"%d" % number)
-    collection = Collection(leader.manager, leader.clock, leader, 0)
+    collection = GarbageCollector(leader.manager, leader.clock, leader, 0)
     cluster.pass_time(1)
     task = Task(collection.collect_now())
     cluster.wait_for(lambda: task.done)
@@ -97,10 +97,10 @@ def test_collecting_now_ends_by_itself() -> None:
     assert versions(leader) == 0
 
 
-def test_versions_go_after_seconds_while_room_is_short() -> None:
+def test_versions_go_after_seconds_while_space_is_short() -> None:
     cluster = SmallCluster()
     leader = cluster.elect(1)
-    collection = Collection(leader.manager, leader.clock, leader, 10 * TTL_SECONDS)
+    collection = GarbageCollector(leader.manager, leader.clock, leader, 10 * TTL_SECONDS)
     collection.schedule_rounds()
     for number in range(3):
         put(cluster, leader, b"%d" % number)
@@ -128,10 +128,10 @@ def test_a_round_ends_with_the_engine() -> None:
     cluster.pass_time(3 * TTL_SECONDS)
 
 
-def test_a_round_waits_for_a_long_commit_unless_room_is_short() -> None:
+def test_a_round_waits_for_a_long_commit_unless_space_is_short() -> None:
     cluster = SmallCluster()
     leader = cluster.elect(1)
-    collection = Collection(leader.manager, leader.clock, leader, TTL_SECONDS)
+    collection = GarbageCollector(leader.manager, leader.clock, leader, TTL_SECONDS)
     collection.schedule_rounds()
     for number in range(3):
         put(cluster, leader, b"%d" % number)

@@ -7,7 +7,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from nodedb.txn.mvcc_gc import BATCH, PAUSE_SECONDS, PIECE, STEP_SECONDS, TIME_SHARE, Collection
+from nodedb.txn.mvcc_gc import (
+    BATCH,
+    CHUNK_KEYS,
+    PAUSE_SECONDS,
+    STEP_SECONDS,
+    TIME_SHARE,
+    GarbageCollector,
+)
 
 SECONDS = 60
 DEAR = 50e-6
@@ -26,10 +33,11 @@ class Process:
         self.group = SimpleNamespace(collection_round=0, unseen_timestamp=0, last_timestamp=0)
         self.group.rows = self.group.history = SimpleNamespace(count=lambda: 0)
         self.version_seconds = version_seconds
-        self.now, self.count, self.timers, self.steps = 0.0, 0, [], []
+        self.now, self.count, self.due_timers, self.steps = 0.0, 0, [], []
         shared = set()
         self.collections = [
-            Collection(self, self, self, ttl_seconds, amid_round=shared) for _ in range(group_count)
+            GarbageCollector(self, self, self, ttl_seconds, amid_round=shared)
+            for _ in range(group_count)
         ]
         for collection in self.collections:
             collection._begin_round()
@@ -41,8 +49,8 @@ class Process:
         return 0
 
     def later(self, seconds, callback):
-        self.timers.append((self.now + seconds, callback))
-        self.timers.sort(key=lambda timer: timer[0])
+        self.due_timers.append((self.now + seconds, callback))
+        self.due_timers.sort(key=lambda timer: timer[0])
 
     def collect(self, position, limit):
         self.now += limit * self.version_seconds
@@ -52,7 +60,7 @@ class Process:
     def run(self):
         """Return the share of the time that collecting has taken."""
         while self.now < SECONDS:
-            due, callback = self.timers.pop(0)
+            due, callback = self.due_timers.pop(0)
             began = self.now = max(self.now, due)
             callback()
             self.steps.append(self.now - began)
@@ -71,7 +79,7 @@ class WrittenGroup:
         setattr(self.group, space, SimpleNamespace(count=self.count))
         self.first = self.visited = self.expired = self.end = 0
         self.ends = deque()
-        Collection(self, process, process, TTL_SECONDS, amid_round=shared).schedule_rounds()
+        GarbageCollector(self, process, process, TTL_SECONDS, amid_round=shared).schedule_rounds()
 
     def count(self):
         return self.end - self.first
@@ -102,8 +110,8 @@ def test_a_writer_at_full_speed_does_not_outrun_it(group_count, turn_seconds, sp
     while process.now < 20 * TTL_SECONDS:
         for group in groups:
             group.write(turn_seconds / group_count)
-        for timer in [timer for timer in process.timers if timer[0] <= process.now]:
-            process.timers.remove(timer)
+        for timer in [timer for timer in process.due_timers if timer[0] <= process.now]:
+            process.due_timers.remove(timer)
             timer[1]()
         assert sum(group.count() for group in groups) * WRITE_SECONDS < 4 * TTL_SECONDS
     assert sum(group.end for group in groups) * WRITE_SECONDS > process.now / 2
@@ -124,7 +132,7 @@ def test_an_overdue_round_without_writers_keeps_its_pace():
 def test_all_groups_together_take_their_share_in_short_steps(group_count):
     process = Process(group_count, DEAR)
     assert process.run() == pytest.approx(TIME_SHARE, rel=0.05)
-    assert max(process.steps) < STEP_SECONDS + PIECE * DEAR
+    assert max(process.steps) < STEP_SECONDS + CHUNK_KEYS * DEAR
 
 
 def test_a_removed_replica_leaves_its_part_to_the_others():
@@ -139,7 +147,7 @@ def test_cheap_versions_go_by_whole_batches():
     assert process.count == pytest.approx(SECONDS / PAUSE_SECONDS * BATCH, rel=0.05)
 
 
-def test_lack_of_room_goes_before_clients():
+def test_lack_of_space_goes_before_clients():
     process = Process(1, DEAR)
     process.collections[0].hurry(True)
     assert process.run() > 0.9

@@ -14,12 +14,12 @@ from nodedb.runtime.waiter import Runner
 from nodedb.txn.local_groups import LocalGroups
 from nodedb.txn.relocation import (
     COPY_BYTES,
-    CUT_BYTES,
-    CUT_VSHARDS_MAX,
+    CUTOVER_BYTES,
+    CUTOVER_VSHARDS_MAX,
     VSHARD_BYTES_MAX,
     Relocation,
     VshardMove,
-    _in_cuts,
+    _in_cutovers,
     next_step,
 )
 from nodedb.txn.routing import Routing
@@ -48,11 +48,11 @@ def test_a_pass_copies_a_limited_amount_and_leaves_what_is_too_large() -> None:
 
 def test_cuts_are_small_and_cover_everything() -> None:
     sizes = dict.fromkeys(range(200), 0)
-    cuts = _in_cuts(range(200), sizes)
+    cuts = _in_cutovers(range(200), sizes)
     assert sorted(v for cut in cuts for v in cut) == list(range(200))
-    assert max(map(len, cuts)) == CUT_VSHARDS_MAX
-    sizes = {1: CUT_BYTES * 3, 2: CUT_BYTES // 2, 3: CUT_BYTES // 2, 4: 1}
-    assert _in_cuts(sizes, sizes) == [{1}, {2, 3}, {4}]
+    assert max(map(len, cuts)) == CUTOVER_VSHARDS_MAX
+    sizes = {1: CUTOVER_BYTES * 3, 2: CUTOVER_BYTES // 2, 3: CUTOVER_BYTES // 2, 4: 1}
+    assert _in_cutovers(sizes, sizes) == [{1}, {2, 3}, {4}]
 
 
 def test_a_timestamp_is_read_where_the_rows_were() -> None:
@@ -93,16 +93,16 @@ def test_a_node_that_coordinates_again_in_the_same_term_does_not_go_on() -> None
         relocation.abandon()
         return r.Extracted([], None), False
 
-    async def bar(reason: Any) -> None:
-        barred.append(reason)
+    async def block(reason: Any) -> None:
+        blocked.append(reason)
 
-    barred: list[Any] = []
+    blocked: list[Any] = []
     relocation = Relocation(
         running=SimpleNamespace(leader_term=5, running=list),
         coordinator=SimpleNamespace(now=lambda: 0.0, until_served=until_served),
         routing=SimpleNamespace(cluster_version=1),
         local=LocalGroups(NewestTimestamp()),
-        gateway_transactions=SimpleNamespace(bar=bar, readmit=barred.remove),
+        gateway_transactions=SimpleNamespace(block=block, readmit=blocked.remove),
         decisions=SimpleNamespace(fresh_timestamp=lambda: 100),
     )
     errors: list[BaseException | None] = []
@@ -110,4 +110,4 @@ def test_a_node_that_coordinates_again_in_the_same_term_does_not_go_on() -> None
     with pytest.raises(SerializationFailure, match="leader"):
         raise errors[0] or AssertionError("it has moved")
     assert relocation.moved_count == 0
-    assert not barred
+    assert not blocked

@@ -27,13 +27,13 @@ def count_kept(node: SimulatedNode, origin: int) -> int:
 def run_round(node: SimulatedNode, sweep: requests.RequestSweep) -> None:
     sweep.begin_round()
     for _ in range(20):
-        node.schedule.advance(requests.PAUSE_SECONDS)
+        node.timers.advance(requests.PAUSE_SECONDS)
 
 
 def with_old_and_young(old: int, young: int) -> SimulatedNode:
     node = SimulatedNode()
     record(node, old)
-    node.schedule.advance(OLD_SECONDS)
+    node.timers.advance(OLD_SECONDS)
     record(node, young)
     return node
 
@@ -49,7 +49,7 @@ def test_a_round_passes_the_tombstones_of_the_last() -> None:
     node = with_old_and_young(1, 2)
     sweep = requests.RequestSweep(node.transactions, lambda: True)
     run_round(node, sweep)
-    node.schedule.advance(OLD_SECONDS)
+    node.timers.advance(OLD_SECONDS)
     record(node, 3)
     run_round(node, sweep)
     assert [count_kept(node, origin) for origin in (1, 2, 3)] == [0, 0, COUNT]
@@ -73,7 +73,7 @@ def test_a_full_disk_is_logged_and_leaves_the_records_to_the_next_round(
         if when == "proposed":
             raise DiskFull("no room")
         entry: Waiter[int] = Waiter()
-        node.schedule.soon(lambda: entry.set_error(DiskFull("no room")))
+        node.timers.soon(lambda: entry.set_error(DiskFull("no room")))
         return entry
 
     node = with_old_and_young(2, 1)

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nodedb.kv.row_cache import KEPT_SHARE, KeptBatch, KeptRows
+from nodedb.kv.row_cache import CACHE_SHARE, CachedBatch, RowCache
 from nodedb.runtime.memory import NodeMemory, Usage
 from sql.executor.node import row_bytes
 from sql.executor.store import KeySpan
@@ -60,7 +60,7 @@ def test_who_only_counts_keeps_next_to_nothing() -> None:
     for _ in range(3):
         found = node.finish(read_all(session.store().scan(UNIQUE, columns=frozenset())))
         assert len(found) == len(ROWS)
-    assert 0 < node.group.kept.byte_count < 10 * len(ROWS)
+    assert 0 < node.group.row_cache.byte_count < 10 * len(ROWS)
     assert session.rows() == ROWS
 
 
@@ -69,16 +69,16 @@ def test_a_write_forgets_what_it_changes_and_nothing_else() -> None:
     session = Session(node)
     for _ in range(2):
         has_read(node, session.store(), session)
-    index_range = list(node.group.kept.ranges)[1]
-    assert node.group.kept.byte_count > 0
+    index_range = list(node.group.row_cache.ranges)[1]
+    assert node.group.row_cache.byte_count > 0
     node.finish(session.change(ROWS[7], (7, -7, "other")))
     assert session.rows()[7] == (7, -7, "other")
     node.finish(session.commit())
-    assert set(node.group.kept.ranges) == {index_range}
+    assert set(node.group.row_cache.ranges) == {index_range}
     node.finish(session.change((7, -7, "other"), (7, 7, "other")))
     node.finish(session.commit())
-    assert not node.group.kept.ranges
-    assert node.group.kept.byte_count == 0
+    assert not node.group.row_cache.ranges
+    assert node.group.row_cache.byte_count == 0
     assert has_read(node, session.store(), session)[0][7] == (7, 7, "other")
 
 
@@ -120,10 +120,10 @@ def test_every_reader_finds_what_the_engine_has(seed: int) -> None:
 
 
 def test_tables_that_do_not_fit_together_do_not_drive_each_other_out() -> None:
-    batch = KeptBatch(ROWS, None, 1)
+    batch = CachedBatch(ROWS, None, 1)
     size = len(ROWS) * row_bytes(ROWS)
-    memory = NodeMemory(Usage(*[KEPT_SHARE * size * 3 // 2] * 3))
-    kept = KeptRows()
+    memory = NodeMemory(Usage(*[CACHE_SHARE * size * 3 // 2] * 3))
+    kept = RowCache()
 
     def scan(name: bytes) -> bool:
         """Scan a range of one batch; returns whether it had been kept."""
@@ -150,10 +150,10 @@ def test_tables_that_do_not_fit_together_do_not_drive_each_other_out() -> None:
 def test_memory_that_somebody_needs_is_given_up() -> None:
     node = filled(rows=ROWS)
     memory = NodeMemory(Usage(*[1 << 30] * 3), lambda: Usage(*[1 << 30] * 3))
-    memory.give_up = node.group.kept.clear
+    memory.give_up = node.group.row_cache.clear
     session = Session(node)
     session.rows()
     session.rows()
-    assert node.group.kept.byte_count > 0
+    assert node.group.row_cache.byte_count > 0
     assert not memory.has_room(1)
-    assert node.group.kept.byte_count == 0
+    assert node.group.row_cache.byte_count == 0

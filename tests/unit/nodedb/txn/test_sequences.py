@@ -39,7 +39,7 @@ def test_many_may_wait_for_one_reservation() -> None:
     node = SimulatedNode()
     tasks = [Task(node.sequences.next_value(sequence())) for _ in range(3 * PREALLOCATED)]
     assert not any(task.done for task in tasks)
-    node.schedule.run()
+    node.timers.run()
     assert sorted(task.result() for task in tasks) == list(range(1, 3 * PREALLOCATED + 1))
 
 
@@ -100,7 +100,7 @@ def test_a_value_set_during_a_reservation_voids_it() -> None:
     node = SimulatedNode()
     first = Task(node.sequences.next_value(sequence()))
     change = Task(node.sequences.set_value(sequence(), 1000, is_called=True))
-    node.schedule.run()
+    node.timers.run()
     change.result()
     drawn = [first.result(), *draw(node, sequence(), 3)]
     assert drawn == [1001, 1002, 1003, 1004]
@@ -123,7 +123,7 @@ def test_a_refused_change_leaves_the_value() -> None:
     filler.put(b"\0\0\1\0\0\1key", bytes(1 << 21), 0)
     big = Task(node.transactions.commit(filler))
     change = Task(node.sequences.set_value(sequence(), 99, is_called=True))
-    node.schedule.run()
+    node.timers.run()
     assert isinstance(big.error, DiskFull)
     assert isinstance(change.error, DiskFull)
     assert node.sequences.state(sequence()) == (2, True)
@@ -159,7 +159,7 @@ def test_what_was_begun_in_vain_leaves_nothing() -> None:
     draw(node, changed, 40)
     node.finish(node.sequences.set_value(changed, 5, is_called=True))
     node.sequences.forget(900)
-    node.schedule.run()
+    node.timers.run()
     assert node.group.rows.scan(b"\0", None, 100) == keys
     assert draw(node, sequence(), 1) == [3]
     assert node.sequences.state(changed) == (1, False), "nobody knows of the storage"

@@ -15,7 +15,7 @@ import pytest
 
 from nodedb.kv import group as group_module
 from nodedb.kv import recent_writes
-from nodedb.kv.log_commands import LongWrites, RowWrites, decode_effects
+from nodedb.kv.log_commands import LongWrites, RowWrites, decode_log_command
 from nodedb.runtime.waiter import Waiter
 from nodedb.txn import log_commit
 from nodedb.txn.checks import ALL_CHECKS, Checks
@@ -94,11 +94,11 @@ class Histories:
         self.timestamps: dict[int, int] = {}
         propose = self.manager.replicator.propose
 
-        def propose_noted(group_id: int, payload: bytes, effects: Any) -> Any:
-            if isinstance(effects, RowWrites | LongWrites):
-                entry = decode_effects(payload)
+        def propose_noted(group_id: int, payload: bytes, command: Any) -> Any:
+            if isinstance(command, RowWrites | LongWrites):
+                entry = decode_log_command(payload)
                 self.timestamps[entry.transaction_id] = entry.commit_timestamp
-            return propose(group_id, payload, effects)
+            return propose(group_id, payload, command)
 
         self.manager.replicator.propose = propose_noted
 
@@ -187,7 +187,7 @@ class Histories:
             if self.paused and chance.random() < 0.7:
                 self.paused.pop(chance.randrange(len(self.paused))).set_result(None)
             else:
-                node.schedule.turn()
+                node.timers.turn()
         for task in tasks:
             task.result()
 
@@ -278,7 +278,7 @@ def test_a_commit_on_its_way_is_known_to_who_begins_meanwhile(
         reader.is_snapshot = reader.is_validated = True
         node.start(manager.statement_store(reader).get(TABLE, (0,)))
         readers.append(reader)
-        node.schedule.turn()
+        node.timers.turn()
     assert len(readers) > 1 + is_long
     for number, reader in enumerate(readers):
         node.start(insert(reader, [(10 + number, 0, 0)]))

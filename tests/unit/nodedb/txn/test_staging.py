@@ -11,7 +11,7 @@ from cluster.ids import FIRST_DATA_GROUP
 from cluster.metadata.oracle import pack_timestamp
 from nodedb.kv import group as group_module
 from nodedb.kv.keys import HEADER_BYTES
-from nodedb.kv.log_commands import KeepChanges, encode_effects
+from nodedb.kv.log_commands import KeepChanges, encode_log_command
 from nodedb.txn import log_commit, prepared_rows, staging, timestamps
 from sql.errors import DiskFull, QueryCanceled, SerializationFailure
 from tests.unit.nodedb.kv.replication.test_long_entries import (
@@ -40,7 +40,7 @@ CHANGES = {number: b"new" if number % 3 else b"" for number in range(KEYS)}
 def _small_pieces(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(log_commit, "LONG_ROWS", 20)
     monkeypatch.setattr(log_commit, "APPLY_SLICE_ROWS", 10)
-    monkeypatch.setattr(prepared_rows, "PIECE_BYTES", 600)
+    monkeypatch.setattr(prepared_rows, "CHUNK_BYTES", 600)
     monkeypatch.setattr(staging, "STAGED_WRITES_MIN", 30)
     monkeypatch.setattr(staging, "COMMIT_BYTES", 500)
     # A slice takes several steps, and a few tombstones make a range.
@@ -81,12 +81,12 @@ def seen(node: SimulatedNode, timestamp: int = 0) -> Rows:
 
 def turn(node: SimulatedNode) -> None:
     """Take a turn of the loop, of a millisecond."""
-    schedule = node.schedule
-    schedule.seconds += 0.001
-    due = [timer for at, timer in schedule.timers if at <= schedule.seconds]
-    schedule.timers = [entry for entry in schedule.timers if entry[0] > schedule.seconds]
-    schedule.ready.extend(timer.callback for timer in due if timer.callback)
-    schedule.turn()
+    timers = node.timers
+    timers.seconds += 0.001
+    due = [timer for at, timer in timers.due_timers if at <= timers.seconds]
+    timers.due_timers = [entry for entry in timers.due_timers if entry[0] > timers.seconds]
+    timers.ready.extend(timer.callback for timer in due if timer.callback)
+    timers.turn()
 
 
 def until(node: SimulatedNode, condition: Callable[[], object]) -> int:
@@ -101,7 +101,7 @@ def until(node: SimulatedNode, condition: Callable[[], object]) -> int:
 def check_tidy(node: SimulatedNode, rows: Rows) -> None:
     """Nothing is left of any commit but these rows, once all that may be is collected."""
     group = node.group
-    until(node, lambda: not group.pieces.counts)
+    until(node, lambda: not group.chunks.counts)
     assert not group.staged.timestamp
     assert not node.transactions.timestamps.gaps.owner
     last = commit(node, {2 * ELSEWHERE: b""})
@@ -124,7 +124,7 @@ def amid_staging(
     node = SimulatedNode()
     first = commit(node, BEFORE)
     until(node, lambda: first.done)
-    node.schedule.advance(1)
+    node.timers.advance(1)
     transaction = transaction_of(node)
     task = commit(node, CHANGES, transaction)
     until(node, lambda: node.group.rows.get(key_of(KEYS // 2 + 1)))
@@ -210,8 +210,8 @@ def test_a_journal_that_begins_meanwhile_gets_all_of_it() -> None:
 
 
 def keep_changes(node: SimulatedNode) -> None:
-    effects = KeepChanges(1, 0)
-    node.replicator.propose(FIRST_DATA_GROUP, encode_effects(effects), effects)
+    command = KeepChanges(1, 0)
+    node.replicator.propose(FIRST_DATA_GROUP, encode_log_command(command), command)
 
 
 def test_a_full_disk_refuses_the_decision() -> None:
@@ -230,9 +230,9 @@ def test_a_time_shows_what_was_committed_before_it() -> None:
     gaps, states = node.transactions.timestamps.gaps, {}
 
     def note() -> None:
-        node.schedule.seconds += 0.1
-        states[pack_timestamp(node.schedule.wall_us() // 1000)] = seen(node)
-        node.schedule.seconds += 0.1
+        node.timers.seconds += 0.1
+        states[pack_timestamp(node.timers.wall_us() // 1000)] = seen(node)
+        node.timers.seconds += 0.1
 
     for number in range(3):
         note()

@@ -290,9 +290,9 @@ def test_lock_timeout_and_cancel_end_a_wait() -> None:
     node.finish(first.store().lock(UNIQUE, rows, "update", "wait"))
     second.transaction.lock_timeout_ms = 100
     task = Task(second.change(rows[0], None))
-    node.schedule.advance(0.05)
+    node.timers.advance(0.05)
     assert not task.done
-    node.schedule.advance(0.06)
+    node.timers.advance(0.06)
     assert isinstance(task.error, LockNotAvailable)
     second.transaction.lock_timeout_ms = 0
     task = Task(second.change(rows[0], None))
@@ -452,14 +452,14 @@ def test_the_watermark_stays_below_running_snapshots_for_an_hour() -> None:
 
     def collect() -> None:
         node.transactions.raise_watermark(node.group.last_timestamp)
-        node.schedule.run()
+        node.timers.run()
         position: bytes | None = b"\0"
         while position is not None:
             position, _ = node.transactions.collect(position, 10)
 
     collect()
     assert node.finish(store.get(PLAIN, (1,))) == (1, 10, "a")
-    node.schedule.advance(3601)
+    node.timers.advance(3601)
     collect()
     with pytest.raises(SnapshotTooOld):
         node.finish(store.get(PLAIN, (1,)))
@@ -482,7 +482,7 @@ def test_a_coroutine_torn_down_amid_its_commit_keeps_the_locks() -> None:
     task = Task(first.commit())
     waiting = Task(second.change((1, 10, "a"), None))
     Task.bury([task])
-    node.schedule.run()
+    node.timers.run()
     assert not waiting.done
     assert second.rows()[0] == (1, 10, "new")
 
@@ -601,7 +601,7 @@ def test_others_run_while_the_many_rows_of_a_key_are_read() -> None:
     reading = session.node.start(session.store().get_by_index(session.access, 3, [("b",), ("a",)]))
     turns = 0
     while not reading.done:
-        session.node.schedule.turn()
+        session.node.timers.turn()
         turns += 1
     assert reading.result() == [rows[3:], rows[:3]]
     assert turns >= 2

@@ -15,19 +15,19 @@ from nodedb.txn.timestamp_batches import (
     ROWID_SECONDS,
     BatchedTimestamps,
 )
-from tests.unit.nodedb.txn.simulation import SimulatedSchedule
+from tests.unit.nodedb.txn.simulation import SimulatedTimers
 
 
 class Way:
     """To an oracle elsewhere, whose answers wait until the test delivers them."""
 
     def __init__(self) -> None:
-        self.schedule = schedule = SimulatedSchedule()
+        self.timers = timers = SimulatedTimers()
         self.following = 1
         self.index = self.applied = 0
         self.away: list[tuple[Any, r.GivenTimestamps]] = []
-        leaders = LeaderRequests(None, None, NewestTimestamp(), schedule, schedule.monotonic)
-        self.batches = BatchedTimestamps(self, leaders, schedule)
+        leaders = LeaderRequests(None, None, NewestTimestamp(), timers, timers.monotonic)
+        self.batches = BatchedTimestamps(self, leaders, timers)
 
     def sample(self, _count: int) -> int:
         return 0
@@ -37,13 +37,13 @@ class Way:
         self.following += request.count
 
     def flush_soon(self) -> None:
-        self.schedule.soon(self.batches.flush)
+        self.timers.soon(self.batches.flush)
 
     def applied_index(self) -> int:
         return self.applied
 
     def answer(self, position: int = 0) -> None:
-        self.schedule.run()
+        self.timers.run()
         on_answer, answer = self.away.pop(position)
         on_answer(answer)
 
@@ -51,7 +51,7 @@ class Way:
 def test_a_turn_shares_a_request_and_nobody_joins_one_that_has_left() -> None:
     way = Way()
     first, second = way.batches.allocate().join(), way.batches.allocate().join()
-    way.schedule.run()
+    way.timers.run()
     late = way.batches.allocate().join()
     way.answer()
     assert first.value < second.value == way.batches.recent
@@ -64,8 +64,8 @@ def test_an_answer_that_was_overtaken_sets_nothing_back() -> None:
     way = Way()
     for _ in range(2):
         way.batches.allocate()
-        way.schedule.run()
-        way.schedule.advance(AWAY_SECONDS)
+        way.timers.run()
+        way.timers.advance(AWAY_SECONDS)
     way.answer(1)
     recent, rowid = way.batches.recent, way.batches.take_rowids(1)
     way.answer()
@@ -82,7 +82,7 @@ def test_a_timestamp_waits_for_the_metadata_of_its_time_but_not_for_ever() -> No
     failed = way.batches.allocate().join()
     way.answer()
     for _ in range(2 * int(BEHIND_SECONDS / POLL_SECONDS)):
-        way.schedule.advance(POLL_SECONDS)
+        way.timers.advance(POLL_SECONDS)
     assert served.value == way.batches.recent
     assert isinstance(failed.error, r.Unanswered)
 
@@ -104,5 +104,5 @@ def test_row_ids_come_in_any_number_and_old_ones_are_not_used() -> None:
     way.answer()
     first = way.batches.take_rowids(100_000)
     assert way.batches.take_rowids(1) == first + 100_000 < way.following
-    way.schedule.advance(2 * ROWID_SECONDS)
+    way.timers.advance(2 * ROWID_SECONDS)
     assert way.batches.take_rowids(1) == 0

@@ -31,7 +31,7 @@ def lead_too_far(node: SimulatedNode, milliseconds: int = 100) -> None:
     timestamps = node.transactions.timestamps
     timestamps.allocate()
     timestamps.allocate((LEAD_MS_MAX + milliseconds) << COUNTER_BITS)
-    node.schedule.run()
+    node.timers.run()
     assert timestamps.is_ahead
 
 
@@ -48,11 +48,11 @@ def test_commits_wait_for_the_clock_and_say_so_once(caplog: pytest.LogCaptureFix
         assert not block.is_plain()
     tasks = [node.start(block.commit()) for block in blocks]
     for _ in range(2):
-        node.schedule.advance(WAIT_SECONDS_MAX)
-        node.schedule.run()
+        node.timers.advance(WAIT_SECONDS_MAX)
+        node.timers.run()
         assert not any(task.done for task in tasks)
-    node.schedule.advance(WAIT_SECONDS_MAX)
-    node.schedule.run()
+    node.timers.advance(WAIT_SECONDS_MAX)
+    node.timers.run()
     assert all(task.done and task.error is None for task in tasks)
     (warning,) = warnings_of(caplog)
     assert warning.startswith("commits wait 2.5 s for the clock: the newest timestamp is 7.5 s")
@@ -63,8 +63,8 @@ def test_commits_wait_for_the_clock_and_say_so_once(caplog: pytest.LogCaptureFix
     again = node.start(block_of(node, Interrupts()).commit())
     assert len(warnings_of(caplog)) == 2
     for _ in range(5):
-        node.schedule.advance(WAIT_SECONDS_MAX)
-        node.schedule.run()
+        node.timers.advance(WAIT_SECONDS_MAX)
+        node.timers.run()
     assert again.done
 
 
@@ -78,8 +78,8 @@ def test_a_commit_that_waits_can_be_cancelled() -> None:
     interrupts.interrupt(QueryCanceled("canceling statement due to user request"))
     assert isinstance(task.error, QueryCanceled)
     assert (block.state, len(node.transactions.locks)) == ("idle", 0)
-    node.schedule.advance(1)
-    node.schedule.run()
+    node.timers.advance(1)
+    node.timers.run()
     assert node.group.newest(KEY) is None
     assert node.finish(block_of(node, Interrupts()).commit()) == 0
 
@@ -87,9 +87,9 @@ def test_a_commit_that_waits_can_be_cancelled() -> None:
 def test_a_clock_that_steps_back_stops_no_commit() -> None:
     node = SimulatedNode()
     before = node.transactions.timestamps.allocate()
-    node.schedule.wall_step_us = -HOUR_US
+    node.timers.wall_step_us = -HOUR_US
     for _ in range(50):
-        node.schedule.seconds += 60
+        node.timers.seconds += 60
         node.finish(block_of(node, Interrupts()).commit())
         assert node.group.last_timestamp > before
         before = node.group.last_timestamp
@@ -105,25 +105,25 @@ def test_timestamps_grow_over_restarts_with_a_clock_that_steps(seed: int) -> Non
     newest = 0
     for _ in range(8):
         for _ in range(chance.randrange(6)):
-            node.schedule.seconds += chance.choice([0, 0.001, 1, WINDOW_MS / 1000, 100])
+            node.timers.seconds += chance.choice([0, 0.001, 1, WINDOW_MS / 1000, 100])
             if chance.random() < 0.3:
-                node.schedule.wall_step_us += chance.choice([-HOUR_US, HOUR_US, -10_000, 10_000])
+                node.timers.wall_step_us += chance.choice([-HOUR_US, HOUR_US, -10_000, 10_000])
             node.finish(block_of(node, Interrupts()).commit())
             assert node.group.last_timestamp > newest, f"seed {seed}"
             newest = node.group.last_timestamp
             assert newest < node.metadata.timestamp_window, f"seed {seed}"
-        step_us = node.schedule.wall_step_us + chance.choice([-HOUR_US, 0, HOUR_US])
+        step_us = node.timers.wall_step_us + chance.choice([-HOUR_US, 0, HOUR_US])
         node = node.restarted(power_loss=chance.random() < 0.5)
-        node.schedule.wall_step_us = step_us
+        node.timers.wall_step_us = step_us
 
 
 def test_the_lead_is_not_carried_over_a_restart() -> None:
     """Who starts above a window far ahead of the clock does not wait for the clock."""
     node = SimulatedNode()
-    node.schedule.wall_step_us = HOUR_US
+    node.timers.wall_step_us = HOUR_US
     node.finish(block_of(node, Interrupts()).commit())
     node = node.restarted()
-    assert node.schedule.wall_step_us == 0
+    assert node.timers.wall_step_us == 0
     node.finish(block_of(node, Interrupts()).commit())
     assert node.transactions.timestamps.wait_count == 0
     assert node.transactions.timestamps.lead_seconds > 3_600

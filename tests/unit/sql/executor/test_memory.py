@@ -93,13 +93,13 @@ class Shared:
     free_bytes = 1000
     is_short = False
 
-    def __init__(self, room_bytes: int) -> None:
-        self.room_bytes = room_bytes
+    def __init__(self, available_bytes: int) -> None:
+        self.available_bytes = available_bytes
         self.asked: list[int] = []
 
     def ensure(self, byte_count: int) -> None:
         self.asked.append(byte_count)
-        if byte_count > self.room_bytes:
+        if byte_count > self.available_bytes:
             raise OutOfMemory("out of memory")
 
     def note_query(self, budget: MemoryBudget) -> None:

@@ -8,7 +8,7 @@ import pytest
 
 from sql.catalog.descriptor import Index, IndexKey
 from sql.errors import CardinalityViolation, DivisionByZero, QueryCanceled
-from sql.executor.node import FEW_ROWS, PLAIN_CALLS_MAX
+from sql.executor.node import FEW_ROWS, SYNCHRONOUS_CALLS_MAX
 from sql.types.catalog import INT4
 from tests.lib.catalog_fixture import make_table
 from tests.lib.sql_runner import Runner, finish
@@ -140,7 +140,7 @@ def test_plain_calls_are_interrupted_too(db: Runner) -> None:
 
     async def checkpoint() -> None:
         calls.append(1)
-        if len(calls) > OWNERS // PLAIN_CALLS_MAX:
+        if len(calls) > OWNERS // SYNCHRONOUS_CALLS_MAX:
             raise QueryCanceled("canceling statement due to user request")
 
     for text in (

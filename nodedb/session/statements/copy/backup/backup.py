@@ -98,7 +98,7 @@ async def send_backup(session: SessionContext) -> Result:
         release=release_number(),
         timestamp=store.timestamp,
         schema_version=snapshot.schema_version,
-        catalog=encode_saved(catalog, values, base if now or manager.has_lives else None),
+        catalog=encode_saved(catalog, values, base if now or manager.is_distributed else None),
         databases=tuple(database.name for database in catalog.all(Database)),
         tables=tuple(_name(catalog, table) for table in catalog.all(Table)),
         settings=_settings(session.node.metadata.cluster),
@@ -136,7 +136,7 @@ async def _lock_all(session: SessionContext) -> tuple[CatalogSnapshot, int]:
         if not session.leadership.may_serve:
             await admission.wait_until_served(session)
         now: int | None = 0
-        if manager.has_lives:
+        if manager.is_distributed:
             await manager.table_locks.take(transaction, CATALOG_COMMIT, ACCESS_SHARE)
         elif (now := quiet_timestamp(manager)) is None:
             await manager.pause(_PAUSE_SECONDS)

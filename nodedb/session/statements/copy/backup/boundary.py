@@ -31,10 +31,10 @@ async def take_boundary(session: SessionContext) -> int:
     manager = session.node.transactions
     while True:
         await admission.wait_until_served(session)
-        if manager.has_lives:
+        if manager.is_distributed:
             await manager.table_locks.take(transaction, CATALOG_COMMIT, ACCESS_SHARE)
             await manager.catch_up(session.interrupts)
-            manager.check_life(transaction)
+            manager.check_epoch(transaction)
             manager.table_locks.release(transaction, CATALOG_COMMIT, ACCESS_SHARE)
             return manager.recent_timestamp()
         now = quiet_timestamp(manager)

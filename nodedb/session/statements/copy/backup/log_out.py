@@ -17,7 +17,7 @@ from nodedb.backup.log_stream import (
     LoggedChange,
     LogMessage,
     LogRows,
-    LongPiece,
+    LongValuePart,
     encode_log,
     timestamp_in,
 )
@@ -169,8 +169,8 @@ class _SegmentOut:
                     if rows:
                         yield _rows_message(rows)
                         rows = []
-                    async for piece in self._reading.long_values(key, value):
-                        yield LongPiece([int.from_bytes(key[STORAGE], "big")], *piece)
+                    async for chunk in self._reading.long_values(key, value):
+                        yield LongValuePart([int.from_bytes(key[STORAGE], "big")], *chunk)
                 rows.append((key, new))
         if rows:
             yield _rows_message(rows)

@@ -72,7 +72,7 @@ async def receive_restore(session: SessionContext) -> Result:
     """Begin to take a request."""
     require_alone(session, RESTORE)
     session.check_writable("COPY FROM")
-    session.node.ensure_room()
+    session.node.ensure_free_space()
     session.block.ensure_transaction(session.query_start)
     result = Result("COPY")
     result.copy_in = _RequestIn(session)
@@ -177,7 +177,7 @@ async def _load(session: SessionContext, request: LoadRows) -> None:
     """Put rows into a staging table. 55000 when there is none: the restore was given up."""
     transaction = session.block.ensure_transaction(session.query_start)
     manager = session.node.transactions
-    await manager.bar_gateway_transactions(transaction)
+    await manager.block_gateway_transactions(transaction)
     while True:
         staged = staged_tables(session.catalog().all_databases, request.name) or {}
         table = staged.get(request.table_id)

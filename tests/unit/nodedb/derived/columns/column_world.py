@@ -42,7 +42,7 @@ class InlineWorker:
         if self._world.holds(request):
             self._world.held.append(respond)
         else:
-            self._world.node.schedule.soon(respond)
+            self._world.node.timers.soon(respond)
 
     async def receive(self, interrupts: Interrupts) -> bytes:
         return await interrupts.wait(self._answer)
@@ -62,7 +62,7 @@ class ColumnSessions(Sessions):
         """Tells which requests are not answered before ``release``."""
         self.held: list[Callable[[], None]] = []
         self.pool = self.manager.column_workers = ColumnWorkers(
-            self.node.schedule,
+            self.node.timers,
             count_max=count_max,
             node_memory_bytes=memory_bytes,
             start=self._start,
@@ -76,8 +76,8 @@ class ColumnSessions(Sessions):
         """Have what was held answered, once."""
         held, self.held = self.held, []
         for respond in held:
-            self.node.schedule.soon(respond)
-        self.node.schedule.run()
+            self.node.timers.soon(respond)
+        self.node.timers.run()
 
 
 def outcome(user: User, text: str) -> str:

@@ -87,7 +87,7 @@ class World:
         node = self.node
         self.changes = SchemaChanges(
             BuildServices(
-                node.transactions, node.metadata, node.schedule, access_of(self.kind), lambda: 0
+                node.transactions, node.metadata, node.timers, access_of(self.kind), lambda: 0
             ),
             self._next_process_id,
         )
@@ -104,7 +104,7 @@ class World:
         assert changes is not None
         command = CatalogCommand(changes.encode())
         self.node.replicator.propose(METADATA_GROUP, encode_command(command), command)
-        self.node.schedule.run()
+        self.node.timers.run()
 
     @property
     def table(self) -> Table:
@@ -205,18 +205,18 @@ class World:
 
     def run(self) -> None:
         """Interleave until all have ended."""
-        chance, schedule = self.chance, self.node.schedule
+        chance, timers = self.chance, self.node.timers
         idle = 0
         while not all(task.done for task in self.tasks):
             if self.paused and chance.random() < 0.6:
                 self.paused.pop(chance.randrange(len(self.paused))).set_result(None)
-            elif schedule.ready:
-                schedule.turn()
+            elif timers.ready:
+                timers.turn()
             else:
-                schedule.advance(0.02)
+                timers.advance(0.02)
             if chance.random() < 0.1:
                 self.node.transactions.collect(b"\0", 20)
-            idle = 0 if self.paused or schedule.ready else idle + 1
+            idle = 0 if self.paused or timers.ready else idle + 1
             assert idle < 1000, f"seed {self.seed}: everybody waits"
         for task in self.tasks:
             task.result()
@@ -225,8 +225,8 @@ class World:
     def settle(self) -> None:
         """Let what runs on its own come to its end."""
         for _ in range(50):
-            self.node.schedule.run()
-            self.node.schedule.advance(0.05)
+            self.node.timers.run()
+            self.node.timers.advance(0.05)
 
     def crash(self) -> None:
         """Lose the power, and start again on what is left."""
@@ -276,7 +276,7 @@ class World:
         assert not self.changes.rows(), label
         if not self.table.indexes:
             node.transactions.raise_watermark(node.group.last_timestamp)
-            node.schedule.run()
+            node.timers.run()
             position: bytes | None = b"\0"
             while position is not None:
                 position, _ = node.transactions.collect(position, 100)

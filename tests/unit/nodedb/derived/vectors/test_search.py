@@ -55,7 +55,7 @@ def shared() -> User:
 
 def placed_keys(world: VectorSessions) -> int:
     requests, world.requests = world.requests, []
-    return sum(len(each.placements) for each in requests if isinstance(each, m.PlaceVectors))
+    return sum(len(each.entries) for each in requests if isinstance(each, m.PlaceVectors))
 
 
 def test_queries_of_many_shapes() -> None:

@@ -39,7 +39,7 @@ class InlineGraph:
         if self._world.holds(request):
             self._world.held.append(respond)
         else:
-            self._world.node.schedule.soon(respond)
+            self._world.node.timers.soon(respond)
 
     async def receive(self, interrupts: Interrupts) -> bytes:
         while not self.is_killed:
@@ -64,7 +64,7 @@ class VectorSessions(Sessions):
         """Tells which requests are not answered before ``release``."""
         self.held: list[Callable[[], None]] = []
         self.graphs = self.manager.vector_graphs = VectorGraphs(
-            self.node.schedule,
+            self.node.timers,
             node_memory_bytes=memory_bytes,
             start=self._start,
             catalog=lambda: self.node.metadata.catalog,
@@ -85,8 +85,8 @@ class VectorSessions(Sessions):
         """Have what was held answered, and hold nothing more."""
         held, self.held, self.holds = self.held, [], lambda request: False
         for respond in held:
-            self.node.schedule.soon(respond)
-        self.node.schedule.run()
+            self.node.timers.soon(respond)
+        self.node.timers.run()
 
 
 def some_vector(rng: random.Random, dimensions: int = 4) -> str:

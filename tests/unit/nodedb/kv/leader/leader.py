@@ -24,14 +24,14 @@ class Leader:
 
     def __init__(self) -> None:
         self.node = SimulatedNode()
-        self.node.replicator.now = self.node.schedule.monotonic
+        self.node.replicator.now = self.node.timers.monotonic
         self.node.replicator.tick()
-        self.node.schedule.run()
+        self.node.timers.run()
         self.newest = NewestTimestamp()
         self.held_back: Waiter[None] | None = None
         """While it is there, no timestamp arrives."""
         node = self.node
-        host = LeaderHost(node.replicator, node.schedule, self.newest, self._allocate, self._ask)
+        host = LeaderHost(node.replicator, node.timers, self.newest, self._allocate, self._ask)
         self.leaseholder = CoordinatedGroup(node.group, host)
 
     async def _allocate(self) -> int:
@@ -45,7 +45,7 @@ class Leader:
     def send(self, request: r.Request, coordinator: int | None = None) -> list[Any]:
         """Ask, maybe as the coordinator of a term; the list has the answer once it is there."""
         answers = self.begin_to_ask(request, coordinator)
-        self.node.schedule.run()
+        self.node.timers.run()
         return answers
 
     def begin_to_ask(self, request: r.Request, coordinator: int | None = None) -> list[Any]:
@@ -87,11 +87,11 @@ class Leader:
         replicator = self.node.replicator
         term = replicator.term(FIRST_DATA_GROUP)
         replicator.receive([VoteResponse(FIRST_DATA_GROUP, 9, 1, term + 1, is_granted=False)])
-        self.node.schedule.run()
+        self.node.timers.run()
         while not replicator.replicas[FIRST_DATA_GROUP].core.is_leader:
-            self.node.schedule.advance(0.1)
+            self.node.timers.advance(0.1)
             replicator.tick()
-            self.node.schedule.run()
+            self.node.timers.run()
         assert replicator.term(FIRST_DATA_GROUP) > term
 
     def fall_asleep(self) -> None:

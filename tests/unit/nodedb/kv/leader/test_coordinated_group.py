@@ -44,12 +44,12 @@ def test_a_name_that_others_have_read_above_is_no_timestamp_to_commit_at() -> No
     assert leader.ask(commit(name, locked.lock_lease), coordinator=0).outcome > reader
 
 
-def test_who_is_barred_gets_nothing_and_who_comes_later_does() -> None:
+def test_who_is_blocked_gets_nothing_and_who_comes_later_does() -> None:
     leader = Leader()
     name, idle = begin(leader), begin(leader)
     locked = leader.ask(lock(name), coordinator=0)
-    bar = leader.begin()
-    assert leader.ask(r.Bar(bar), coordinator=COORDINATOR) == r.Done()
+    block = leader.begin()
+    assert leader.ask(r.Bar(block), coordinator=COORDINATOR) == r.Done()
     assert leader.ask(commit(name, locked.lock_lease), coordinator=0) == r.Ended(0)
     assert reason(leader.ask(lock(idle), coordinator=0)) == r.FENCED
     later = begin(leader)
@@ -57,7 +57,7 @@ def test_who_is_barred_gets_nothing_and_who_comes_later_does() -> None:
     assert leader.ask(commit(later, locked.lock_lease), coordinator=0) == r.Ended(later + 1)
 
 
-def test_a_bar_frees_who_waits_and_awaits_who_commits() -> None:
+def test_a_block_of_gateways_frees_who_waits_and_awaits_who_commits() -> None:
     leader = Leader()
     holder = leader.begin()
     leader.lock(holder, OTHER)
@@ -65,17 +65,17 @@ def test_a_bar_frees_who_waits_and_awaits_who_commits() -> None:
     locked = leader.ask(lock(name), coordinator=0)
     committing = leader.begin_to_ask(commit(name, locked.lock_lease), coordinator=0)
     blocked = leader.begin_to_ask(lock(waiting, OTHER, 60_000), coordinator=0)
-    barred = leader.begin_to_ask(r.Bar(leader.begin()), coordinator=COORDINATOR)
+    blocking = leader.begin_to_ask(r.Bar(leader.begin()), coordinator=COORDINATOR)
     assert not committing
-    assert not barred
-    leader.node.schedule.run()
-    leader.node.schedule.advance(0.01)
+    assert not blocking
+    leader.node.timers.run()
+    leader.node.timers.advance(0.01)
     assert committing == [r.Ended(waiting + 1)]
     assert reason(blocked[0]) == r.LOCK_LEASE_OVER
-    assert barred == [r.Done()]
+    assert blocking == [r.Done()]
 
 
-def test_the_next_leader_does_not_know_the_bars_and_lets_in_nobody_from_before_it() -> None:
+def test_the_next_leader_does_not_know_the_blocks_and_lets_in_nobody_from_before_it() -> None:
     leader = Leader()
     name = begin(leader)
     locked = leader.ask(lock(name), coordinator=0)
@@ -102,7 +102,7 @@ def test_what_is_weakened_stays_locked_against_gateway_transactions() -> None:
     leader.lock(name, lock_lease=lock_lease)
     assert leader.ask(r.Unlock(name, lock_lease, (), ((KEY, ROW_SHARE_LOCK),))) == r.Done()
     refused = leader.begin_to_ask(lock(begin(leader)), coordinator=0)
-    leader.node.schedule.advance(0.1)
+    leader.node.timers.advance(0.1)
     assert reason(refused[0]) == r.LOCK_TIMEOUT
     sharing = leader.lock(leader.begin(), mode=ROW_KEY_SHARE)
     assert isinstance(sharing, r.Locked)

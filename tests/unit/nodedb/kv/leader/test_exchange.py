@@ -33,10 +33,10 @@ class End:
         self.violations.append(reason)
 
     def _answer(
-        self, _group_id: int, request: r.Request, life: int, last_cut: int, reply: r.OnAnswer
+        self, _group_id: int, request: r.Request, epoch: int, last_cutover: int, reply: r.OnAnswer
     ) -> None:
         assert isinstance(request, r.Get)
-        self.done.append((request.key, life, last_cut))
+        self.done.append((request.key, epoch, last_cutover))
         if request.key == b"fails":
             raise r.Unanswered
         if request.key.startswith(b"late"):

@@ -19,8 +19,8 @@ KEYS = [b"%03d" % number for number in range(300)]
 
 def random_history(seed: int, *, in_batches: bool) -> list[Any]:
     """Return who has which key after each of some requests; unlocks may come late."""
-    chance, schedule = random.Random(seed), SimulatedNode().schedule
-    holders = Holders(1, schedule, float)
+    chance, timers = random.Random(seed), SimulatedNode().timers
+    holders = Holders(1, timers, float)
     seen, batch_count = [], 0
     for number in range(1, 150):
         name = chance.randrange(1, 4)
@@ -43,7 +43,7 @@ def random_history(seed: int, *, in_batches: bool) -> list[Any]:
         else:
             holders.free(name)
         if number % 5 == 0:
-            schedule.turn()
+            timers.turn()
         held = {(key, owner.started, bits) for key, owner, bits, _ in holders.locks.entries()}
         seen.append(
             (held, len(holders.locks), {each.started: each.all_modes() for each in holders})

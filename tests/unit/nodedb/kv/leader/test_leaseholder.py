@@ -26,7 +26,7 @@ def test_locks_that_a_late_request_took_again_are_not_those_that_were_lost() -> 
     leader = Leader()
     name, other = leader.begin(), leader.begin()
     lock_lease = leader.lock(name).lock_lease
-    leader.node.schedule.advance(SILENCE_SECONDS + 1)
+    leader.node.timers.advance(SILENCE_SECONDS + 1)
     leader.leaseholder.tick()
     assert leader.ask(leader.commit(other, leader.lock(other).lock_lease)).outcome
 
@@ -44,7 +44,7 @@ def test_what_was_validated_in_one_term_is_not_proposed_in_another() -> None:
     leader.change_term()
     leader.held_back = None
     held_back.set_result(None)
-    leader.node.schedule.run()
+    leader.node.timers.run()
     assert reason(answers[0]) == r.LOCK_LEASE_OVER
     assert leader.node.group.newest(KEY) is None
 
@@ -61,7 +61,7 @@ def test_a_prepared_transaction_keeps_its_locks_under_the_next_leader() -> None:
     assert isinstance(leader.ask(prepare), r.Prepared)
     for key in (KEY, OTHER):
         answers = leader.send(r.Lock(other, 0, ((key, ROW_UPDATE),), 0))
-        leader.node.schedule.advance(0.1)
+        leader.node.timers.advance(0.1)
         assert reason(answers[0]) == r.LOCK_TIMEOUT
         assert answers[0].blockers == (name,)
     leader.ask(r.Finish(name, leader.begin()))
@@ -177,7 +177,7 @@ def test_a_deposed_coordinator_learns_what_was_decided_and_decides_no_more() -> 
 
     answers = leader.send(r.Fence(PRESENT))
     assert answers or reason(leader.ask(undecided, DEPOSED)) == r.NOT_SERVED
-    leader.node.schedule.advance(1)
+    leader.node.timers.advance(1)
     assert answers == [r.Done()]
     assert leader.ask(undecided, DEPOSED) == r.Ended(0)
     assert leader.node.group.newest(OTHER) is None

@@ -28,9 +28,9 @@ def holding(payload: bytes) -> Leader:
     return leader
 
 
-def edit(leader: Leader, operands: Row) -> r.Commit:
+def modification(leader: Leader, operands: Row) -> r.Commit:
     commit = leader.commit(leader.begin(), 0, encode_stored(operands))
-    return replace(commit, presumed=[(KEY, NEVER_HELD)], edits=SET_AND_ADD)
+    return replace(commit, preconditions=[(KEY, NEVER_HELD)], modifications=SET_AND_ADD)
 
 
 @pytest.mark.parametrize(
@@ -39,7 +39,7 @@ def edit(leader: Leader, operands: Row) -> r.Commit:
 )
 def test_a_request_that_comes_again_edits_once(before: int, amount: int, after: int) -> None:
     leader = holding(stamped(encode_stored((1, "old", before, [1.5, "x"])), 77))
-    request = edit(leader, (None, "new", amount, None))
+    request = modification(leader, (None, "new", amount, None))
     ended = leader.ask(request)
     assert ended.outcome > 0
     assert leader.ask(request) == ended
@@ -63,16 +63,19 @@ def test_a_request_that_comes_again_edits_once(before: int, amount: int, after: 
 def test_what_is_out_of_the_ordinary_is_refused(row: Row | None, amount: int) -> None:
     payload = None if row is None else encode_stored(row)
     leader = holding(payload or b"")
-    assert reason(leader.ask(edit(leader, (None, "new", amount)))) == r.CONFLICT
+    assert reason(leader.ask(modification(leader, (None, "new", amount)))) == r.CONFLICT
     assert leader.node.group.newest(KEY) == payload
 
 
 def test_a_locked_row_is_not_edited() -> None:
     leader = holding(encode_stored((1, "old", 0)))
     leader.lock(leader.begin())
-    assert reason(leader.ask(edit(leader, (None, "new", 1)))) == r.LOCK_LEASE_OVER
+    assert reason(leader.ask(modification(leader, (None, "new", 1)))) == r.LOCK_LEASE_OVER
 
 
 def test_a_leader_that_does_not_know_of_edits_refuses() -> None:
     leader = holding(encode_stored((1, "old", 0)))
-    assert reason(leader.ask(replace(edit(leader, (None, "new", 1)), edits=()))) == r.CONFLICT
+    assert (
+        reason(leader.ask(replace(modification(leader, (None, "new", 1)), modifications=())))
+        == r.CONFLICT
+    )

@@ -39,7 +39,7 @@ def schema(number: int) -> CatalogCommand:
     return CatalogCommand(Change(puts=(made,), next_id=20_001 + number).encode())
 
 
-FOUNDING: tuple[Command, ...] = (
+INITIAL: tuple[Command, ...] = (
     CatalogCommand(bootstrap_catalog("").encode()),
     Batch(
         (
@@ -54,7 +54,7 @@ FOUNDING: tuple[Command, ...] = (
 
 def founded(engine: Engine) -> MetadataState:
     state = MetadataState(engine)
-    for index, command in enumerate(FOUNDING, 1):
+    for index, command in enumerate(INITIAL, 1):
         state.apply(command, index)
     return state
 
@@ -134,7 +134,7 @@ def test_everything_comes_back_after_a_start() -> None:
     assert again.catalog.schema(5, "s1") == state.catalog.schema(5, "s1") is not None
     assert again.catalog.schema_version == 3
     # The log is replayed from before: nothing happens twice.
-    for index, command in enumerate((*FOUNDING, schema(1)), 1):
+    for index, command in enumerate((*INITIAL, schema(1)), 1):
         again.apply_payload(encode_command(command), index)
     assert again.change_count == 2
     assert again.cluster.digest() == state.cluster.digest()

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from nodedb.kv.replication.batching import GATHER_SECONDS, Gathering
+from nodedb.kv.replication.batching import BATCH_SECONDS, Batcher
 from nodedb.session.context.time_slice import SLICE_SECONDS
 
 
@@ -16,10 +16,10 @@ def test_in_which_turns_it_is_done(turn_seconds: float, expected: list[int]) -> 
     due: list[Any] = []
     done: list[int] = []
     turn = 0
-    schedule: Any = SimpleNamespace(soon=due.append)
-    gathering = Gathering(schedule, lambda: turn * turn_seconds, lambda: done.append(turn), 3)
+    timers: Any = SimpleNamespace(soon=due.append)
+    batcher = Batcher(timers, lambda: turn * turn_seconds, lambda: done.append(turn), 3)
     while turn < 8:
-        gathering.begin()
+        batcher.begin()
         turn += 1
         due.pop()()
     assert (done, due) == (expected, [])
@@ -29,11 +29,11 @@ def test_those_who_keep_joining_hold_it_up_for_a_bounded_time() -> None:
     due: list[Any] = []
     done: list[int] = []
     turn = 0
-    schedule: Any = SimpleNamespace(soon=due.append)
-    turn_seconds = GATHER_SECONDS / 16
-    gathering = Gathering(schedule, lambda: turn * turn_seconds, lambda: done.append(turn), 3)
+    timers: Any = SimpleNamespace(soon=due.append)
+    turn_seconds = BATCH_SECONDS / 16
+    batcher = Batcher(timers, lambda: turn * turn_seconds, lambda: done.append(turn), 3)
     while not done and turn < 100:
-        gathering.join()
+        batcher.join()
         turn += 1
         due.pop()()
     assert (done, due) == ([16], [])

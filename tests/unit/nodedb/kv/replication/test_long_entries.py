@@ -16,8 +16,8 @@ from nodedb.kv.keys import HEADER, HEADER_BYTES, index_prefix, vshard_of
 from nodedb.kv.log_commands import (
     RowWrites,
     Write,
-    decode_effects,
-    encode_effects,
+    decode_log_command,
+    encode_log_command,
     encode_slice,
     long_writes,
 )
@@ -52,8 +52,8 @@ def write(number: int, payload: bytes) -> Write:
 
 
 def propose(node: SimulatedNode, writes: list[Write]) -> Waiter[int]:
-    effects = RowWrites(node.transactions.allocate_timestamp(), 1, writes)
-    return node.replicator.propose(FIRST_DATA_GROUP, encode_effects(effects), effects)
+    command = RowWrites(node.transactions.allocate_timestamp(), 1, writes)
+    return node.replicator.propose(FIRST_DATA_GROUP, encode_log_command(command), command)
 
 
 def now(coroutine: Coroutine[Any, None, Any]) -> Any:
@@ -111,7 +111,7 @@ AFTER = {key_of(n): b"new %d" % n for n in range(NEW_ROWS) if n % 5}
 def filled(**options: Any) -> SimulatedNode:
     node = SimulatedNode(**options)
     propose(node, [write(n, b"old") for n in range(OLD_ROWS)])
-    node.schedule.run()
+    node.timers.run()
     assert seen(node) == BEFORE
     return node
 
@@ -122,7 +122,7 @@ def test_readers_see_all_of_it_or_nothing() -> None:
     turns = 0
     while not waiter.done:
         assert seen(node) == BEFORE
-        node.schedule.turn()
+        node.timers.turn()
         turns += 1
     assert turns > NEW_ROWS // APPLY_SLICE_ROWS
     assert seen(node) == AFTER
@@ -132,21 +132,21 @@ def test_readers_see_all_of_it_or_nothing() -> None:
 def test_what_follows_is_durable_at_once_and_takes_effect_in_order() -> None:
     node = filled()
     long = propose(node, changes())
-    node.schedule.turn()
+    node.timers.turn()
     assert not long.done
     follower = propose(node, [write(1, b"later")])
     another = propose(node, [write(NEW_ROWS + 1, b"long too"), *changes()[:-1]])
-    node.schedule.turn()
+    node.timers.turn()
     assert node.wal.durable_index(FIRST_DATA_GROUP) == long_index(node) + 3
     assert not follower.done
     assert node.group.newest(key_of(1)) == b"old"
     while not long.done:
         assert not follower.done
-        node.schedule.turn()
+        node.timers.turn()
     assert follower.done
     assert node.group.newest(key_of(1)) == b"later"
     assert not another.done
-    node.schedule.run()
+    node.timers.run()
     assert another.done
     assert node.group.newest(key_of(NEW_ROWS + 1)) == b"long too"
     check_counters(node)
@@ -157,20 +157,20 @@ def test_other_groups_pass_a_long_entry_where_groups_are_apart(*, are_apart: boo
     node = filled()
     second = DataGroup(FIRST_DATA_GROUP + 1, node.engine)
     node.replicator.start_group(second.group_id, second)
-    node.replicator.applier.are_groups_apart = are_apart
+    node.replicator.applier.are_groups_independent = are_apart
 
     def propose_there(writes: list[Write]) -> Waiter[int]:
-        effects = RowWrites(node.transactions.allocate_timestamp(), 1, writes)
-        return node.replicator.propose(second.group_id, encode_effects(effects), effects)
+        command = RowWrites(node.transactions.allocate_timestamp(), 1, writes)
+        return node.replicator.propose(second.group_id, encode_log_command(command), command)
 
     long = propose(node, changes())
-    node.schedule.turn()
+    node.timers.turn()
     behind, short = propose(node, [write(1, b"later")]), propose_there([write(1, b"short")])
     rest = [propose_there(changes()), propose_there([write(2, b"last")])]
-    node.schedule.turn()
+    node.timers.turn()
     assert (long.done, behind.done, short.done) == (False, False, are_apart)
     assert not any(waiter.done for waiter in rest)
-    node.schedule.run()
+    node.timers.run()
     assert all(waiter.done and not waiter.error for waiter in (long, behind, short, *rest))
     assert seen(node) == AFTER | {key_of(1): b"later"}
     found, _ = second.scan(PREFIX, END, second.last_timestamp, 1 << 20)
@@ -184,8 +184,8 @@ def long_index(node: SimulatedNode) -> int:
 def test_closing_amid_an_entry_applies_the_rest() -> None:
     node = filled()
     waiter = propose(node, changes())
-    node.schedule.turn()
-    node.schedule.turn()
+    node.timers.turn()
+    node.timers.turn()
     assert not waiter.done
     node.replicator.close()
     assert waiter.done
@@ -205,9 +205,9 @@ def test_a_crash_amid_an_entry_loses_and_doubles_nothing(
     node = filled()
     node.replicator.commit()
     waiter = propose(node, changes())
-    node.schedule.turn()
+    node.timers.turn()
     for number in range(slices):
-        node.schedule.turn()
+        node.timers.turn()
         if number < commits:
             node.replicator.commit()
     assert not waiter.done
@@ -223,8 +223,8 @@ def test_a_crash_in_recovery_amid_an_entry_loses_nothing() -> None:
     node = filled()
     node.replicator.commit()
     propose(node, changes())
-    node.schedule.turn()
-    node.schedule.turn()
+    node.timers.turn()
+    node.timers.turn()
     node.replicator.commit()
 
     def kill(place: Place) -> None:
@@ -234,7 +234,7 @@ def test_a_crash_in_recovery_amid_an_entry_loses_nothing() -> None:
     node.disk.kill()
     node.engine.crash(keep_last_commit=True)
     with pytest.raises(Killed):
-        SimulatedNode(node.disk, node.engine, schedule=node.schedule, pass_place=kill)
+        SimulatedNode(node.disk, node.engine, timers=node.timers, pass_place=kill)
     again = node.restarted()
     assert seen(again) == AFTER
     check_counters(again)
@@ -245,9 +245,9 @@ def test_slices_are_one_entry_in_the_log() -> None:
     for size in (1, 7, 15, 16, 2048, 5000):
         cut = [writes[at : at + size] for at in range(0, len(writes), size)]
         parts = [encode_slice(part) for part in cut]
-        effects = long_writes(77, 5, [len(part) for part in cut], parts)
-        assert decode_effects(effects.payload) == RowWrites(77, 5, writes)
-        assert list(effects.slices()) == cut
+        command = long_writes(77, 5, [len(part) for part in cut], parts)
+        assert decode_log_command(command.payload) == RowWrites(77, 5, writes)
+        assert list(command.slices()) == cut
 
 
 TABLE = make_table("wide", [("id", INT4), ("name", TEXT)], primary_key=["id"], table_id=100)
@@ -278,7 +278,7 @@ def test_a_long_transaction_is_prepared_in_slices() -> None:
         store = node.transactions.statement_store(reader)
         assert now(store.get(TABLE, (1,))) is None
         node.transactions.rollback(reader)
-        node.schedule.turn()
+        node.timers.turn()
         turns += 1
     task.result()
     assert turns > 2 * LONG_ROWS // APPLY_SLICE_ROWS

@@ -15,7 +15,7 @@ from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.raft.message import ConfChange, Configuration
 from nodedb.kv.fault_points import Place
 from nodedb.kv.group import APPLY_SLICE_ROWS
-from nodedb.kv.log_commands import RowWrites, encode_effects
+from nodedb.kv.log_commands import RowWrites, encode_log_command
 from nodedb.kv.replication.applier import DISK_RETRY_SECONDS
 from nodedb.kv.replication.log_retention import BUSY_BYTES
 from nodedb.kv.replication.replica import UNKNOWN_AFTER_SECONDS, stored_configuration
@@ -36,8 +36,8 @@ def propose(node: Any, number: int, payload: bytes = b"row", rows: Iterable[int]
     timestamp = max(node.group.last_timestamp, getattr(node, "newest", 0)) + 1
     node.newest = timestamp
     writes = [(0, row_key(n), payload) for n in rows or (number,)]
-    effects = RowWrites(timestamp, number, writes)
-    return node.replicator.propose(GROUP, encode_effects(effects), effects)
+    command = RowWrites(timestamp, number, writes)
+    return node.replicator.propose(GROUP, encode_log_command(command), command)
 
 
 def fate(waiter: Waiter) -> str:
@@ -273,7 +273,7 @@ def test_a_leader_with_a_full_disk_refuses_and_goes_on_leading() -> None:
     assert leader.fatal is None
 
 
-def test_a_follower_with_a_full_disk_keeps_silent_until_there_is_room() -> None:
+def test_a_follower_with_a_full_disk_keeps_silent_until_there_is_space() -> None:
     cluster = SmallCluster()
     leader = cluster.elect(1)
     follower = cluster.node(2)
@@ -595,7 +595,7 @@ def test_the_engine_commits_sooner_when_there_is_much(row_bytes: int, seconds: f
     cluster = SmallCluster()
     leader = cluster.elect(1)
     cluster.pass_time(3)
-    leader.replicator.log_room.busy_bytes = BUSY_BYTES
+    leader.replicator.retention.busy_bytes = BUSY_BYTES
     before, waiter = leader.replicator.commit_count, propose(leader, 1, bytes(row_bytes))
     cluster.wait_for(lambda: waiter.done)
     cluster.pass_time(seconds - 0.1)

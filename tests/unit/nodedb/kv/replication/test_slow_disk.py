@@ -6,7 +6,7 @@ import pytest
 
 from cluster.ids import FIRST_DATA_GROUP
 from nodedb.kv.keys import index_prefix
-from nodedb.kv.log_commands import RowWrites, encode_effects
+from nodedb.kv.log_commands import RowWrites, encode_log_command
 from nodedb.kv.replication.applier import COMMIT_INTERVAL_SECONDS, HELD_SECONDS_MAX, WRITEBACK_BYTES
 from nodedb.kv.replication.replicator import JOB_BYTES
 from sql.errors import StatementCompletionUnknown
@@ -22,30 +22,30 @@ LONG = b"l" * JOB_BYTES
 def node():
     node = SimulatedNode(segment_bytes=1 << 22)
     propose(node, b"old")
-    node.schedule.run()
+    node.timers.run()
     node.errands = node.wal.jobs.errands = node.engine.jobs.errands = HeldErrands()
     return node
 
 
 def answer_all(node):
-    node.schedule.run()
+    node.timers.run()
     while node.errands.held:
         node.errands.answer()
-        node.schedule.run()
+        node.timers.run()
 
 
 def test_a_short_flush_is_no_job(node):
     waiter = propose(node, b"short")
-    node.schedule.run()
+    node.timers.run()
     assert waiter.done
     assert not node.errands.held
 
 
 def test_a_long_flush_takes_effect_when_the_disk_answers_and_others_stand_behind(node):
     long = propose(node, LONG)
-    node.schedule.run()
+    node.timers.run()
     short = propose(node, b"short")
-    node.schedule.run()
+    node.timers.run()
     assert (long.done, short.done, node.group.newest(KEY)) == (False, False, b"old")
     node.errands.answer()
     assert (long.done, short.done, node.group.newest(KEY)) == (True, False, LONG)
@@ -56,7 +56,7 @@ def test_a_long_flush_takes_effect_when_the_disk_answers_and_others_stand_behind
 
 def test_a_flush_that_fails_in_its_job_stops_the_node(node):
     waiter = propose(node, LONG)
-    node.schedule.run()
+    node.timers.run()
     node.disk.fail_next["fdatasync"] = errno.EIO
     answer_all(node)
     assert isinstance(waiter.error, StatementCompletionUnknown)
@@ -67,7 +67,7 @@ def test_a_flush_that_fails_in_its_job_stops_the_node(node):
 @pytest.mark.parametrize("end", ["commit", "close"])
 def test_a_checkpoint_and_a_stop_wait_for_the_job(node, end):
     waiters = [propose(node, LONG)]
-    node.schedule.run()
+    node.timers.run()
     waiters.append(propose(node, b"short"))
     getattr(node.replicator, end)()
     answer_all(node)
@@ -76,24 +76,24 @@ def test_a_checkpoint_and_a_stop_wait_for_the_job(node, end):
 
 
 def test_a_member_stands_still_for_a_disk_that_hangs(node):
-    node.replicator.now = node.schedule.monotonic
+    node.replicator.now = node.timers.monotonic
     propose(node, LONG)
     for seconds, wait_count in ((5, 0), (HELD_SECONDS_MAX / 2, 0), (HELD_SECONDS_MAX, 1)):
-        node.schedule.run()
-        node.schedule.seconds += seconds
+        node.timers.run()
+        node.timers.seconds += seconds
         node.replicator.tick()
         assert node.errands.wait_count == wait_count
 
 
 def test_slices_wait_for_an_engine_that_is_behind(node):
-    node.wal.jobs.errands, node.replicator.log_room.commit_bytes = None, 1 << 19
+    node.wal.jobs.errands, node.replicator.retention.commit_bytes = None, 1 << 19
     keys = [index_prefix(101, 1) + b"%06d" % number for number in range(20_000)]
-    effects = RowWrites(
+    command = RowWrites(
         node.transactions.allocate_timestamp(), 1, [(0, k, b"v" * 20) for k in keys]
     )
     before = node.replicator.commit_count
-    waiter = node.replicator.propose(FIRST_DATA_GROUP, encode_effects(effects), effects)
-    node.schedule.run()
+    waiter = node.replicator.propose(FIRST_DATA_GROUP, encode_log_command(command), command)
+    node.timers.run()
     assert (waiter.done, node.replicator.commit_count - before) == (False, 1)
     assert 0 < node.group.rows.count() < len(keys) // 2
     answer_all(node)
@@ -128,6 +128,6 @@ def test_a_flush_is_a_job_amid_a_sync_but_not_amid_a_writeback(row_bytes, is_job
 def test_a_writeback_is_hurried_when_the_next_commit_is_due():
     leader = member_amid_a_commit(WRITEBACK_BYTES)
     assert not leader.engine.jobs.is_pressing
-    leader.replicator.note_local_change(leader.replicator.log_room.commit_bytes // 2)
+    leader.replicator.note_local_change(leader.replicator.retention.commit_bytes // 2)
     assert leader.replicator.applier.is_behind
     assert leader.engine.jobs.is_pressing

@@ -20,7 +20,7 @@ from cluster.transport.api import CallUnanswered, Peer, PeerHealth, PeerUnavaila
 from nodedb.pgwire.config import PgWireSettings
 from nodedb.pgwire.connection import Connection
 from nodedb.pgwire.errors import FatalError
-from nodedb.pgwire.executor import ExecutorHost
+from nodedb.pgwire.forwarded_session import ForwardedSessions
 from nodedb.pgwire.forwarding.loopback import Loopback
 from nodedb.pgwire.handshake import Door
 from nodedb.runtime.waiter import Waiter
@@ -83,8 +83,8 @@ class Server:
             transactions=node.transactions,
             metadata=node.metadata,
             virtual_tables=virtual_tables(),
-            schedule=node.schedule,
-            clock=node.schedule,
+            timers=node.timers,
+            clock=node.timers,
             make_scram_secret=lambda text: text,
             collect_garbage=_nothing,
             defaults={},
@@ -94,7 +94,7 @@ class Server:
         )
         self.manager.forward_by(leadership, cast("Transport", world.network))
         self.manager.front_end = self
-        self.executors = ExecutorHost(self.manager, self.settings)
+        self.forwarded_sessions = ForwardedSessions(self.manager, self.settings)
         self.clients: dict[int, Client] = {}
         self.client_options: dict[int, tuple[int, dict[str, int]]] = {}
         self.is_frozen = False
@@ -102,7 +102,7 @@ class Server:
         world.network.serve(self.address, self._serve)
 
     async def _serve(self, peer: Peer, payload: bytes, stream: Stream) -> None:
-        await self.executors.serve(peer, payload, FreezableStream(self, stream))
+        await self.forwarded_sessions.serve(peer, payload, FreezableStream(self, stream))
 
     def freeze(self) -> None:
         """Say nothing and hear nothing from now on, as a process that was stopped."""
@@ -171,7 +171,7 @@ class World:
         self.node = SimulatedNode()
         command = CatalogCommand(bootstrap_catalog("").encode())
         self.node.replicator.propose(METADATA_GROUP, encode_command(command), command)
-        self.node.schedule.run()
+        self.node.timers.run()
         self.network = Loopback()
         self.servers = [
             Server(self, 1, ScriptedLeadership(may_serve=True)),
@@ -188,12 +188,12 @@ class World:
         return Client(self, self.servers[number - 1], parameters)
 
     def run(self) -> None:
-        self.node.schedule.run()
+        self.node.timers.run()
 
     def advance(self, seconds: float) -> None:
         """Let time pass in steps that no timer notices."""
         for _ in range(round(seconds / 0.01)):
-            self.node.schedule.advance(0.01)
+            self.node.timers.advance(0.01)
 
     def lose(self, number: int) -> None:
         """Lose a node with all that its executors had open."""
@@ -362,7 +362,7 @@ class Calls:
         self.called: list[tuple[str, int]] = []
         self.health: list[PeerHealth] = []
         self.activities: list[Activity] = []
-        self.schedule = world.node.schedule
+        self.timers = world.node.timers
         nodes = [
             node_status(number, rpc_address=server.address)
             for number, server in enumerate(world.servers, 1)
@@ -394,7 +394,7 @@ class CallEnd:
         if address in calls.silent:
             late: Waiter[bytes] = Waiter()
             error = CallUnanswered(f"no answer within {seconds:g} s")
-            calls.schedule.later(seconds, lambda: late.set_error(error))
+            calls.timers.later(seconds, lambda: late.set_error(error))
             return await late
         calls.called.append((address, method))
         answer = await calls.handlers[address, method](Peer(1, "c", self._address, 1, 1), payload)

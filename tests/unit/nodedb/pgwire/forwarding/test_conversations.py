@@ -14,10 +14,10 @@ SEED = 20240521
 def talk(number: int, pieces: list[bytes]) -> tuple[list[str], bool]:
     """Talk to a node of a new world until the client has said it all; returns what it heard."""
     world = World()
-    founder = world.client(1)
-    founder.run("CREATE TABLE fuzz_t (id int PRIMARY KEY, v text)")
-    founder.run("INSERT INTO fuzz_t VALUES (1, 'one'), (2, 'two')")
-    founder.leave()
+    bootstrap_node = world.client(1)
+    bootstrap_node.run("CREATE TABLE fuzz_t (id int PRIMARY KEY, v text)")
+    bootstrap_node.run("INSERT INTO fuzz_t VALUES (1, 'one'), (2, 'two')")
+    bootstrap_node.leave()
     client = world.client(number)
     answers: list[str] = []
     for piece in pieces:
@@ -77,5 +77,5 @@ def test_bytes() -> None:
         world.advance(0.1)
         assert client.is_closed, f"seed {SEED + number}"
     world.advance(1)
-    assert not world.servers[0].manager.executors
+    assert not world.servers[0].manager.forwarded_sessions
     assert world.client(2).rows("SELECT count(*) >= 0 FROM fuzz_t") == ["t"]

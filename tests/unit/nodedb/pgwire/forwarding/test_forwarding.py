@@ -293,7 +293,7 @@ def test_a_large_result_waits_for_its_client(world: World, client: Client) -> No
     world.advance(1)
     taken = sum(map(len, client._written))
     assert taken < 1 << 20
-    executor = world.servers[0].manager.executors[client.process_id]
+    executor = world.servers[0].manager.forwarded_sessions[client.process_id]
     assert executor.is_running
     world.advance(10)  # A client that does not read is no dead leader.
     client.connection.write_resumed()
@@ -391,7 +391,7 @@ def test_a_client_that_vanishes_amid_a_block(world: World, client: Client) -> No
     assert other.run("UPDATE t SET b = 'other' WHERE a = 1") == []
     client.leave()
     assert other.take() == ["C UPDATE 1", "Z I"]
-    assert not world.servers[0].manager.executors.get(client.process_id)
+    assert not world.servers[0].manager.forwarded_sessions.get(client.process_id)
 
 
 def test_a_client_that_vanishes_amid_a_statement(world: World, client: Client) -> None:

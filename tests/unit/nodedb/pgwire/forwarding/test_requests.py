@@ -289,7 +289,7 @@ def test_records_are_kept_for_a_while() -> None:
     assert table.covers(pack_timestamp(2000))
 
 
-def test_records_take_a_bounded_room() -> None:
+def test_records_take_a_bounded_space() -> None:
     table = CompletionTable()
     for number in range(100):
         table.add(

@@ -9,21 +9,21 @@ from nodedb.runtime.waiter import Interrupts
 from nodedb.session.peers.retry import HERE, NotServed, Retry, budget_seconds
 from nodedb.txn.leadership import AlwaysLeader, LeadershipWatch
 from sql.errors import CannotConnectNow, DivisionByZero, QueryCanceled
-from tests.unit.nodedb.txn.simulation import SimulatedSchedule, Task
+from tests.unit.nodedb.txn.simulation import SimulatedTimers, Task
 
 
 class World:
     def __init__(self) -> None:
-        self.schedule = SimulatedSchedule()
+        self.timers = SimulatedTimers()
         self.leadership = ScriptedLeadership()
         watch = LeadershipWatch(self.leadership)
-        self.retry = Retry(self.leadership, watch, self.schedule, self.schedule)
+        self.retry = Retry(self.leadership, watch, self.timers, self.timers)
         self.interrupts = Interrupts()
         self.attempts: list[tuple[float, str]] = []
         self.served_by: set[str] = set()
 
     async def attempt(self, target: str, left_seconds: float) -> str:
-        self.attempts.append((self.schedule.seconds, target))
+        self.attempts.append((self.timers.seconds, target))
         assert 0 <= left_seconds <= 10
         if target not in self.served_by:
             raise NotServed("it does not answer")
@@ -36,7 +36,7 @@ class World:
 
     def advance(self, seconds: float) -> None:
         for _ in range(round(seconds * 100)):
-            self.schedule.advance(0.01)
+            self.timers.advance(0.01)
 
 
 def test_at_once() -> None:
@@ -140,7 +140,7 @@ def test_a_watch_tells_all_who_still_listen() -> None:
     assert told == ["first", "second", "third", "second", "third"]
 
 
-def test_a_node_by_itself_always_leads() -> None:
+def test_a_standalone_node_always_leads() -> None:
     leadership = AlwaysLeader()
     assert leadership.may_serve
     assert leadership.may_serve_stale

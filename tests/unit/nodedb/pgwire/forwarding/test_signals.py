@@ -40,7 +40,7 @@ def test_cancel_requests_do_not_pile_up(world: World, client: Client, calls: Cal
     other = world.servers[2].manager
     for _ in range(REQUESTS_MAX + 50):
         other.cancel(client.process_id, 1)
-    assert len(calls.schedule.timers) >= REQUESTS_MAX
+    assert len(calls.timers.due_timers) >= REQUESTS_MAX
     calls.silent.clear()
     client.run("SELECT pg_sleep(60)")
     other.cancel(client.process_id, client.session.secret_key)

@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from nodedb.runtime.health.alerts import ALERTS, AlertBook
+from nodedb.runtime.health.alerts import ALERTS, AlertTracker
 from nodedb.runtime.health.events import EVENTS_MAX, EventLog, NodeEvent, merge_events
 from nodedb.runtime.health.history import HISTORY_SECONDS, SAMPLE_SECONDS, History, HistorySample
 from nodedb.runtime.health.ring import RecordRing
@@ -91,8 +91,8 @@ def test_events_are_bounded_whatever_they_say() -> None:
 
 
 def test_witnesses_of_one_event_make_one() -> None:
-    def event(seconds: int, witness: int, message: str, mark: int = 0) -> NodeEvent:
-        return NodeEvent(seconds * SECOND, witness, "info", "kind", "", message, mark)
+    def event(seconds: int, recorder: int, message: str, mark: int = 0) -> NodeEvent:
+        return NodeEvent(seconds * SECOND, recorder, "info", "kind", "", message, mark)
 
     dead, again, later = event(1, 1, "dead"), event(9, 1, "dead"), event(900, 3, "dead")
     set_once, set_again = event(3, 1, "set", 7), event(4, 2, "set", 8)
@@ -152,7 +152,7 @@ CAUSES: dict[str, dict[str, Any]] = {
 
 @pytest.mark.parametrize("name", CAUSES)
 def test_an_alert_begins_and_ends_with_its_cause(name: str) -> None:
-    book, ill = AlertBook(Time(), 1), msgspec.structs.replace(WELL, **CAUSES[name])
+    book, ill = AlertTracker(Time(), 1), msgspec.structs.replace(WELL, **CAUSES[name])
     later = msgspec.structs.replace(ill, at_us=ill.at_us - SECOND)
     assert book.judge(WELL, 7) == []
     for vitals in (ill, later):
@@ -165,7 +165,7 @@ def test_an_alert_begins_and_ends_with_its_cause(name: str) -> None:
 
 def test_a_held_alert_keeps_its_beginning() -> None:
     time = Time()
-    book = AlertBook(time, 1)
+    book = AlertTracker(time, 1)
     book.hold("NodedbBackupFailed", "daily", "once", "look")
     time.us += DAY
     book.hold("NodedbBackupFailed", "daily", "twice", "look")

@@ -70,7 +70,7 @@ def test_a_visit_ends_when_nobody_looks(world: World) -> None:
 def test_a_visit_ends_however_busy_it_is(world: World) -> None:
     token = world.enter()
     began = world.clock.now
-    while world.clock.now - began <= sign_in.LIFE_SECONDS - 600:
+    while world.clock.now - began <= sign_in.LIFETIME_SECONDS - 600:
         assert world.sign_ins.find(token) is not None
         world.clock.now += 600
     world.clock.now += 601

@@ -7,7 +7,7 @@ from cluster.transport.api import PeerUnavailable, RemoteError
 from nodedb.runtime.waiter import Interrupts, Waiter
 from nodedb.server.member.activity import DEADLINE_SECONDS, GRACE_SECONDS, SILENCE_SECONDS, Activity
 from tests.lib.fake_cluster import FakeView
-from tests.unit.nodedb.txn.simulation import SimulatedSchedule, Task
+from tests.unit.nodedb.txn.simulation import SimulatedTimers, Task
 
 STEP = 0.01
 
@@ -16,10 +16,10 @@ class Asker:
     """Node 1 of three. Node 2 answers at once, node 3 after ``delay``."""
 
     def __init__(self) -> None:
-        self.schedule, self.view = SimulatedSchedule(), FakeView()
+        self.timers, self.view = SimulatedTimers(), FakeView()
         self.delay, self.is_older = 0.0, False
         node: Any = SimpleNamespace(
-            node_id=1, cluster=self.view, schedule=self.schedule, clock=self.schedule
+            node_id=1, cluster=self.view, timers=self.timers, clock=self.timers
         )
         transport: Any = SimpleNamespace(on_call=lambda *_: None, call=self._call)
         self.activity = Activity(node, transport, str, {})
@@ -27,7 +27,7 @@ class Asker:
     async def _call(self, address: str, _method: int, _payload: bytes, seconds: float) -> bytes:
         if address == "3":
             timer: Waiter[None] = Waiter()
-            self.schedule.later(min(self.delay, seconds), lambda: timer.set_result(None))
+            self.timers.later(min(self.delay, seconds), lambda: timer.set_result(None))
             await timer
             if self.delay > seconds:
                 raise PeerUnavailable("silent")
@@ -38,7 +38,7 @@ class Asker:
     def ask(self, within: float) -> Any:
         """Return the answer of node 3, which has to be there after so much simulated time."""
         task = Task(self.activity.ask_quickly("health", Interrupts()))
-        self.schedule.advance(within + STEP)
+        self.timers.advance(within + STEP)
         second, third = task.result()
         assert second.payload == b"report"
         return third
@@ -49,10 +49,10 @@ def test_silence_is_waited_for_once_and_forgotten_with_an_answer() -> None:
     asker.delay = 60
     assert asker.ask(DEADLINE_SECONDS).reason == "silent"
     assert asker.ask(GRACE_SECONDS).reason == "silent"
-    asker.schedule.advance(DEADLINE_SECONDS)
+    asker.timers.advance(DEADLINE_SECONDS)
     asker.delay = 0.5
     assert asker.ask(GRACE_SECONDS).payload is None
-    asker.schedule.advance(0.5)
+    asker.timers.advance(0.5)
     assert asker.ask(0.5).payload == b"report"
 
 
@@ -60,7 +60,7 @@ def test_an_old_silence_does_not_count() -> None:
     asker = Asker()
     asker.delay = 60
     asker.ask(DEADLINE_SECONDS)
-    asker.schedule.advance(SILENCE_SECONDS)
+    asker.timers.advance(SILENCE_SECONDS)
     asker.delay = 0.5
     assert asker.ask(0.5).payload == b"report"
 

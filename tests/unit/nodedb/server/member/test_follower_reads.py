@@ -69,13 +69,13 @@ def attach_one(cluster: SmallCluster, wires: Wires, node_id: int) -> FollowerRea
         lambda peer: f"node-{peer}",
     )
     part.attach()
-    on_turn = node.leadership.on_turn
+    on_cycle = node.leadership.on_cycle
 
     def turn() -> None:
-        on_turn()
-        part.on_turn()
+        on_cycle()
+        part.on_cycle()
 
-    node.leadership.on_turn = turn
+    node.leadership.on_cycle = turn
     return part
 
 

@@ -19,8 +19,8 @@ class Scene:
         replicator: Any = SimpleNamespace(replicas=replicas, now=lambda: self.time.now)
         self.hand_overs = HandOvers(replicator, self.time, lambda _: self.leader, self._transfer)
 
-    def _transfer(self, _group_id: int, heir: int) -> None:
-        self.core.transferring_to = heir
+    def _transfer(self, _group_id: int, successor: int) -> None:
+        self.core.transferring_to = successor
 
     def ask(self, tenths: int, patience_seconds: float = math.inf) -> float:
         """Ask for so many tenths of a second; returns in what share of them it was closed."""
@@ -33,7 +33,7 @@ class Scene:
         return closed / tenths
 
 
-def test_it_waits_for_the_holders_and_stays_closed_until_the_heir_leads() -> None:
+def test_it_waits_for_the_holders_and_stays_closed_until_the_successor_leads() -> None:
     scene = Scene()
     assert (scene.ask(2), scene.core.transferring_to) == (1, 0)
     scene.leader.is_in_use = False

@@ -12,7 +12,7 @@ from cluster.metadata.oracle import pack_timestamp
 from cluster.raft.config import RaftConfig
 from cluster.raft.message import ConfChange
 from nodedb.kv.locks.table import ROW_UPDATE
-from nodedb.kv.log_commands import FinishPrepared, PreparedRows, RowWrites, encode_effects
+from nodedb.kv.log_commands import FinishPrepared, PreparedRows, RowWrites, encode_log_command
 from nodedb.runtime.waiter import Interrupts
 from nodedb.session.context.block import TransactionBlock
 from nodedb.session.variables.settings import Settings
@@ -44,7 +44,7 @@ def done(cluster: SmallCluster, task: Task) -> str:
 # Taking over
 
 
-def test_a_founder_by_itself_takes_over() -> None:
+def test_a_bootstrap_node_by_itself_takes_over() -> None:
     cluster = SmallCluster(1)
     node = cluster.server()
     assert node.leadership.leader_term == node.core(FIRST_DATA_GROUP).term
@@ -55,8 +55,10 @@ def test_a_founder_by_itself_takes_over() -> None:
 def test_the_fence_comes_first_then_what_was_prepared_then_the_term() -> None:
     cluster = SmallCluster()
     old = cluster.elect(1)
-    prepared = PreparedRows(7, (encode_effects(RowWrites(0, 7, [(0, row_key(1), b"undecided")])),))
-    waiter = old.replicator.propose(FIRST_DATA_GROUP, encode_effects(prepared), prepared)
+    prepared = PreparedRows(
+        7, (encode_log_command(RowWrites(0, 7, [(0, row_key(1), b"undecided")])),)
+    )
+    waiter = old.replicator.propose(FIRST_DATA_GROUP, encode_log_command(prepared), prepared)
     cluster.wait_for(lambda: waiter.done)
     cluster.wait_for(lambda: all(n.group.prepared for n in cluster.nodes.values()))
     order: list[str] = []

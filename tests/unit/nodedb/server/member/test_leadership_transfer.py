@@ -11,8 +11,8 @@ from nodedb.runtime.waiter import Interrupts
 from nodedb.server.member.leadership_transfer import (
     STEP_SECONDS,
     TRANSACTIONS_SECONDS_MAX,
-    Yielding,
-    yields,
+    LeadershipTransfers,
+    avoids_leading,
 )
 from tests.unit.nodedb.server.member.test_placing import ALL, Placed
 
@@ -21,9 +21,9 @@ class Yielders(Placed):
     """Nodes that also look whether others should lead."""
 
     def __init__(self) -> None:
-        super().__init__(founding=Configuration((1,), ()))
+        super().__init__(initial=Configuration((1,), ()))
         self.yieldings = {
-            node.node_id: Yielding(
+            node.node_id: LeadershipTransfers(
                 node.replicator,
                 node.metadata,
                 node.manager,
@@ -66,9 +66,11 @@ def test_a_reason_moves_both_leads_and_keeps_them_away(cluster: Yielders) -> Non
     cluster.wait_for(lambda: any(cluster.node(n).leadership.may_serve for n in (2, 3)))
     cluster.pass_time(5)
     assert cluster.leads(1) == (False, False)
-    assert all(yields(node.metadata.cluster, 1) for node in cluster.nodes.values())
+    assert all(avoids_leading(node.metadata.cluster, 1) for node in cluster.nodes.values())
     cluster.yieldings[1].say("")
-    cluster.wait_for(lambda: not any(yields(n.metadata.cluster, 1) for n in cluster.nodes.values()))
+    cluster.wait_for(
+        lambda: not any(avoids_leading(n.metadata.cluster, 1) for n in cluster.nodes.values())
+    )
 
 
 def test_who_is_alone_goes_on(cluster: Yielders) -> None:

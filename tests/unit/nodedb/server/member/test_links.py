@@ -109,8 +109,8 @@ def test_who_looks_at_the_turns_does_not_end_them(caplog: Any) -> None:
     def fail() -> None:
         raise RuntimeError("no")
 
-    made.on_turns += [fail, lambda: seen.append(1)]
-    made.on_turn()
+    made.on_cycles += [fail, lambda: seen.append(1)]
+    made.on_cycle()
     assert seen == [1]
     assert "no" in caplog.text
 

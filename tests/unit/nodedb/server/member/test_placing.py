@@ -16,7 +16,7 @@ from cluster.metadata.command import (
 )
 from cluster.raft.message import Configuration
 from nodedb.kv.replication.replica import UNKNOWN_AFTER_SECONDS
-from nodedb.server.member.placing import PERIOD_SECONDS, REPEAT_SECONDS, Placing
+from nodedb.server.member.placing import PERIOD_SECONDS, REPEAT_SECONDS, ReplicaPlacer
 from tests.lib.small_cluster import SmallCluster
 
 if TYPE_CHECKING:
@@ -31,10 +31,10 @@ class Placed(SmallCluster):
     def __init__(self, **options: Any) -> None:
         super().__init__(**options)
         self.dead: set[int] = set()
-        self.placings: dict[int, Placing] = {}
+        self.placings: dict[int, ReplicaPlacer] = {}
         for node in self.nodes.values():
             node.follows = False
-            self.placings[node.node_id] = Placing(
+            self.placings[node.node_id] = ReplicaPlacer(
                 node.replicator, node.metadata, node.leadership, self._is_live
             )
             self._step(node)
@@ -69,7 +69,7 @@ class Placed(SmallCluster):
 
 def founded() -> Placed:
     """Return a cluster of one, which two more nodes may join."""
-    cluster = Placed(founding=Configuration((1,), ()))
+    cluster = Placed(initial=Configuration((1,), ()))
     cluster.wait_for(lambda: cluster.node(1).leadership.may_serve)
     cluster.join(1)
     return cluster
@@ -104,7 +104,7 @@ def test_a_learner_that_is_not_heard_does_not_vote() -> None:
 
 def test_a_node_that_stays_away_is_replaced_and_comes_back_as_a_learner() -> None:
     """Without anybody's hands, after the setting ``node_dead_after``."""
-    cluster = Placed(size=4, founding=Configuration((1,), ()))
+    cluster = Placed(size=4, initial=Configuration((1,), ()))
     cluster.wait_for(lambda: cluster.node(1).leadership.may_serve)
     cluster.join(1)
     cluster.order(Setting(0, "node_dead_after", "10s"))

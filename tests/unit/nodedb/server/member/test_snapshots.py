@@ -16,7 +16,7 @@ from cluster.ids import FIRST_DATA_GROUP
 from cluster.transport.config import LocalIdentity
 from cluster.transport.runner import HandlerRun
 from nodedb.kv.replication.replica import CONFIGURATION_KEY
-from nodedb.runtime.tasks import Supervisor
+from nodedb.runtime.tasks import BackgroundTasks
 from nodedb.server.member.snapshots import SnapshotTransfers
 from nodedb.storage.log_file import RealLogDirectory
 from nodedb.storage.snapshot_format import CHUNK_BYTES_MIN
@@ -54,7 +54,7 @@ class Side:
         self.sources = SnapshotSources(
             node.engine, lambda: 77, chunk_bytes=CHUNK_BYTES_MIN, idle_seconds_max=10.0
         )
-        self.supervisor = Supervisor("test")
+        self.tasks = BackgroundTasks("test")
         self.inbox = SnapshotInbox(RealLogDirectory(str(path)), disk_reserve_bytes=0)
         self.transfers = SnapshotTransfers(
             replicator=node.replicator,
@@ -62,7 +62,7 @@ class Side:
             sources=self.sources,
             inbox=self.inbox,
             transport=self.transport,
-            supervisor=self.supervisor,
+            tasks=self.tasks,
             clock=Clock(),  # type: ignore[arg-type]
             address_of=lambda node_id: f"node-{node_id}",
             reload=lambda group_id: node.machines[group_id].reload(),
@@ -148,7 +148,7 @@ def test_a_snapshot_goes_over_whole(cluster: SmallCluster, tmp_path: Path) -> No
         await until(lambda: len(one.results) == 2)
         assert one.results[1] == (GROUP, 3, False)
         assert three.transfers.received_count == 1
-        assert not one.node.replicator.log_room._held
+        assert not one.node.replicator.retention._held
 
     asyncio.run(run())
 

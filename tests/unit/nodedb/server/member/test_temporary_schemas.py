@@ -8,11 +8,13 @@ from nodedb.server.member.temporary_schemas import TemporarySchemas
 from nodedb.session.plans.process_ids import ProcessIds
 
 
-@pytest.mark.parametrize(("lives", "barred"), [({}, {20_000}), ({2: object()}, set())])
-def test_who_hears_late_of_an_end_spares_those_of_the_next_life(lives: dict, barred: set) -> None:
+@pytest.mark.parametrize(("epochs", "orphaned"), [({}, {20_000}), ({2: object()}, set())])
+def test_who_hears_late_of_an_end_spares_those_of_the_next_epoch(
+    epochs: dict, orphaned: set
+) -> None:
     schema = SimpleNamespace(id=20_000, name=f"pg_temp_{ProcessIds(2).take(())}")
     catalog = SimpleNamespace(schema_version=1, all=lambda _: [schema])
-    metadata = SimpleNamespace(catalog=catalog, cluster=SimpleNamespace(lives=lives))
+    metadata = SimpleNamespace(catalog=catalog, cluster=SimpleNamespace(epochs=epochs))
     schemas = TemporarySchemas(SimpleNamespace(metadata=metadata))
-    schemas.on_barred(2)
-    assert schemas._barred == barred
+    schemas.on_fenced(2)
+    assert schemas._orphaned == orphaned

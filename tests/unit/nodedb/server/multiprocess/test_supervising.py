@@ -9,11 +9,15 @@ from cluster.metadata.machines import next_further_id, next_machine_id
 from nodedb.runtime.config import ConfigFaults, load_config
 from nodedb.server.member.processor import usable_cores
 from nodedb.server.multiprocess import layout, summary
-from nodedb.server.multiprocess.connection_counts import Census, OwnCensus, make_census
+from nodedb.server.multiprocess.connection_counts import (
+    ConnectionCounts,
+    OwnConnectionCounts,
+    make_shared_counts,
+)
 from nodedb.server.multiprocess.dispatch import HANDED_AT_ONCE, WAITING_MAX, Arrival, Dispatcher
 from nodedb.server.multiprocess.layout import StoreFacts
-from nodedb.server.multiprocess.message import Invitation, Staffing
-from nodedb.server.multiprocess.process_table import FAILED_STARTS_MAX, Roster
+from nodedb.server.multiprocess.message import AdmissionOrder, Invitation
+from nodedb.server.multiprocess.process_table import FAILED_STARTS_MAX, ProcessTable
 
 
 def dispatcher_of(*loads: int, clients: int = 1) -> Dispatcher[int]:
@@ -64,65 +68,65 @@ def test_those_who_wait_are_bounded() -> None:
     assert dispatcher.knocks(0) == [0]
 
 
-def roster_of(count: int, *node_ids: int) -> Roster:
-    roster = Roster(count)
+def process_table_of(count: int, *node_ids: int) -> ProcessTable:
+    process_table = ProcessTable(count)
     for number, node_id in enumerate(node_ids):
-        roster.add(number, StoreFacts(f"store{number}", node_id))
-    for number in roster.take_due(0):
-        roster.on_serving(number)
-    return roster
+        process_table.add(number, StoreFacts(f"store{number}", node_id))
+    for number in process_table.take_due(0):
+        process_table.on_serving(number)
+    return process_table
 
 
 def test_a_new_store_starts_when_it_is_invited() -> None:
-    roster = roster_of(3, 1, 512, 0)
-    assert roster.staffing() == Staffing(("store1", "store2"), ("store2",), ())
-    assert not roster.is_ready
-    roster.are_joins_postponed = True
-    assert roster.is_ready
+    process_table = process_table_of(3, 1, 512, 0)
+    assert process_table.admission_order() == AdmissionOrder(("store1", "store2"), ("store2",), ())
+    assert not process_table.is_ready
+    process_table.are_joins_postponed = True
+    assert process_table.is_ready
     for due in ([2], []):
-        roster.on_invitation(Invitation("store2", 1, ""))
-        assert roster.take_due(0) == due
+        process_table.on_invitation(Invitation("store2", 1, ""))
+        assert process_table.take_due(0) == due
 
 
 def test_restarts_back_off_and_end() -> None:
-    roster, delays = roster_of(2, 1, 512), []
-    while (delay := roster.on_exit(1, -9, 0)) is not None:
+    process_table, delays = process_table_of(2, 1, 512), []
+    while (delay := process_table.on_exit(1, -9, 0)) is not None:
         delays.append(delay)
-        assert (roster.take_due(delay - 0.1), roster.take_due(delay)) == ([], [1])
+        assert (process_table.take_due(delay - 0.1), process_table.take_due(delay)) == ([], [1])
     assert len(delays) == FAILED_STARTS_MAX
     assert delays == sorted(set(delays))
-    assert roster.failure
+    assert process_table.failure
 
 
 def test_a_store_is_removed_only_when_retired_and_closed() -> None:
-    roster = roster_of(1, 1, 512, 511)
-    assert roster.staffing().surplus == ("store1", "store2")
-    roster.on_exit(2, 0, 0)
-    assert roster.on_retired("store1") == 1
-    assert roster.take_retired() == []
-    roster.on_exit(1, 1, 0)
-    assert roster.take_retired() == [1]
-    assert not roster.failure
+    process_table = process_table_of(1, 1, 512, 511)
+    assert process_table.admission_order().surplus == ("store1", "store2")
+    process_table.on_exit(2, 0, 0)
+    assert process_table.on_retired("store1") == 1
+    assert process_table.take_retired() == []
+    process_table.on_exit(1, 1, 0)
+    assert process_table.take_retired() == [1]
+    assert not process_table.failure
 
 
 def test_nothing_starts_during_a_drain() -> None:
-    roster = roster_of(3, 1, 512, 0)
-    roster.stop()
-    roster.on_invitation(Invitation("store2", 1, ""))
-    assert roster.on_exit(1, -9, 0) is roster.on_exit(0, 0, 0) is None
-    assert roster.is_over
+    process_table = process_table_of(3, 1, 512, 0)
+    process_table.stop()
+    process_table.on_invitation(Invitation("store2", 1, ""))
+    assert process_table.on_exit(1, -9, 0) is process_table.on_exit(0, 0, 0) is None
+    assert process_table.is_over
 
 
 def test_sessions_of_others_are_counted_until_their_process_dies() -> None:
-    descriptor = make_census(2)
-    a, b = (OwnCensus(Census(descriptor), number) for number in range(2))
+    descriptor = make_shared_counts(2)
+    a, b = (OwnConnectionCounts(ConnectionCounts(descriptor), number) for number in range(2))
     for process_id, role_id in enumerate((7, 8, 7)):
         a.note(process_id, role_id=role_id, database_id=8)
     a.forget(0)
     a.note(3, role_id=8, database_id=9)
     assert (a.sessions_elsewhere(), b.sessions_elsewhere()) == (0, 3)
     assert (b.sessions_elsewhere(role_id=7), b.sessions_elsewhere(database_id=8)) == (1, 2)
-    Census(descriptor).clear(0)
+    ConnectionCounts(descriptor).clear(0)
     assert b.sessions_elsewhere() == b.sessions_elsewhere(role_id=8) == 0
     os.close(descriptor)
 

@@ -36,7 +36,7 @@ def node_config(path: Path, **changes: Any) -> Any:
     return SimpleNamespace(**chosen)
 
 
-def founder() -> tuple[Any, Any]:
+def bootstrap_node() -> tuple[Any, Any]:
     node = SimpleNamespace(
         store_id="store1",
         address="a:9400",
@@ -66,14 +66,14 @@ def applied(command: Any) -> MetadataState:
     return metadata
 
 
-def test_a_node_by_itself_gets_a_catalog(tmp_path: Path) -> None:
+def test_a_standalone_node_gets_a_catalog(tmp_path: Path) -> None:
     command = first_command(node_config(tmp_path), None, None, empty())
     assert isinstance(command, CatalogCommand)
     assert applied(command).catalog.schema_version == 1
 
 
-def test_a_founder_is_the_first_active_member_of_every_group(tmp_path: Path) -> None:
-    command = first_command(node_config(tmp_path, num_groups=2), *founder(), empty())
+def test_a_bootstrap_node_is_the_first_active_member_of_every_group(tmp_path: Path) -> None:
+    command = first_command(node_config(tmp_path, num_groups=2), *bootstrap_node(), empty())
     assert isinstance(command, Batch)
     metadata = applied(command)
     cluster = metadata.cluster
@@ -94,7 +94,7 @@ def test_the_election_window_is_written_down_whether_it_was_set_or_not(tmp_path:
         config = node_config(
             tmp_path, election_timeout_ms_min=chosen, election_timeout_ms_max=chosen and 5000
         )
-        cluster = applied(first_command(config, *founder(), empty())).cluster
+        cluster = applied(first_command(config, *bootstrap_node(), empty())).cluster
         text = cluster.setting("election_timeout_min")
         assert text is not None
         assert value_of("election_timeout_min", text) == shortest
@@ -117,4 +117,4 @@ def test_the_first_password_is_the_owners_alone(tmp_path: Path) -> None:
 def test_settings_that_do_not_go_together_found_nothing(tmp_path: Path) -> None:
     config = node_config(tmp_path, election_timeout_ms_min=500, election_timeout_ms_max=400)
     with pytest.raises(ValueError, match="election_timeout_ms_max"):
-        first_command(config, *founder(), empty())
+        first_command(config, *bootstrap_node(), empty())

@@ -116,7 +116,7 @@ def test_what_waits_counts_once_for_each_listener(world: World) -> None:
     assert (len(world.first.notifications), len(world.second.notifications)) == (1, 2)
 
 
-def test_a_transaction_that_finds_no_room_fails_and_frees_its_own(world: World) -> None:
+def test_a_transaction_that_finds_no_space_fails_and_frees_its_own(world: World) -> None:
     world.hub.forget(world.second)
     world.notify(6)
     with pytest.raises(ProgramLimitExceeded, match="too many notifications in the NOTIFY queue"):

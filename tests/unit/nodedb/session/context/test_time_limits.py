@@ -8,25 +8,25 @@ from nodedb.runtime.waiter import Interrupts
 from nodedb.session.context.time_slice import SLICE_SECONDS, TimeSlice
 from nodedb.session.context.timeouts import Timeouts
 from sql.errors import QueryCanceled, SqlError
-from tests.unit.nodedb.txn.simulation import SimulatedSchedule, Task
+from tests.unit.nodedb.txn.simulation import SimulatedTimers, Task
 
 
 class Limits:
     def __init__(self) -> None:
-        self.schedule = SimulatedSchedule()
+        self.timers = SimulatedTimers()
         self.interrupts = Interrupts()
         self.ended: list[SqlError] = []
-        self.timeouts = Timeouts(self.schedule, self.interrupts, self.ended.append)
-        self.slice = TimeSlice(self.schedule, self.schedule, self.interrupts)
+        self.timeouts = Timeouts(self.timers, self.interrupts, self.ended.append)
+        self.slice = TimeSlice(self.timers, self.timers, self.interrupts)
 
 
 def test_a_statement_has_less_time_for_what_it_has_waited_elsewhere() -> None:
     limits = Limits()
     limits.timeouts.waited_ms = 400
     limits.timeouts.start_statement(1000)
-    limits.schedule.advance(0.5)
+    limits.timers.advance(0.5)
     assert limits.interrupts.pending is None
-    limits.schedule.advance(0.2)
+    limits.timers.advance(0.2)
     assert isinstance(limits.interrupts.pending, QueryCanceled)
     assert limits.timeouts.waited_ms == 0, "the next one has waited for itself"
 
@@ -35,7 +35,7 @@ def test_who_has_waited_for_longer_is_cancelled_at_once() -> None:
     limits = Limits()
     limits.timeouts.waited_ms = 4000
     limits.timeouts.start_statement(1000)
-    limits.schedule.advance(0.002)
+    limits.timers.advance(0.002)
     assert isinstance(limits.interrupts.pending, QueryCanceled)
 
 
@@ -43,7 +43,7 @@ def test_who_has_waited_for_longer_is_cancelled_at_once() -> None:
 def test_silence_ends_a_session(in_transaction: bool, sqlstate: str) -> None:
     limits = Limits()
     limits.timeouts.start_idle(1000, in_transaction=in_transaction)
-    limits.schedule.advance(1.1)
+    limits.timers.advance(1.1)
     assert [error.sqlstate for error in limits.ended] == [sqlstate]
 
 
@@ -52,7 +52,7 @@ def test_a_stopped_timer_does_nothing() -> None:
     limits.timeouts.start_statement(1000)
     limits.timeouts.start_idle(1000, in_transaction=False)
     limits.timeouts.stop()
-    limits.schedule.advance(5)
+    limits.timers.advance(5)
     assert limits.interrupts.pending is None
     assert not limits.ended
 
@@ -60,12 +60,12 @@ def test_a_stopped_timer_does_nothing() -> None:
 def test_others_run_after_each_slice() -> None:
     limits = Limits()
     assert Task(limits.slice.checkpoint()).done, "the slice has just begun"
-    limits.schedule.seconds += 2 * SLICE_SECONDS
+    limits.timers.seconds += 2 * SLICE_SECONDS
     order: list[str] = []
-    limits.schedule.soon(lambda: order.append("other"))
+    limits.timers.soon(lambda: order.append("other"))
     task = Task(limits.slice.checkpoint())
     assert not task.done
-    limits.schedule.run()
+    limits.timers.run()
     assert task.done
     assert order == ["other"]
     assert Task(limits.slice.checkpoint()).done, "another slice has begun"

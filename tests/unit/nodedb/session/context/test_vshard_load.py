@@ -7,16 +7,16 @@ from nodedb.session.context.vshard_load import (
     VshardCounters,
     by_vshard,
 )
-from tests.unit.nodedb.txn.simulation import SimulatedSchedule
+from tests.unit.nodedb.txn.simulation import SimulatedTimers
 
 
 class Busy:
     """Statements as sessions count them."""
 
     def __init__(self) -> None:
-        self.schedule = SimulatedSchedule()
+        self.timers = SimulatedTimers()
         self.latency = Latency()
-        self.load = VshardCounters(self.latency, self.schedule, self.schedule)
+        self.load = VshardCounters(self.latency, self.timers, self.timers)
         self.load.run()
         self.looked_at = 0
 
@@ -33,7 +33,7 @@ def test_few_requests_are_counted_one_by_one() -> None:
         busy.ask(vshard)
     totals = busy.load.totals()
     assert (totals[0], totals[5], totals[1023], sum(totals)) == (1, 2, 1, 4)
-    busy.schedule.advance(2)
+    busy.timers.advance(2)
     seconds, recent = busy.load.recent()
     assert seconds == 2
     assert {vshard: sum(counts) for vshard, counts in by_vshard(recent).items()} == {
@@ -46,12 +46,12 @@ def test_few_requests_are_counted_one_by_one() -> None:
 def test_recent_is_over_after_two_periods() -> None:
     busy = Busy()
     busy.ask(5)
-    busy.schedule.advance(PERIOD_SECONDS)
+    busy.timers.advance(PERIOD_SECONDS)
     busy.ask(6)
     assert set(by_vshard(busy.load.recent()[1])) == {5, 6}
-    busy.schedule.advance(PERIOD_SECONDS)
+    busy.timers.advance(PERIOD_SECONDS)
     assert set(by_vshard(busy.load.recent()[1])) == {6}
-    busy.schedule.advance(PERIOD_SECONDS)
+    busy.timers.advance(PERIOD_SECONDS)
     assert busy.load.recent() == (PERIOD_SECONDS, {})
     assert sum(busy.load.totals()) == 2
 
@@ -61,7 +61,7 @@ def test_many_requests_are_estimated_from_some() -> None:
     busy = Busy()
     for _ in range(int(EXACT_PER_SECOND * PERIOD_SECONDS) + 1):
         busy.ask(100)
-    busy.schedule.advance(PERIOD_SECONDS)
+    busy.timers.advance(PERIOD_SECONDS)
     busy.looked_at = 0
     count = 160_000
     for number in range(count):
@@ -72,8 +72,8 @@ def test_many_requests_are_estimated_from_some() -> None:
     # 10,000 requests each: 4 times the root of that is 400; five times so much is no accident.
     assert all(abs(total - count / 16) < 2000 for total in totals), totals
     # Quiet again: from the next period on they are exact.
-    busy.schedule.advance(PERIOD_SECONDS)
-    busy.schedule.advance(PERIOD_SECONDS)
+    busy.timers.advance(PERIOD_SECONDS)
+    busy.timers.advance(PERIOD_SECONDS)
     for _ in range(3):
         busy.ask(7)
     assert busy.load.totals()[7] == totals[7] + 3

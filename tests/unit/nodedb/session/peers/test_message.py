@@ -95,7 +95,7 @@ def test_golden_bytes_of_a_request() -> None:
     "size", [0, 1, f.FRAME_DATA_BYTES_MAX, f.FRAME_DATA_BYTES_MAX + 1, 1 << 20]
 )
 @pytest.mark.parametrize("kind", [f.BATCH, f.DATA, f.END, f.COPY_IN])
-def test_pieces(kind: int, size: int) -> None:
+def test_chunks(kind: int, size: int) -> None:
     header = f.BatchBegin(1) if kind == f.BATCH else None
     if kind == f.END:
         header = f.BatchEnd(1, "I", None, 0, 0, "")  # type: ignore[assignment]

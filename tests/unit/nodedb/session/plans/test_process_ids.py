@@ -9,7 +9,7 @@ from nodedb.session.plans.process_ids import (
 )
 
 
-def test_small_on_a_node_by_itself() -> None:
+def test_small_on_a_standalone_node() -> None:
     ids = ProcessIds(1)
     assert [ids.take(()) for _ in range(3)] == [1000, 1001, 1002]
 

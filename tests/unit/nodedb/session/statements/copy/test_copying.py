@@ -14,7 +14,7 @@ def user() -> User:
     return made
 
 
-def test_rows_come_in_pieces_and_go_out_as_they_came(user: User) -> None:
+def test_rows_come_in_chunks_and_go_out_as_they_came(user: User) -> None:
     assert user.copy_in("COPY t FROM STDIN", "1\to", "ne\n2", "\t\\N\n") == "COPY 2"
     assert user.run("SELECT a, b FROM t ORDER BY a") == [(1, "one"), (2, None)]
     assert user.copy_out("COPY t TO STDOUT") == "1\tone\n2\t\\N\n"

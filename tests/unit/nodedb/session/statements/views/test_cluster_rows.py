@@ -12,7 +12,7 @@ from cluster.rebalance.free_space import StoreUse
 from nodedb.backup.status import BackupBoard
 from nodedb.kv.group import DataGroup
 from nodedb.kv.metadata.state import MetadataState
-from nodedb.runtime.health.alerts import AlertBook
+from nodedb.runtime.health.alerts import AlertTracker
 from nodedb.runtime.health.events import EventLog
 from nodedb.runtime.health.history import History
 from nodedb.runtime.health.vitals import Vitals
@@ -28,7 +28,7 @@ from sql.functions.system_acl import PG_MONITOR
 from sql.system_catalogs.cluster_views import INTERNAL_VIEWS
 from tests.lib.fake_cluster import FakeView, group_status, node_status
 from tests.lib.memory_engine import MemoryEngine
-from tests.unit.nodedb.txn.simulation import SimulatedSchedule, Task
+from tests.unit.nodedb.txn.simulation import SimulatedTimers, Task
 
 
 class TwoGroupsView(FakeView):
@@ -58,36 +58,36 @@ def session(
     group.vshard_bytes = [8] * VSHARD_COUNT
     replicas = {1: SimpleNamespace(machine=group, core=SimpleNamespace(is_leader=False))}
     replicator = SimpleNamespace(applied_index=lambda _group_id: 12, replicas=replicas)
-    replicator.log_room = SimpleNamespace(store_use=StoreUse())
+    replicator.retention = SimpleNamespace(store_use=StoreUse())
     transactions = SimpleNamespace(
         group=group, replicator=replicator, relocation_status=lambda: relocation
     )
-    schedule = SimulatedSchedule()
+    timers = SimulatedTimers()
     node = SimpleNamespace(
         cluster=view,
         metadata=metadata,
         transactions=transactions,
         node_id=1,
-        load=VshardCounters(Latency(), schedule, schedule),
+        load=VshardCounters(Latency(), timers, timers),
         colleagues=None,
         config=None,
         sessions={},
         rpc_address="127.0.0.1:9401",
-        clock=schedule,
-        events=EventLog(schedule, 1),
-        alerts=AlertBook(schedule, 1),
+        clock=timers,
+        events=EventLog(timers, 1),
+        alerts=AlertTracker(timers, 1),
         backups=BackupBoard(),
         all_sessions=list,
         history=History(1),
         vitals=lambda: Vitals(node_id=1, at_us=0),
-        room=SimpleNamespace(describe=lambda: "low, 12 MiB left"),
+        disk_space=SimpleNamespace(describe=lambda: "low, 12 MiB left"),
     )
     catalog = SimpleNamespace(is_superuser=is_superuser, roles_of=lambda _role_id: roles)
     return SimpleNamespace(
         node=node,
         user_id=10,
         catalog=lambda: catalog,
-        time_slice=TimeSlice(schedule, schedule, Interrupts()),
+        time_slice=TimeSlice(timers, timers, Interrupts()),
     )
 
 

@@ -6,13 +6,13 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from cluster.metadata.data import LIVES_VERSION
+from cluster.metadata.data import DISTRIBUTED_VERSION
 from nodedb.kv import request as r
 from nodedb.txn.distributed import Level
 from nodedb.txn.liveness import leases
 from tests.lib.raft_checks import Violation
 from tests.lib.small_cluster import Task
-from tests.simulation.living import LivingMember, LivingWorld
+from tests.simulation.distributed import DistributedMember, DistributedWorld
 from tests.simulation.moves import KEPT_SECONDS, OLD_VERSION
 from tests.simulation.scene import X, Y, append, wait_for
 from tests.simulation.world import USUAL
@@ -26,27 +26,27 @@ HELD_UP_SECONDS_MAX = 5.0
 @pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", [1, 2, 3, 4, 15, 2280, 5000, 5001])
 def test_no_checker_fires(seed: int) -> None:
-    world = LivingWorld(seed)
+    world = DistributedWorld(seed)
     world.run()
     assert world.answers["ok"] > 30
-    assert len(set(world.life_of.values())) >= 3
+    assert len(set(world.epoch_of.values())) >= 3
 
 
-class Calm(LivingWorld):
+class Calm(DistributedWorld):
     """Three nodes that nothing strikes; all rows are in the group that ``leader`` leads."""
 
     node_count = 0
 
     def __init__(self, seed: int = 1) -> None:
         super().__init__(seed)
-        self.cluster_version, self.config, self.is_staging = LIVES_VERSION, USUAL, False
+        self.cluster_version, self.config, self.is_staging = DISTRIBUTED_VERSION, USUAL, False
         self.network.delay_max = 0.002
         for node in self.nodes.values():
             node.start()
-        members = [self.nodes[node_id] for node_id in self.founders]
+        members = [self.nodes[node_id] for node_id in self.initial_voters]
         self.pass_time(4)
-        self._found()
-        wait_for(self, lambda: all(node.manager.life for node in members))
+        self._bootstrap()
+        wait_for(self, lambda: all(node.manager.epoch for node in members))
         self.pass_time(2)
         self.other, self.third, self.leader = sorted(members, key=lambda n: n.manager.leader_term)
 
@@ -63,30 +63,30 @@ class Calm(LivingWorld):
         assert task.outcome == "ok", task.error
         return task.value
 
-    def begin(self, node: LivingMember, level: Level = Level.READ_COMMITTED) -> Any:
+    def begin(self, node: DistributedMember, level: Level = Level.READ_COMMITTED) -> Any:
         return self.do(node.coordinator.begin(level))
 
-    def write(self, node: LivingMember, key: bytes) -> None:
+    def write(self, node: DistributedMember, key: bytes) -> None:
         transaction = self.begin(node)
         self.do(append(transaction, key, b"x"))
         self.do(transaction.commit())
 
-    def isolate(self, node: LivingMember) -> None:
+    def isolate(self, node: DistributedMember) -> None:
         self.network.cut |= {
             way for n in self.nodes for way in ((n, node.node_id), (node.node_id, n))
         }
 
 
-def test_an_idle_cluster_sleeps_and_keeps_its_lives() -> None:
+def test_an_idle_cluster_sleeps_and_keeps_its_epochs() -> None:
     world = Calm()
-    living = world.leader.lives.living()
+    living = world.leader.liveness.live_epochs()
     world.pass_time(40)
-    assert not any(world.nodes[n].replicator.raft.has_awake for n in world.founders)
-    assert not world.other.lives.has_lease
-    world.third.lives.suspect(world.other.lives.life)
+    assert not any(world.nodes[n].replicator.raft.has_awake for n in world.initial_voters)
+    assert not world.other.liveness.has_lease
+    world.third.liveness.suspect(world.other.liveness.epoch)
     world.pass_time(10)
     world.write(world.other, X)
-    assert world.leader.lives.living() == living
+    assert world.leader.liveness.live_epochs() == living
 
 
 def test_a_pause_that_nobody_waits_for_ends_nothing_unless_it_is_long() -> None:
@@ -94,10 +94,10 @@ def test_a_pause_that_nobody_waits_for_ends_nothing_unless_it_is_long() -> None:
     world.other.freeze(15)
     world.pass_time(20)
     assert not world.ended_at
-    life = world.other.lives.life
+    epoch = world.other.liveness.epoch
     world.other.freeze(40)
     world.pass_time(42)
-    assert list(world.ended_at) == [life]
+    assert list(world.ended_at) == [epoch]
     world.write(world.other, X)
 
 
@@ -112,9 +112,9 @@ def test_a_silent_process_holds_nobody_up(silent: str, idle_seconds: int, seed: 
     world.pass_time(idle_seconds)
     node.freeze(20)
     began = world.time.now
-    world.do(world.third.lives.all_applied(0))
+    world.do(world.third.liveness.all_applied(0))
     assert world.time.now - began < HELD_UP_SECONDS_MAX
-    assert list(world.ended_at) == [node.lives.life]
+    assert list(world.ended_at) == [node.liveness.epoch]
 
 
 def test_nobody_waits_long_for_a_leader_that_is_silent_and_stays_one() -> None:
@@ -131,17 +131,17 @@ def test_nobody_waits_long_for_a_leader_that_is_silent_and_stays_one() -> None:
 
 
 def test_a_leader_that_stood_still_blames_nobody_for_it() -> None:
-    table = leases.LifeLeases(0.0)
+    table = leases.EpochLeases(0.0)
     table.probed(leases.Silence(7, is_awaited=True), 0.0)
     assert table.overdue(60.0) == []
     assert table.grant(7, 60.0)
 
 
-def test_a_life_that_is_given_up_is_followed_by_another() -> None:
+def test_an_epoch_that_is_given_up_is_followed_by_another() -> None:
     world = Calm()
     transaction = world.begin(world.other)
     world.do(append(transaction, X, b"lost"))
-    world.other.lives.give_up()
+    world.other.liveness.give_up()
     world.write(world.other, X)
     assert world.end_of(transaction.commit()).outcome == "40001"
 
@@ -149,7 +149,7 @@ def test_a_life_that_is_given_up_is_followed_by_another() -> None:
 def a_lease_outlives_its_leader() -> None:
     """The next leader is asked at once to end a life whose lease it has not granted."""
     world = Calm()
-    life = world.other.lives.life
+    epoch = world.other.liveness.epoch
     world.begin(world.other)
     world.pass_time(0.05)
     world.isolate(world.other)
@@ -157,18 +157,18 @@ def a_lease_outlives_its_leader() -> None:
         world.leader.replicator.transfer_leadership(group_id, world.third.node_id)
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(leases, "SILENCE_SECONDS", 1.2)
-        world.do(world.third.lives.all_applied(0))
-    assert life in world.ended_at
+        world.do(world.third.liveness.all_applied(0))
+    assert epoch in world.ended_at
 
 
-def a_commit_comes_after_its_life() -> None:
+def a_commit_comes_after_its_epoch() -> None:
     """It has no lock that would be missed, and is sent again in the process's next life."""
     world = Calm()
     transaction = world.begin(world.other)
     transaction.put((0, X), b"late", 0)
     world.isolate(world.other)
     task = Task(transaction.commit())
-    world.do(world.third.lives.all_applied(0))
+    world.do(world.third.liveness.all_applied(0))
     world.network.heal()
     wait_for(world, lambda: task.done)
     assert task.outcome in ("40001", "40003")
@@ -205,28 +205,28 @@ def an_old_snapshot_is_read_under_a_new_leader() -> None:
 
 
 def an_old_cluster_has_one_coordinator() -> None:
-    world = LivingWorld(15)
+    world = DistributedWorld(15)
     assert world.cluster_version == OLD_VERSION
     for node in world.nodes.values():
         node.start()
-    world._found()
+    world._bootstrap()
     world.time.run_until(world.time.now + 8, world._check)
-    if sum(bool(node.manager.life) for node in world.nodes.values()) != 1:
+    if sum(bool(node.manager.epoch) for node in world.nodes.values()) != 1:
         raise Violation("an older node cannot take over from several coordinators")
 
 
 CANARIES: dict[Callable[[], None], tuple[str, Any]] = {
     a_lease_outlives_its_leader: (
-        "nodedb.txn.liveness.leases.LifeLeases._is_lease_over",
+        "nodedb.txn.liveness.leases.EpochLeases._is_lease_over",
         lambda *_: True,
     ),
-    a_commit_comes_after_its_life: (
-        "nodedb.txn.liveness.process.Lives.has_ended",
+    a_commit_comes_after_its_epoch: (
+        "nodedb.txn.liveness.process.Liveness.has_ended",
         lambda *_: False,
     ),
     a_commit_comes_after_its_sender_has_given_up: ("nodedb.kv.request.COMMIT_SPAN", 1 << 60),
     an_old_snapshot_is_read_under_a_new_leader: ("nodedb.txn.mvcc_gc.Horizon.is_shared", False),
-    an_old_cluster_has_one_coordinator: ("cluster.metadata.data.LIVES_VERSION", OLD_VERSION),
+    an_old_cluster_has_one_coordinator: ("cluster.metadata.data.DISTRIBUTED_VERSION", OLD_VERSION),
 }
 """A schedule, and the mistake that it catches (PROTOCOL rules 73, 80, 83, 85)."""
 

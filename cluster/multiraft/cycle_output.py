@@ -5,7 +5,7 @@ import msgspec
 from cluster.raft.message import Message
 
 
-class Turn(msgspec.Struct, frozen=True):
+class CycleOutput(msgspec.Struct, frozen=True):
     """What follows from one turn; everything it promises is durable."""
 
     outbox: dict[int, list[Message]]

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from cluster.metadata.catalog_order import ABORT_MARKS_MAX, CatalogOrder
+from cluster.metadata.catalog_order import ABORT_RECORDS_MAX, CatalogOrder
 from nodedb.kv.locks.table import (
     ACCESS_EXCLUSIVE,
     ACCESS_SHARE,
@@ -19,12 +19,12 @@ from nodedb.kv.locks.table import (
     SHARE,
 )
 from nodedb.txn.global_locks import channel
-from nodedb.txn.global_locks.client import BookClient
-from nodedb.txn.global_locks.server import BookKeeper
+from nodedb.txn.global_locks.client import GlobalLockClient
+from nodedb.txn.global_locks.server import GlobalLockServer
 from nodedb.txn.liveness.calls import started
 from nodedb.txn.ordered_changes import OrderedChanges
 from tests.lib.raft_checks import Violation
-from tests.simulation.book import ADVISORY, BookProcess, BookWorld
+from tests.simulation.global_locks import ADVISORY, GlobalLockWorld, LockProcess
 
 if TYPE_CHECKING:
     from nodedb.runtime.waiter import Waiter
@@ -36,8 +36,8 @@ TRIES = 100
 @pytest.mark.parametrize("seed", range(int(os.environ.get("BOOK_SEEDS", "25"))))
 def test_no_checker_fires(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     if seed % 5 == 0:
-        monkeypatch.setattr(channel, "LETTER_NOTES_MAX", 3)
-    world = BookWorld(seed)
+        monkeypatch.setattr(channel, "ENVELOPE_MESSAGES_MAX", 3)
+    world = GlobalLockWorld(seed)
     world.run()
     assert world.answers["FREE"] > 10
 
@@ -46,15 +46,17 @@ async def _skipped(*_: object) -> None:
     pass
 
 
-def _open_with_the_first_answer(keeper: BookKeeper, real: Any = BookKeeper._maybe_open) -> None:
-    if len(keeper._untold) < len(keeper._channels):
-        keeper._untold.clear()
-    real(keeper)
+def _open_with_the_first_answer(
+    global_server: GlobalLockServer, real: Any = GlobalLockServer._maybe_open
+) -> None:
+    if len(global_server._untold) < len(global_server._channels):
+        global_server._untold.clear()
+    real(global_server)
 
 
-def _hear_at_once(client: BookClient) -> None:
+def _hear_at_once(client: GlobalLockClient) -> None:
     while client._inbox:
-        client._on_note(client._inbox.popleft()[1])
+        client._on_message(client._inbox.popleft()[1])
 
 
 def _any_base(order: CatalogOrder, real: Any = CatalogOrder.refusal, **named: int) -> object:
@@ -62,14 +64,18 @@ def _any_base(order: CatalogOrder, real: Any = CatalogOrder.refusal, **named: in
 
 
 CANARIES = {
-    "74: serves before it has read the book": (BookProcess, "read_book", _skipped),
-    "74: grants before all have told": (BookKeeper, "_maybe_open", _open_with_the_first_answer),
-    "74: a lock comes before the last holder's change": (BookClient, "hear", _hear_at_once),
+    "74: serves before it has read the book": (LockProcess, "join_global_locks", _skipped),
+    "74: grants before all have told": (
+        GlobalLockServer,
+        "_maybe_open",
+        _open_with_the_first_answer,
+    ),
+    "74: a lock comes before the last holder's change": (GlobalLockClient, "hear", _hear_at_once),
     "77: the base index is not checked": (CatalogOrder, "refusal", _any_base),
-    "77: a question leaves no mark": (CatalogOrder, "with_abort_mark", lambda order, **_: order),
+    "77: a question leaves no mark": (CatalogOrder, "with_abort_record", lambda order, **_: order),
     "77: answered before all have applied it": (OrderedChanges, "_publish", _skipped),
-    "77: an unknown outcome frees the locks": (BookProcess, "give_up", lambda _: None),
-    "an upgrade waits behind its waiters": (BookKeeper, "_overtaken_by", lambda *_: []),
+    "77: an unknown outcome frees the locks": (LockProcess, "give_up", lambda _: None),
+    "an upgrade waits behind its waiters": (GlobalLockServer, "_overtaken_by", lambda *_: []),
 }
 
 
@@ -79,7 +85,7 @@ def test_canary_is_caught(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(*CANARIES[name])
     for seed in range(TRIES):
         try:
-            BookWorld(seed).run()
+            GlobalLockWorld(seed).run()
         except Violation as caught:
             print(f"{name}: seed {seed}: {caught}")
             # The rules are about safety: that somebody hangs is not what they prevent.
@@ -91,7 +97,7 @@ def test_canary_is_caught(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
 class Locker:
     """A transaction at a process of a world without faults."""
 
-    def __init__(self, world: BookWorld, node_id: int) -> None:
+    def __init__(self, world: GlobalLockWorld, node_id: int) -> None:
         self._world, self.process = world, world.processes[node_id]
         self.transaction = self.process.begin(next(world.numbers))
 
@@ -109,14 +115,14 @@ class Locker:
         return bool(self.transaction.held)
 
 
-@pytest.mark.parametrize("has_new_keeper", [False, True])
-def test_weak_and_strong_requests_are_served_in_their_order(has_new_keeper: bool) -> None:
-    world = BookWorld(0)
+@pytest.mark.parametrize("has_new_server", [False, True])
+def test_weak_and_strong_requests_are_served_in_their_order(has_new_server: bool) -> None:
+    world = GlobalLockWorld(0)
     wanted = [SHARE, ACCESS_EXCLUSIVE, ACCESS_SHARE, ACCESS_EXCLUSIVE, ROW_EXCLUSIVE, SHARE]
     line = [Locker(world, 3 - place % 3) for place in range(len(wanted))]
     for locker, mode in zip(line, wanted, strict=True):
         locker.lock(mode)
-    if has_new_keeper:
+    if has_new_server:
         world.processes[2].lead()
         world.pass_time(2.0)
     for locker in line:
@@ -125,7 +131,7 @@ def test_weak_and_strong_requests_are_served_in_their_order(has_new_keeper: bool
 
 
 def test_a_reader_that_alters_goes_before_who_waits_for_it() -> None:
-    world = BookWorld(0)
+    world = GlobalLockWorld(0)
     reader, other, later = (Locker(world, node_id) for node_id in (1, 2, 3))
     reader.lock(ACCESS_SHARE)
     other.lock(ACCESS_EXCLUSIVE)
@@ -141,7 +147,7 @@ def test_a_reader_that_alters_goes_before_who_waits_for_it() -> None:
     [(ADVISORY, ADVISORY_EXCLUSIVE, ADVISORY_EXCLUSIVE), (1, ACCESS_EXCLUSIVE, ACCESS_SHARE)],
 )
 def test_a_try_finds_free_what_was_just_released(resource: Any, held: int, tried: int) -> None:
-    world = BookWorld(0)
+    world = GlobalLockWorld(0)
     first, second = Locker(world, 2), Locker(world, 3)
     first.lock(held, resource)
     assert second.lock(tried, resource, waits=False).done
@@ -153,40 +159,40 @@ def test_a_try_finds_free_what_was_just_released(resource: Any, held: int, tried
 
 
 def test_a_short_lock_timeout_does_not_fail_a_free_lock() -> None:
-    locker = Locker(BookWorld(0), 2)
+    locker = Locker(GlobalLockWorld(0), 2)
     locker.transaction.lock_timeout_ms = 1
     locker.lock(ACCESS_EXCLUSIVE)
     assert locker.holds
 
 
 def test_a_holder_is_suspected_only_while_somebody_waits_for_it() -> None:
-    world = BookWorld(0)
-    holder, reader, keeper = (
+    world = GlobalLockWorld(0)
+    holder, reader, global_server = (
         Locker(world, 2),
         Locker(world, 3),
-        world.processes[1].table_locks.keeper,
+        world.processes[1].table_locks.global_server,
     )
     holder.lock(ACCESS_EXCLUSIVE)
-    assert keeper.take_awaited_lives() == set()
+    assert global_server.take_awaited_epochs() == set()
     reader.lock(ACCESS_SHARE)
-    reader.process.table_locks.book.tick()
+    reader.process.table_locks.global_client.tick()
     world.pass_time(0.1)
-    assert keeper.take_awaited_lives() == {holder.process.life}
+    assert global_server.take_awaited_epochs() == {holder.process.epoch}
 
 
-def test_a_keeper_out_of_reach_ends_the_wait() -> None:
-    world = BookWorld(0)
+def test_a_lock_server_out_of_reach_ends_the_wait() -> None:
+    world = GlobalLockWorld(0)
     world.processes[1].die()
     locking = Locker(world, 2).lock(SHARE)
     world.pass_time(11.0)
-    world.processes[2].table_locks.book.tick()
+    world.processes[2].table_locks.global_client.tick()
     assert locking.error.sqlstate == "57P03"
 
 
 def test_a_forgotten_abort_mark_still_refuses() -> None:
     order = CatalogOrder()
-    for number in range(1, ABORT_MARKS_MAX + 2):
-        order = order.with_abort_mark(transaction_id=number, index=10 + number)
-    assert len(order.abort_marks) == ABORT_MARKS_MAX
+    for number in range(1, ABORT_RECORDS_MAX + 2):
+        order = order.with_abort_record(transaction_id=number, index=10 + number)
+    assert len(order.abort_records) == ABORT_RECORDS_MAX
     assert order.refusal(base_index=0, transaction_id=1, prepared_index=10) is not None
     assert order.refusal(base_index=0, transaction_id=1000, prepared_index=11) is None

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.lib.raft_checks import Violation
-from tests.simulation.short_commits import CANARIES, HastyShortWorld, ShortWorld
+from tests.simulation.last_agent_commits import CANARIES, HastyLastAgentWorld, LastAgentWorld
 
 SEEDS = {"joins a request that has left": 41, "last group keeps no decision": 2}
 """The seed that caught it last, unless that is the first."""
@@ -11,9 +11,9 @@ TRIES = 100
 
 
 @pytest.mark.sample(1)
-@pytest.mark.parametrize("kind", [ShortWorld, HastyShortWorld])
+@pytest.mark.parametrize("kind", [LastAgentWorld, HastyLastAgentWorld])
 @pytest.mark.parametrize("seed", [1, 2, 4, 41])
-def test_no_checker_fires(kind: type[ShortWorld], seed: int) -> None:
+def test_no_checker_fires(kind: type[LastAgentWorld], seed: int) -> None:
     world = kind(seed)
     world.run()
     assert world.paths["DecidingCommit"]

@@ -23,41 +23,41 @@ def cluster_of(version: int, group_count: int = 2) -> ClusterState:
     return state
 
 
-def test_lives_take_the_version_and_several_groups() -> None:
+def test_distributed_coordination_takes_the_version_and_several_groups() -> None:
     for state, last in (
         (cluster_of(8), c.ClusterVersionBump(8, 9)),
-        (cluster_of(9, 1), c.FoundGroup(2, (1,))),
+        (cluster_of(9, 1), c.BootstrapGroup(2, (1,))),
     ):
-        assert not order(state, c.BeginLife(1, 1))
+        assert not order(state, c.BeginEpoch(1, 1))
         assert not state.has_ended(5)
         assert order(state, last)
-        assert state.lives_version == state.applied_index
+        assert state.epochs_version == state.applied_index
         assert state.has_ended(5), "the term of the one coordinator"
 
 
-def test_only_a_later_run_replaces_a_life() -> None:
+def test_only_a_later_run_replaces_an_epoch() -> None:
     state = cluster_of(9)
-    order(state, c.BeginLife(1, 2))
-    (first,) = state.living
-    order(state, c.BeginLife(1, 2), c.BeginLife(1, 1))
-    assert list(state.living) == [first]
+    order(state, c.BeginEpoch(1, 2))
+    (first,) = state.live_epochs
+    order(state, c.BeginEpoch(1, 2), c.BeginEpoch(1, 1))
+    assert list(state.live_epochs) == [first]
     assert not state.has_ended(first + 2), "it may be on its way"
-    order(state, c.BeginLife(1, 3))
-    order(state, c.EndLife(first))
+    order(state, c.BeginEpoch(1, 3))
+    order(state, c.EndEpoch(first))
     assert state.has_ended(first)
-    assert list(ClusterState.decode(state.encode()).living) == [first + 2]
+    assert list(ClusterState.decode(state.encode()).live_epochs) == [first + 2]
 
 
-def test_an_ended_life_changes_no_definition() -> None:
+def test_an_ended_epoch_changes_no_definition() -> None:
     state = cluster_of(9)
-    order(state, c.BeginLife(1, 1))
-    (life,) = state.living
-    change = c.CatalogCommand(b"x", life)
-    assert not order(state, c.EndLife(life), change)
+    order(state, c.BeginEpoch(1, 1))
+    (epoch,) = state.live_epochs
+    change = c.CatalogCommand(b"x", epoch)
+    assert not order(state, c.EndEpoch(epoch), change)
     assert order(state, change), "the refused batch has ended nothing"
 
 
-def test_a_state_from_before_lives_is_read() -> None:
+def test_a_state_from_before_epochs_is_read() -> None:
     encoded = cluster_of(8).encode()
     old = encoded[:1] + msgspec.msgpack.encode(msgspec.msgpack.decode(encoded[1:])[:22])
     assert ClusterState.decode(old).encode() == encoded

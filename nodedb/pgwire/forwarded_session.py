@@ -51,49 +51,49 @@ RECORDED_BYTES_MAX: Final = 64 * 1024
 """Of a longer answer only the fact is recorded."""
 
 
-class ExecutorHost:
+class ForwardedSessions:
     """All executors of a node. ``serve`` is the transport's handler of ``EXECUTE`` streams."""
 
     def __init__(self, node: SessionManager, settings: PgWireSettings) -> None:
         self._node = node
         self._settings = settings
-        self._executors: dict[Executor, None] = {}
+        self._sessions: dict[ForwardedSession, None] = {}
 
     async def serve(self, _peer: Peer, payload: bytes, stream: Stream) -> None:
         """Be the executor of one session until its gateway lets go of it, or it ends here."""
         try:
-            executor = Executor(self._node, self._settings, f.decode_prime(payload))
+            forwarded = ForwardedSession(self._node, self._settings, f.decode_prime(payload))
         except f.BadFrame as error:
             raise RemoteError("08P01", str(error)) from error
         except SqlError as error:
             raise RemoteError(error.sqlstate, error.message) from error
-        self._executors[executor] = None
+        self._sessions[forwarded] = None
         try:
-            await executor.run(stream)
+            await forwarded.run(stream)
         finally:
-            del self._executors[executor]
+            del self._sessions[forwarded]
 
     @property
     def count(self) -> int:
         """How many sessions of other nodes have an executor here."""
-        return len(self._executors)
+        return len(self._sessions)
 
     @property
     def busy_count(self) -> int:
         """How many of them are amid a batch or a transaction block."""
-        return sum(executor.is_busy for executor in self._executors)
+        return sum(forwarded.is_busy for forwarded in self._sessions)
 
     def close(self) -> None:
         """End all of them; their gateways take it for the loss of the leader."""
-        for executor in list(self._executors):
-            executor.abort("the node is shutting down")
+        for forwarded in list(self._sessions):
+            forwarded.abort("the node is shutting down")
 
 
-class Executor:
+class ForwardedSession:
     """One session's: the connection's io and gate, and the session's way to its client."""
 
     def __init__(self, node: SessionManager, settings: PgWireSettings, prime: f.Prime) -> None:
-        self.session = node.open_executor(prime, self)
+        self.session = node.open_forwarded(prime, self)
         self.context = session = self.session.context
         self._node = node
         self._sync = StateSync(session)
@@ -113,7 +113,7 @@ class Executor:
         self._sequences_version = 0
         self._is_refusing = False
         self._lent_count = 0
-        self.connection = ExecutorConnection(self, settings)
+        self.connection = ForwardedConnection(self, settings)
 
     async def run(self, stream: Stream) -> None:
         """Serve the stream to its end."""
@@ -180,7 +180,7 @@ class Executor:
             return
         node = self._node
         is_closing = node.forwarding is not None and node.forwarding.is_closing
-        is_closed = node.is_draining or is_closing or node.transactions.has_lives
+        is_closed = node.is_draining or is_closing or node.transactions.is_distributed
         if block.state == "idle" and (is_closed or not session.leadership.may_serve):
             self._refuse("it does not lead the group")
             self.connection.lost()
@@ -287,7 +287,7 @@ class Executor:
 
     # The ends of batches
 
-    def draft(self, connection: ExecutorConnection, fast_path: FastPath, template: object) -> None:
+    def draft(self, connection: ForwardedConnection, fast_path: FastPath, template: object) -> None:
         """Make the answer of the fast path."""
         self._is_direct = True
         try:
@@ -435,45 +435,45 @@ class Executor:
             self._lent_count = 0
 
 
-class ExecutorConnection(Connection):
+class ForwardedConnection(Connection):
     """A connection whose client is at another node."""
 
     is_ending = False
     """The batch has been executed, and commits."""
 
-    def __init__(self, executor: Executor, settings: PgWireSettings) -> None:
-        self._executor = executor
-        super().__init__(executor, settings, self._open, self._on_over)
+    def __init__(self, forwarded: ForwardedSession, settings: PgWireSettings) -> None:
+        self._forwarded = forwarded
+        super().__init__(forwarded, settings, self._open, self._on_over)
         self._feed = self.decoder.feed
 
     async def _open(self, _connection: Connection) -> FrontEndSession:
         self.decoder.message_bytes_max = self.settings.message_bytes_max
-        return self._executor.session
+        return self._forwarded.session
 
     def _on_over(self) -> None:
         self.release_held()
-        self._executor.close()
+        self._forwarded.close()
 
     def make_gate(self, _session: FrontEndSession) -> Gate:
         """Return the executor."""
-        return self._executor
+        return self._forwarded
 
     def deliver_asynchronous(self) -> None:
         """Send what is pending; outside batches notifications are the gateway's to deliver."""
         if self._input is None or self.is_write_paused:
             return
-        if self._executor.is_in_batch:
+        if self._forwarded.is_in_batch:
             super().deliver_asynchronous()
             return
-        self._executor.notify()
-        session = self._executor.session
+        self._forwarded.notify()
+        session = self._forwarded.session
         context = session.context
         if context.notices or context.settings.has_changes:
             self._append_asynchronous(session)
             self.flush()
 
     def _append_asynchronous(self, session: FrontEndSession) -> None:
-        if self._executor.is_in_batch and not self._executor.has_lent:
+        if self._forwarded.is_in_batch and not self._forwarded.has_lent:
             super()._append_asynchronous(session)
             return
         # What the gateway has comes first, and only it knows when.
@@ -482,7 +482,7 @@ class ExecutorConnection(Connection):
 
     def send_fast_path(self, fast_path: FastPath, template: object) -> None:
         """Write the answer of the fast path."""
-        super()._send_answer(self._executor.session, fast_path, template)  # type: ignore[arg-type]
+        super()._send_answer(self._forwarded.session, fast_path, template)  # type: ignore[arg-type]
 
     def _is_refused(self, fast_path: FastPath) -> bool:
         """Tell that it is not: the answer waits at the client's node."""
@@ -492,11 +492,11 @@ class ExecutorConnection(Connection):
     def _send_answer(
         self, _session: FrontEndSession, fast_path: FastPath, template: Template | None
     ) -> None:
-        executor = self._executor
-        executor.draft(self, fast_path, template)
-        block = executor.context.block
+        forwarded = self._forwarded
+        forwarded.draft(self, fast_path, template)
+        block = forwarded.context.block
         if block.completes is None or block.state != "implicit":
-            executor.send_draft()
+            forwarded.send_draft()
             return
         # A request: what the fast path has written commits now, together with the answer.
         self.is_ending = True
@@ -507,10 +507,10 @@ class ExecutorConnection(Connection):
             return
         if outcome is None:
             self.is_ending = False
-            executor.send_draft()
+            forwarded.send_draft()
             return
         assert self._input is not None
-        executor.context.is_running = True
+        forwarded.context.is_running = True
         self._unfinished = fast_path, template, self._input, b""
         self._input = None
         outcome.on_done(self._go_on)
@@ -521,7 +521,7 @@ class ExecutorConnection(Connection):
             return
         assert self._unfinished is not None
         (_, _, self._input, _), self._unfinished = self._unfinished, None
-        session = self._executor.context
+        session = self._forwarded.context
         session.is_running = False
         try:
             session.block.finish_commit(None)
@@ -529,13 +529,13 @@ class ExecutorConnection(Connection):
             self._fail_request(error)
             return
         self.is_ending = False
-        self._executor.send_draft()
+        self._forwarded.send_draft()
         assert self._input is not None
         self._take_what_came(self._input)
 
     def _fail_request(self, error: Exception) -> None:
         self.is_ending = False
-        self._executor.drop_draft()
+        self._forwarded.drop_draft()
         self._fail_directly(error)
 
     async def _end_recorded(self, session: FrontEndSession, *, is_simple: bool) -> None:
@@ -553,17 +553,17 @@ class ExecutorConnection(Connection):
         self._is_amid_batch = False
         if session.has_asynchronous():
             self._append_asynchronous(session)
-        self._executor.end_batch()
+        self._forwarded.end_batch()
 
     async def _skip_to_sync(self) -> None:
         # Behind the end of a batch there is no Sync to come that is not the next batch's.
-        if self._executor.is_in_batch:
-            self._executor.skip_to_sync()
+        if self._forwarded.is_in_batch:
+            self._forwarded.skip_to_sync()
             await super()._skip_to_sync()
 
     async def _copy_in(self, copy: CopyIn) -> str:
         self._begin_copy(copy)
-        self._executor.begin_copy()
+        self._forwarded.begin_copy()
         return await self._receive_copy(copy)
 
 
@@ -574,6 +574,6 @@ async def _opened(stream: Stream) -> Stream:
 def forward_to_itself(node: SessionManager, settings: PgWireSettings) -> None:
     """Have a node by itself forward everything to executors of its own: for tests."""
     loopback = Loopback()
-    executors = ExecutorHost(node, settings)
-    loopback.serve(ADDRESS, executors.serve)
+    forwarded_sessions = ForwardedSessions(node, settings)
+    loopback.serve(ADDRESS, forwarded_sessions.serve)
     node.forward_by(ForwardingLeadership(), cast("Transport", loopback), AlwaysLeader())

@@ -17,11 +17,11 @@ from typing import TYPE_CHECKING, Any
 
 from cluster.ids import METADATA_GROUP
 from cluster.metadata.command import ClusterVersionBump
-from cluster.metadata.data import LIVES_VERSION
+from cluster.metadata.data import DISTRIBUTED_VERSION
 from cluster.transport.methods import CATALOG
 from nodedb.runtime.waiter import Interrupts
 from nodedb.server.member.global_locks import Booking
-from nodedb.txn.local_groups import NotAtHand
+from nodedb.txn.local_groups import NotLocal
 from nodedb.txn.timestamps import leader_has_changed
 from sql.errors import SnapshotTooOld
 from tests.lib.raft_checks import Violation
@@ -44,22 +44,22 @@ if TYPE_CHECKING:
 LEASE_TRIES = 40
 
 
-class LivingMember(MovingMember):
+class DistributedMember(MovingMember):
     """A process whose lives the world watches."""
 
-    world: LivingWorld
+    world: DistributedWorld
 
     def start(self) -> None:
         super().start()
         self.coordinator = OwnStatements(self)
         self.replicator.remove_group = lambda *_: False
         self._give, self.manager.timestamps.give = self.manager.timestamps.give, self._give_noted
-        self.metadata.on_cluster_change.append(partial(self.world.note_lives, self))
-        self.repeat("lives", 0.2, partial(self.lives.tick, self._is_live))
+        self.metadata.on_cluster_change.append(partial(self.world.note_epochs, self))
+        self.repeat("liveness", 0.2, partial(self.liveness.tick, self._is_live))
         # Groups ask what has become of a cut; the rest of the book takes sessions.
         booking = Booking.__new__(Booking)
-        booking._transactions, booking._lives = self.manager, self.lives
-        self.lives.on_call(CATALOG, booking._on_question)
+        booking._transactions, booking._liveness = self.manager, self.liveness
+        self.liveness.on_call(CATALOG, booking._on_question)
 
     def _give_noted(self, count: int = 1) -> int:
         first = self._give(count)
@@ -69,7 +69,7 @@ class LivingMember(MovingMember):
 
     def _allocate_noted(self, count: int = 1) -> int:
         first = super()._allocate_noted(count)
-        if self.manager.has_lives:
+        if self.manager.is_distributed:
             self.world.note_given(first, count)
         return first
 
@@ -92,7 +92,7 @@ class OwnStatements(Statements):
     """Begins transactions where their clients are."""
 
     async def begin(self, level: Level) -> KeyedTransaction:
-        if not self._node.manager.has_lives:
+        if not self._node.manager.is_distributed:
             return await super().begin(level)
         await admit(self._node)
         return OwnTransaction(self._node, level)
@@ -103,11 +103,11 @@ class OwnTransaction(KeyedTransaction):
 
     def __init__(self, node: Any, level: Level) -> None:
         super().__init__(node, level)
-        self.life = self._transaction.life
+        self.epoch = self._transaction.epoch
         self._read_at = 0
-        if self.id in node.world.life_of:
+        if self.id in node.world.epoch_of:
             raise Violation(f"two transactions have the name {self.id}")
-        node.world.life_of[self.id] = self.life
+        node.world.epoch_of[self.id] = self.epoch
 
     @property
     def snapshot(self) -> int:
@@ -124,7 +124,7 @@ class OwnTransaction(KeyedTransaction):
         if transaction.is_snapshot:
             return await super().read(places)
         if key.startswith(LISTS) and key not in transaction.writes:
-            with contextlib.suppress(NotAtHand):
+            with contextlib.suppress(NotLocal):
                 payload = self._node.router.newest(key, place_of(key))
                 world.paths["read without a timestamp"] += 1
                 self._read_at = world.newest_given
@@ -152,7 +152,7 @@ class LongReader(Snapshot):
         try:
             await super().work(transaction)
         except SnapshotTooOld as error:
-            if transaction.life not in self.node.world.ended_at:
+            if transaction.epoch not in self.node.world.ended_at:
                 raise Violation(f"{self}: what it reads was collected") from error
             raise
         self.node.world.paths["old snapshot"] += 1
@@ -166,7 +166,7 @@ class LongReader(Snapshot):
 class LivingClients(MovingClients):
     """Clients of all members."""
 
-    world: LivingWorld
+    world: DistributedWorld
 
     def servers(self) -> list[Any]:
         return self._members() or super().servers()
@@ -176,7 +176,7 @@ class LivingClients(MovingClients):
         return [
             node
             for node in Clients.servers(self)
-            if node.manager.has_lives
+            if node.manager.is_distributed
             and node.node_id in known
             and known[node.node_id].state == "active"
         ]
@@ -191,20 +191,20 @@ class LivingClients(MovingClients):
             self._begin(kind(self, client, self.chance.choice(members)))
 
 
-class LivingWorld(MovingWorld):
+class DistributedWorld(MovingWorld):
     """One run."""
 
-    member_type = LivingMember
+    member_type = DistributedMember
     clients_type = LivingClients
     name = " WORLD=lives"
 
     def __init__(self, seed: int, size: int = 0) -> None:
         super().__init__(seed, size)
         if seed % 3:
-            self.cluster_version = LIVES_VERSION
+            self.cluster_version = DISTRIBUTED_VERSION
         self.clients.kinds = [kind for kind in self.clients.kinds if kind is not UnknownWriter]
         self.newest_given = 0
-        self.life_of: dict[int, int] = {}
+        self.epoch_of: dict[int, int] = {}
         """By the name of a transaction."""
         self.ended_at: dict[int, int] = {}
         """The newest timestamp that was given when a life's end was first applied."""
@@ -225,20 +225,20 @@ class LivingWorld(MovingWorld):
 
     def _raise_version(self) -> None:
         cluster = self.cluster
-        if not cluster.has_lives:
+        if not cluster.is_distributed:
             if cluster.nodes:
-                self._order(ClusterVersionBump(cluster.cluster_version, LIVES_VERSION))
+                self._order(ClusterVersionBump(cluster.cluster_version, DISTRIBUTED_VERSION))
             self.time.later(0.5, self._raise_version)
 
     def _silence(self) -> None:
-        node = self.nodes[self.random.choice(self.founders)]
+        node = self.nodes[self.random.choice(self.initial_voters)]
         self.note(f"silence: node {node.node_id}")
         node.freeze(self.random.uniform(2, 5))
 
     def _suspect(self) -> None:
         node = self.random.choice(list(self.nodes.values()))
-        for life in sorted(self._living):
-            node.run(partial(node.lives.suspect, life))()
+        for epoch in sorted(self._living):
+            node.run(partial(node.liveness.suspect, epoch))()
         if not self.clients.is_over:
             self.time.later(0.3, self._suspect)
 
@@ -249,31 +249,31 @@ class LivingWorld(MovingWorld):
             raise Violation(f"the oracle gives {first} after {self.newest_given}")
         self.newest_given = first + count - 1
 
-    def note_lives(self, node: LivingMember, cluster: Any) -> None:
-        if cluster.has_lives:
-            self.cluster_version = LIVES_VERSION
-        self._living |= cluster.living.keys() - self.ended_at.keys()
-        for life in sorted(filter(cluster.has_ended, self._living)):
-            self._living.remove(life)
-            self.ended_at[life] = self.newest_given
+    def note_epochs(self, node: DistributedMember, cluster: Any) -> None:
+        if cluster.is_distributed:
+            self.cluster_version = DISTRIBUTED_VERSION
+        self._living |= cluster.live_epochs.keys() - self.ended_at.keys()
+        for epoch in sorted(filter(cluster.has_ended, self._living)):
+            self._living.remove(epoch)
+            self.ended_at[epoch] = self.newest_given
             self.paths["life ended"] += 1
-            self.note(f"node {node.node_id} applies the end of life {life}")
+            self.note(f"node {node.node_id} applies the end of life {epoch}")
 
     def _check(self) -> None:
         super()._check()
         for node in self.nodes.values() if self.ended_at else ():
-            if node.is_running and node.lives.life in self.ended_at and node.lives.has_lease:
+            if node.is_running and node.liveness.epoch in self.ended_at and node.liveness.has_lease:
                 raise Violation(f"node {node.node_id} has a lease in a life that has ended")
 
     def note_outcome(
         self, group_id: int, transaction_id: int, timestamp: int, keys: list[bytes]
     ) -> None:
         super().note_outcome(group_id, transaction_id, timestamp, keys)
-        if timestamp > self.ended_at.get(self.life_of.get(transaction_id, 0), timestamp):
+        if timestamp > self.ended_at.get(self.epoch_of.get(transaction_id, 0), timestamp):
             self.errors.texts.append(f"{transaction_id} commits after the end of its life")
 
     def _unplaced(self) -> str:
         leader = self.newest_leader(METADATA_GROUP)
-        if leader is not None and not leader.metadata.cluster.has_lives:
+        if leader is not None and not leader.metadata.cluster.is_distributed:
             return "the version is not raised"
         return super()._unplaced()

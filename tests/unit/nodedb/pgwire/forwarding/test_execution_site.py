@@ -3,14 +3,19 @@
 import pytest
 from forwarding_world import World
 
-from nodedb.session.plans.placement import _HARMLESS, _NUMBERS_TRANSACTION, _READS_LEADER, Placement
+from nodedb.session.plans.execution_site import (
+    _HARMLESS,
+    _NUMBERS_TRANSACTION,
+    _READS_LEADER,
+    ExecutionSite,
+)
 from sql.functions.builtin import REGISTRY
 
-HERE, ROWS, LEADER, EFFECTS = Placement
+HERE, ROWS, LEADER, EFFECTS = ExecutionSite
 
 
 @pytest.mark.parametrize(
-    ("text", "placement"),
+    ("text", "site"),
     [
         ("SELECT 1", HERE),
         ("SELECT upper('a'), now(), current_user", HERE),
@@ -65,14 +70,14 @@ HERE, ROWS, LEADER, EFFECTS = Placement
         ("DO 'x'", EFFECTS),
     ],
 )
-def test_placement(world: World, text: str, placement: Placement) -> None:
+def test_placement(world: World, text: str, site: ExecutionSite) -> None:
     client = world.client(1)
     client.run("CREATE SEQUENCE s; CREATE VIEW v AS SELECT a FROM t")
     client.run("CREATE VIEW w AS SELECT nextval('s') AS n")
     client.run("PREPARE one AS SELECT 1; PREPARE rows AS SELECT a FROM t")
     client.run("PREPARE args (int) AS SELECT a FROM t WHERE a = $1")
-    placed = client.session.place_text(text)
-    assert [each.placement for each in placed] == [placement]
+    sited = client.session.place_text(text)
+    assert [each.site for each in sited] == [site]
 
 
 def test_functions_in_the_lists_exist() -> None:

@@ -17,7 +17,7 @@ from nodedb.kv.leader.leaseholder import Leaseholder
 from nodedb.kv.log_commands import CommitSteps
 from nodedb.runtime.waiter import Runner
 from nodedb.txn.distributed import Coordinator, DistributedTransaction, Level
-from nodedb.txn.last_agent_commit import ShortCommit
+from nodedb.txn.last_agent_commit import LastAgentCommit
 from nodedb.txn.refusals import conflict
 from nodedb.txn.timestamp_batches import BatchedTimestamps, TimestampBatch
 from tests.simulation import transaction_canaries as mistakes
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from nodedb.kv.leader.pending import Pending
     from nodedb.kv.request import OnAnswer
 
-LIFE: Final = 1 << 32
+LIVENESS: Final = 1 << 32
 TURN_SECONDS: Final = 0.01
 _UNLOCKED: Final = index_prefix(1 << 30, 1)
 
@@ -56,17 +56,17 @@ class SteppedGroup(WatchedGroup):
 
 
 class LivingTransaction(DistributedTransaction):
-    life = LIFE
+    epoch = LIVENESS
 
-    async def commit(self, check_life: Any = None) -> int:
+    async def commit(self, check_epoch: Any = None) -> int:
         chance = self.id >> 18
         if self._writes and chance % 2:
             group_id = DATA_GROUPS[chance % len(DATA_GROUPS)]
             self.put((group_id, _UNLOCKED + self.id.to_bytes(8, "big")), b"x", 0)
-        return await super().commit(check_life)
+        return await super().commit(check_epoch)
 
 
-class PresumingTransaction(LivingTransaction):
+class OptimisticTransaction(LivingTransaction):
     """Only looks where others lock, and commits if its keys are still as they were."""
 
     async def _lock_in(self, group_id: int, keys: Any, _wait_seconds: float) -> r.Locked:
@@ -79,22 +79,22 @@ class PresumingTransaction(LivingTransaction):
             raise conflict()  # It would rely on a lock for other keys than the locked one.
         return await super().scan(*arguments)
 
-    async def commit(self, _check_life: Any = None) -> int:
+    async def commit(self, _check_epoch: Any = None) -> int:
         if any(key not in self._writes.get(g, ()) for key, g in self.places.items()):
             raise conflict()  # Nothing would keep a key as it is that is not written.
         if not self._writes:
             return 0
         writes = {group_id: list(each.values()) for group_id, each in self._writes.items()}
-        presumed: dict[int, r.Presumed] = {group_id: [] for group_id in DATA_GROUPS}
+        preconditions: dict[int, r.ExpectedValues] = {group_id: [] for group_id in DATA_GROUPS}
         for key, group_id in self.places.items():
-            presumed[group_id].append((key, self.known[key][1]))
-        return await ShortCommit(self._coordinator, self, writes, presumed)
+            preconditions[group_id].append((key, self.known[key][1]))
+        return await LastAgentCommit(self._coordinator, self, writes, preconditions)
 
 
 class LivingCoordinator(Coordinator):
     async def begin(self, level: Level) -> DistributedTransaction:
         timestamp = await self.timestamp(10.0)
-        kind = LivingTransaction if (timestamp >> 18) % 5 else PresumingTransaction
+        kind = LivingTransaction if (timestamp >> 18) % 5 else OptimisticTransaction
         return kind(self, timestamp, level)
 
 
@@ -141,7 +141,7 @@ class BatchingMember(TransactionMember):
         leader = self.leaseholders[group_id]
         is_step = isinstance(request, r.Commit | r.Prepare | r.Finish)
         answer = await (
-            answer_plainly(leader, request, LIFE) if is_step else leader.answer(request)
+            answer_plainly(leader, request, LIVENESS) if is_step else leader.answer(request)
         )
         self.world.paths["renewed"] += answer == r.Refused(r.BEFORE_TERM)
         self.world.check_answer(self, group_id, request, answer)
@@ -156,7 +156,7 @@ class BatchingMember(TransactionMember):
         return r.GivenTimestamps(first, 0)
 
 
-class ShortWorld(TransactionWorld):
+class LastAgentWorld(TransactionWorld):
     """One run."""
 
     name = " WORLD=short"
@@ -173,7 +173,7 @@ class ShortWorld(TransactionWorld):
         return coordinator
 
 
-class HastyShortWorld(ShortWorld, HastyWorld):
+class HastyLastAgentWorld(LastAgentWorld, HastyWorld):
     """One whose groups change leaders all the time."""
 
     name = " WORLD=hasty-short"
@@ -201,31 +201,31 @@ class NoDecision(Leaseholder):
         return await super()._status(request)
 
 
-class PresumptionTrusted(Leaseholder):
+class PreconditionsUnchecked(Leaseholder):
     """Does not look whether keys hold what was presumed (rule 84)."""
 
     def _validate(self, request: r.Commit | r.Prepare) -> Pending:
-        return super()._validate(msgspec.structs.replace(request, presumed=None))
+        return super()._validate(msgspec.structs.replace(request, preconditions=None))
 
 
 class NoCatchingUp(LivingCoordinator):
     """Reads at the timestamp that was asked for last, by whomever (rule 5)."""
 
     async def begin(self, level: Level) -> DistributedTransaction:
-        recent = self._schedule.batches.recent
+        recent = self._timers.batches.recent
         transaction = await super().begin(level)
         transaction.snapshot = recent or transaction.snapshot
         return transaction
 
 
-def _world(**types: type) -> type[HastyShortWorld]:
-    return type("CanaryWorld", (HastyShortWorld,), types)
+def _world(**types: type) -> type[HastyLastAgentWorld]:
+    return type("CanaryWorld", (HastyLastAgentWorld,), types)
 
 
 CANARIES: Final = {
     "joins a request that has left": _world(leaseholder_type=JoinsWhatHasLeft),
     "last group keeps no decision": _world(leaseholder_type=NoDecision),
     "no mark before the last group commits": _world(leaseholder_type=mistakes.UnknownIsAborted),
-    "presumption not checked": _world(leaseholder_type=PresumptionTrusted),
+    "presumption not checked": _world(leaseholder_type=PreconditionsUnchecked),
     "snapshot without catching up": _world(coordinator_type=NoCatchingUp),
 }

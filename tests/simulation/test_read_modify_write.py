@@ -3,7 +3,7 @@
 import pytest
 
 from tests.lib.raft_checks import Violation
-from tests.simulation.row_edits import CANARIES, EditingWorld, HastyEditingWorld
+from tests.simulation.read_modify_write import CANARIES, EditingWorld, HastyEditingWorld
 
 SEEDS = range(1, 21)
 

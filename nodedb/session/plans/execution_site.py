@@ -43,7 +43,7 @@ if TYPE_CHECKING:
 _QUERIES: Final = (Select, SetOperation, Values, Insert, Update, Delete, Merge)
 
 
-class Placement(IntEnum):
+class ExecutionSite(IntEnum):
     """In the order of what a batch of several statements needs: the highest counts."""
 
     HERE = 0
@@ -217,20 +217,20 @@ _AT_LEADER: Final = (u.Listen, u.Unlisten, u.SetConstraints, u.ImportSnapshot, u
 _SAVEPOINTS: Final = (u.Savepoint, u.ReleaseSavepoint, u.RollbackToSavepoint)
 
 
-def place_bound(bound: BoundStatement) -> Placement:
+def site_of_bound(bound: BoundStatement) -> ExecutionSite:
     """Return where a bound query or DML statement may run."""
     # Whatever a routine is declared to be, it may call one that writes.
     if bound.kind != "select" or bound.runs_routines:
-        return Placement.EFFECTS
+        return ExecutionSite.EFFECTS
     # An inlined one has to be the newest definition.
-    placement = Placement.ROWS if bound.routines else Placement.HERE
+    site = ExecutionSite.ROWS if bound.routines else ExecutionSite.HERE
     for node in walk(bound.plan):
-        found = _place_node(node)
-        if found > placement:
-            placement = found
-            if placement is Placement.EFFECTS:
+        found = _site_of_node(node)
+        if found > site:
+            site = found
+            if site is ExecutionSite.EFFECTS:
                 break
-    return placement
+    return site
 
 
 def reads_rows_and_catalog(bound: BoundStatement) -> bool:
@@ -260,84 +260,84 @@ def checks_call_routines(catalog: Catalog, types: Iterable[SqlType]) -> bool:
 def needs_leader_beside_rows(bound: BoundStatement) -> bool:
     """Tell whether a statement that writes rows needs anything else that only the leader has."""
     return bound.runs_routines or any(
-        not isinstance(node, _WRITES) and _place_node(node) > Placement.ROWS
+        not isinstance(node, _WRITES) and _site_of_node(node) > ExecutionSite.ROWS
         for node in walk(bound.plan)
     )
 
 
-def _place_node(node: Any) -> Placement:
+def _site_of_node(node: Any) -> ExecutionSite:
     if isinstance(node, CallExpr):
-        return _place_function(node.function.name, node.function.volatility)
+        return _site_of_function(node.function.name, node.function.volatility)
     if isinstance(node, TableScan | HierarchyScan):
         # A session's connections to foreign servers are where its transactions run.
-        return Placement.LEADER if node.has_foreign_rows else Placement.ROWS
+        return ExecutionSite.LEADER if node.has_foreign_rows else ExecutionSite.ROWS
     if isinstance(node, SequenceScan):
-        return Placement.LEADER
+        return ExecutionSite.LEADER
     if isinstance(node, VirtualScan):
-        return Placement.LEADER if node.table.name in _LEADER_VIEWS else Placement.HERE
+        return ExecutionSite.LEADER if node.table.name in _LEADER_VIEWS else ExecutionSite.HERE
     if isinstance(node, _WRITES):
-        return Placement.EFFECTS
-    return Placement.HERE
+        return ExecutionSite.EFFECTS
+    return ExecutionSite.HERE
 
 
-def _place_function(name: str, volatility: str) -> Placement:
+def _site_of_function(name: str, volatility: str) -> ExecutionSite:
     if name in _READS_LEADER:
-        return Placement.LEADER
+        return ExecutionSite.LEADER
     if name in _NUMBERS_TRANSACTION or name.startswith(_RUN_QUERIES):
-        return Placement.EFFECTS
+        return ExecutionSite.EFFECTS
     if volatility != "volatile" or name in _HARMLESS:
-        return Placement.HERE
-    return Placement.EFFECTS
+        return ExecutionSite.HERE
+    return ExecutionSite.EFFECTS
 
 
-def place_statement(
+def site_of_statement(
     statement: Statement | None,
-    place_query: Callable[[DmlStatement], Placement],
-    place_prepared: Callable[[u.ExecutePrepared], Placement],
+    place_query: Callable[[DmlStatement], ExecutionSite],
+    site_of_prepared: Callable[[u.ExecutePrepared], ExecutionSite],
     *,
     is_in_block: bool,
-) -> Placement:
+) -> ExecutionSite:
     """Return where a statement may run outside a block, or in one that has touched no rows.
 
-    ``place_query`` knows of queries and DML, ``place_prepared`` of what EXECUTE names; None is the
-    empty statement.
+    ``place_query`` knows of queries and DML, ``site_of_prepared`` of what EXECUTE names; None is
+    the empty statement.
     """
     if isinstance(statement, u.ShowCluster) and statement.what.startswith("schedule"):
-        return Placement.LEADER
+        return ExecutionSite.LEADER
     if statement is None or isinstance(statement, _HERE):
-        return Placement.HERE
+        return ExecutionSite.HERE
     if isinstance(statement, _QUERIES):
         return place_query(statement)
     if isinstance(statement, u.PrepareStatement):
         place_query(statement.statement)  # Raises what PREPARE would.
-        return Placement.HERE
+        return ExecutionSite.HERE
     if isinstance(statement, u.ExecutePrepared):
-        return place_prepared(statement)
+        return site_of_prepared(statement)
     if isinstance(statement, u.Explain):
-        return _place_explain(statement, place_query)
+        return _site_of_explain(statement, place_query)
     if isinstance(statement, u.Copy) and not statement.is_from:
-        query = Placement.ROWS if statement.query is None else place_query(statement.query)
-        return max(query, Placement.LEADER)
+        query = ExecutionSite.ROWS if statement.query is None else place_query(statement.query)
+        return max(query, ExecutionSite.LEADER)
     if isinstance(statement, _AT_LEADER):
-        return Placement.LEADER
+        return ExecutionSite.LEADER
     if isinstance(statement, _SAVEPOINTS) and not is_in_block:
-        return Placement.HERE  # It fails.
+        return ExecutionSite.HERE  # It fails.
     if isinstance(statement, u.Discard) and statement.what == "plans":
-        return Placement.HERE
-    return Placement.EFFECTS
+        return ExecutionSite.HERE
+    return ExecutionSite.EFFECTS
 
 
-def _place_explain(
-    statement: u.Explain, place_query: Callable[[DmlStatement], Placement]
-) -> Placement:
+def _site_of_explain(
+    statement: u.Explain, place_query: Callable[[DmlStatement], ExecutionSite]
+) -> ExecutionSite:
     """Place EXPLAIN: what only plans may be repeated, but it plans like the leader."""
     if not isinstance(statement.statement, _QUERIES):
-        return Placement.EFFECTS
-    placement = place_query(statement.statement)
+        return ExecutionSite.EFFECTS
+    site = place_query(statement.statement)
     is_run = any(option.name.lower() == "analyze" for option in statement.options)
-    if placement is Placement.HERE or is_run:
-        return placement
-    return Placement.LEADER
+    if site is ExecutionSite.HERE or is_run:
+        return site
+    return ExecutionSite.LEADER
 
 
 def is_recordable(statement: Statement | None) -> bool:

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from cluster.ids import METADATA_GROUP
 from cluster.metadata.slots import needed_above
 from nodedb.kv.group import DataGroup
-from nodedb.kv.log_commands import KeepChanges, encode_effects
+from nodedb.kv.log_commands import KeepChanges, encode_log_command
 from nodedb.runtime.errors import StorageError
 from nodedb.txn.liveness.calls import in_background
 
@@ -32,7 +32,7 @@ TICK_SECONDS: Final = 1.0
 COLLECT_PAUSE_SECONDS: Final = 0.001
 
 
-class SlotKeeper:
+class SlotRetention:
     """``bytes_max()`` is what one group may keep, -1 for no limit."""
 
     def __init__(
@@ -41,7 +41,7 @@ class SlotKeeper:
         self._metadata = source.metadata
         self._transactions = source.transactions
         self._replicator = source.transactions.replicator
-        self._schedule = source.transactions.schedule
+        self._timers = source.transactions.timers
         self._holds = holds
         self._bytes_max = bytes_max
         self._version = 0
@@ -52,11 +52,11 @@ class SlotKeeper:
 
     def _observe(self, cluster: ClusterState) -> None:
         if cluster.slots_version != self._version:
-            self._schedule.soon(self._look if self._version else self._tick)
+            self._timers.soon(self._look if self._version else self._tick)
             self._version = cluster.slots_version
 
     def _tick(self) -> None:
-        self._schedule.later(TICK_SECONDS, self._tick)
+        self._timers.later(TICK_SECONDS, self._tick)
         for hold in list(self._holds.held.values()):
             if not hold.is_renewing:
                 in_background(self._holds.renew(hold))
@@ -105,8 +105,8 @@ class SlotKeeper:
                 return
             if version == journal.version and not journal.has_entries(journal.floor, needed or 0):
                 break
-            effects = KeepChanges(version, needed)
-            await self._replicator.propose(group.group_id, encode_effects(effects), effects)
+            command = KeepChanges(version, needed)
+            await self._replicator.propose(group.group_id, encode_log_command(command), command)
             self._begin("collect", group.group_id, partial(self._collect, group))
             if version == self._metadata.cluster.slots_version:
                 break

@@ -9,7 +9,7 @@ from nodedb.backup.scheduled.message import WorkerAnswer
 from nodedb.backup.status import BackupJob, BackupsReport
 from nodedb.runtime.config.node_config import NodeConfig
 from nodedb.server.cron import backups
-from nodedb.server.cron.backups import BEHIND_SECONDS, BackupKeeper
+from nodedb.server.cron.backups import BEHIND_SECONDS, BackupScheduler
 from tests.unit.nodedb.session.session_world import Sessions
 
 
@@ -25,7 +25,7 @@ class Scene:
         self.sessions.manager.config = NodeConfig(store=Path("store"))
         self.user.run("ALTER CLUSTER SET backup_location = '/backups'")
         self.user.run("ALTER CLUSTER SET backup_archive_interval = '10s'")
-        BackupKeeper(self.sessions.manager, lambda: self.is_leading).run()
+        BackupScheduler(self.sessions.manager, lambda: self.is_leading).run()
 
     def send(self, _orders: bytes) -> None:
         pass

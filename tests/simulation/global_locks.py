@@ -30,10 +30,10 @@ from nodedb.kv.locks import table as modes
 from nodedb.kv.locks.table import CONFLICTS, LockTable
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Interrupts, Waiter
-from nodedb.txn.global_locks.client import BookClient
+from nodedb.txn.global_locks.client import GlobalLockClient
 from nodedb.txn.global_locks.ddl_requests import questions
-from nodedb.txn.global_locks.message import Letter, decode_letter, encode_letter
-from nodedb.txn.global_locks.server import BookKeeper
+from nodedb.txn.global_locks.message import LockEnvelope, decode_envelope, encode_envelope
+from nodedb.txn.global_locks.server import GlobalLockServer
 from nodedb.txn.liveness.calls import in_background
 from nodedb.txn.ordered_changes import OrderedChanges
 from nodedb.txn.table_locks import TableLocks, Taken
@@ -64,11 +64,11 @@ class Replica:
     def __init__(self) -> None:
         self.cluster = ClusterState()
         self.definitions = dict.fromkeys(TABLES, 0)
-        self.lives: dict[int, int] = {}
+        self.epochs: dict[int, int] = {}
 
-    def apply(self, command: Command, lives: dict[int, int]) -> list[tuple[int, int, int]]:
+    def apply(self, command: Command, epochs: dict[int, int]) -> list[tuple[int, int, int]]:
         """Apply the next entry; returns (table, definition, transaction) of what it has changed."""
-        self.lives = lives
+        self.epochs = epochs
         outcome = self.cluster.apply(command, self.cluster.applied_index + 1)
         changes = [msgspec.msgpack.decode(each) for each in getattr(outcome, "payloads", ())]
         self.definitions.update((table, definition) for table, definition, _ in changes)
@@ -81,7 +81,7 @@ class Replica:
 class PreparedRows:
     """Rows that come with a change. Their group may ask what has become of them at any time."""
 
-    def __init__(self, world: BookWorld, transaction_id: int) -> None:
+    def __init__(self, world: GlobalLockWorld, transaction_id: int) -> None:
         self.id, self._world = transaction_id, world
 
     async def prepare_for(self, primary: int) -> int:
@@ -102,14 +102,14 @@ class PreparedRows:
         await telling
 
 
-class BookProcess:
+class LockProcess:
     """A process: its own schedule, clock, lives and running transactions."""
 
-    def __init__(self, world: BookWorld, node_id: int) -> None:
-        self.world, self.node_id, self.schedule = world, node_id, self
+    def __init__(self, world: GlobalLockWorld, node_id: int) -> None:
+        self.world, self.node_id, self.timers = world, node_id, self
         self.replica = Replica()
-        self.life = self.serving_life = 0
-        self.last_life = world.truth.lives.get(node_id, 0)
+        self.epoch = self.serving_epoch = 0
+        self.last_epoch = world.truth.epochs.get(node_id, 0)
         self.paused_until = 0.0
         self.is_dead = False
         self.on_begin: list[Callable[[], None]] = []
@@ -160,48 +160,48 @@ class BookProcess:
     def apply_up_to(self, index: int) -> None:
         for entry in self.world.log[self.replica.cluster.applied_index : index]:
             self.replica.apply(*entry)
-        life, locks = self.replica.lives.get(self.node_id, 0), self.table_locks
-        if life != self.life:
-            self._end_life()
-        if life > self.last_life:
-            in_background(self._begin_life(life))
-        if locks.book is not None:
-            locks.book.hear()
+        epoch, locks = self.replica.epochs.get(self.node_id, 0), self.table_locks
+        if epoch != self.epoch:
+            self._end_epoch()
+        if epoch > self.last_epoch:
+            in_background(self._begin_epoch(epoch))
+        if locks.global_client is not None:
+            locks.global_client.hear()
         applied = self.replica.cluster.applied_index
-        edition = max((each for each in self.world.editions if each <= applied), default=0)
-        if locks.keeper is not None and locks.keeper._edition == edition:
-            locks.keeper.follow_lives(self.replica.lives.values())
+        server_term = max((each for each in self.world.server_terms if each <= applied), default=0)
+        if locks.global_server is not None and locks.global_server._server_term == server_term:
+            locks.global_server.follow_epochs(self.replica.epochs.values())
 
-    async def _begin_life(self, life: int) -> None:
-        self.life = self.last_life = life
-        book = self.table_locks.book = BookClient(
-            life, self.locks, self, self.send, self.replica.catalog_index, self.waits.releasing
+    async def _begin_epoch(self, epoch: int) -> None:
+        self.epoch = self.last_epoch = epoch
+        global_client = self.table_locks.global_client = GlobalLockClient(
+            epoch, self.locks, self, self.send, self.replica.catalog_index, self.waits.releasing
         )
-        await self.read_book(book)
-        self.serving_life = life
+        await self.join_global_locks(global_client)
+        self.serving_epoch = epoch
         for callback in self.on_begin:
             callback()
 
-    async def read_book(self, book: BookClient) -> None:
-        await book.read
+    async def join_global_locks(self, global_client: GlobalLockClient) -> None:
+        await global_client.read
 
-    def _end_life(self) -> None:
-        book, self.table_locks.book = self.table_locks.book, None
-        self.life = self.serving_life = 0
-        if book is not None:
-            book.close()
+    def _end_epoch(self) -> None:
+        global_client, self.table_locks.global_client = self.table_locks.global_client, None
+        self.epoch = self.serving_epoch = 0
+        if global_client is not None:
+            global_client.close()
         for transaction in list(self.transactions):
             transaction.interrupts.interrupt(LeaderChanged())
 
     def give_up(self) -> None:
-        self._end_life()
-        self.later(self.world.delay(), partial(self.world.new_life, self.node_id))
+        self._end_epoch()
+        self.later(self.world.delay(), partial(self.world.new_epoch, self.node_id))
 
-    def has_ended(self, life: int) -> bool:
-        return life not in self.replica.lives.values()
+    def has_ended(self, epoch: int) -> bool:
+        return epoch not in self.replica.epochs.values()
 
-    def check_life(self, transaction: Transaction) -> None:
-        if transaction.life != self.serving_life:
+    def check_epoch(self, transaction: Transaction) -> None:
+        if transaction.epoch != self.serving_epoch:
             raise LeaderChanged
 
     async def applied(self, index: int) -> None:
@@ -223,44 +223,44 @@ class BookProcess:
     # The book
 
     def lead(self) -> None:
-        edition = self.world.append(NOTHING)
-        self.world.editions.append(edition)
-        self.apply_up_to(edition)
+        server_term = self.world.append(NOTHING)
+        self.world.server_terms.append(server_term)
+        self.apply_up_to(server_term)
         for process in self.world.processes.values():
-            if (old := process.table_locks.keeper) is not None:
+            if (old := process.table_locks.global_server) is not None:
                 process.later(self.world.random.random(), partial(process.step_down, old))
-        keeper = self.table_locks.keeper = BookKeeper(
-            edition, self, self._send_to_life, self.replica.catalog_index, lambda: 1
+        global_server = self.table_locks.global_server = GlobalLockServer(
+            server_term, self, self._send_to_epoch, self.replica.catalog_index, lambda: 1
         )
-        keeper.locks.on_wait = self.locks.on_wait
-        keeper.follow_lives(self.replica.lives.values())
+        global_server.locks.on_wait = self.locks.on_wait
+        global_server.follow_epochs(self.replica.epochs.values())
 
-    def step_down(self, keeper: BookKeeper) -> None:
-        keeper.close()
-        if self.table_locks.keeper is keeper:
-            self.table_locks.keeper = None
+    def step_down(self, global_server: GlobalLockServer) -> None:
+        global_server.close()
+        if self.table_locks.global_server is global_server:
+            self.table_locks.global_server = None
 
-    def _send_to_life(self, letter: Letter) -> None:
-        self.send(self.world.homes[letter.life], letter)
+    def _send_to_epoch(self, envelope: LockEnvelope) -> None:
+        self.send(self.world.homes[envelope.epoch], envelope)
 
-    def send(self, node_id: int, letter: Letter) -> None:
-        world, encoded = self.world, encode_letter(letter)
+    def send(self, node_id: int, envelope: LockEnvelope) -> None:
+        world, encoded = self.world, encode_envelope(envelope)
         receiver = world.processes[node_id]
         for _ in range(1 - world.chance(0.03) + world.chance(0.05)):
             receiver.later(world.delay(), partial(receiver.receive, self.node_id, encoded))
 
     def receive(self, node_id: int, encoded: bytes) -> None:
-        letter, locks = decode_letter(encoded), self.table_locks
-        if letter.is_for_keeper and locks.keeper is not None:
-            locks.keeper.on_letter(letter)
-        elif not letter.is_for_keeper and locks.book is not None:
-            locks.book.on_letter(node_id, letter)
+        envelope, locks = decode_envelope(encoded), self.table_locks
+        if envelope.is_for_server and locks.global_server is not None:
+            locks.global_server.on_envelope(envelope)
+        elif not envelope.is_for_server and locks.global_client is not None:
+            locks.global_client.on_envelope(node_id, envelope)
 
     # Sessions
 
     def begin(self, session: int) -> Transaction:
         transaction = Transaction(next(self.world.numbers), session, Interrupts(), 0)
-        transaction.life = self.serving_life
+        transaction.epoch = self.serving_epoch
         self.transactions.append(transaction)
         return transaction
 
@@ -273,7 +273,7 @@ class BookProcess:
         world = self.world
         while world.is_stormy:
             await self.sleep(world.random.random() * 0.3)
-            if self.serving_life:
+            if self.serving_epoch:
                 transaction = self.begin(number)
                 try:
                     await self._transact(transaction)
@@ -309,8 +309,8 @@ class BookProcess:
             transaction, resource, mode, waits=waits, seen_index=index
         )
         world.answers[taken.name] += 1
-        self.check_life(transaction)
-        if taken is not Taken.NOT and world.lives(transaction):
+        self.check_epoch(transaction)
+        if taken is not Taken.NOT and world.is_live(transaction):
             world.require_alone(transaction.id, resource, mode)
             world.holders.setdefault(transaction, []).append((resource, mode))
             relied_on = seen if taken is Taken.FREE else definitions.get(resource)
@@ -319,10 +319,10 @@ class BookProcess:
 
     async def _alter(self, transaction: Transaction, table: int) -> None:
         world = self.world
-        first = await self.table_locks.book_of(transaction).ask_ids(1)
-        if world.lives(transaction):
-            require(world.ids.get(first) not in world.truth.lives.values(), "an id given twice")
-            world.ids[first] = transaction.life
+        first = await self.table_locks.global_client_of(transaction).ask_ids(1)
+        if world.is_live(transaction):
+            require(world.ids.get(first) not in world.truth.epochs.values(), "an id given twice")
+            world.ids[first] = transaction.epoch
         change = table, self.replica.definitions[table] + 1, transaction.id
         rows = PreparedRows(world, transaction.id) if world.chance(0.5) else None
         index = await self.changes.commit(transaction, rows, lambda: msgspec.msgpack.encode(change))
@@ -331,7 +331,7 @@ class BookProcess:
         world.answers["altered"] += 1
 
 
-class BookWorld:
+class GlobalLockWorld:
     """Three processes, and what is true."""
 
     def __init__(self, seed: int) -> None:
@@ -340,16 +340,16 @@ class BookWorld:
         self.log: list[tuple[Command, dict[int, int]]] = []
         self.truth = Replica()
         self.numbers = itertools.count(1)
-        self.editions: list[int] = []
+        self.server_terms: list[int] = []
         self.homes: dict[int, int] = {}
         self.holders: dict[Transaction, list[tuple[Any, int]]] = {}
         self.committed: dict[int, int] = {}
         self.aborted: set[int] = set()
         self.ids: dict[int, int] = {}
         self.answers: Counter[str] = Counter()
-        self.processes = {node_id: BookProcess(self, node_id) for node_id in (1, 2, 3)}
+        self.processes = {node_id: LockProcess(self, node_id) for node_id in (1, 2, 3)}
         for node_id in self.processes:
-            self.new_life(node_id)
+            self.new_epoch(node_id)
         self.processes[1].lead()
         self.pass_time(1.0)
 
@@ -362,13 +362,13 @@ class BookWorld:
     def delay(self) -> float:
         return self.random.random() * 0.5 if self.chance(0.03) else 0.001
 
-    def append(self, command: Command, lives: dict[int, int] | None = None) -> int:
-        lives = self.truth.lives if lives is None else lives
-        if isinstance(command, CatalogChangeAt) and command.fence not in lives.values():
+    def append(self, command: Command, epochs: dict[int, int] | None = None) -> int:
+        epochs = self.truth.epochs if epochs is None else epochs
+        if isinstance(command, CatalogChangeAt) and command.fence not in epochs.values():
             command = NOTHING
-        self.log.append((command, lives))
+        self.log.append((command, epochs))
         index, before = len(self.log), dict(self.truth.definitions)
-        for table, definition, transaction_id in self.truth.apply(command, lives):
+        for table, definition, transaction_id in self.truth.apply(command, epochs):
             require(definition == before[table] + 1, "a change made of another catalog")
             require(transaction_id not in self.aborted, "given up, and committed")
             self.require_alone(transaction_id, table, modes.ACCESS_EXCLUSIVE)
@@ -378,23 +378,23 @@ class BookWorld:
             process.later(lag, partial(process.apply_up_to, index))
         return index
 
-    def new_life(self, node_id: int) -> None:
-        life = len(self.log) + 1
-        self.homes[life] = node_id
-        self.append(NOTHING, self.truth.lives | {node_id: life})
+    def new_epoch(self, node_id: int) -> None:
+        epoch = len(self.log) + 1
+        self.homes[epoch] = node_id
+        self.append(NOTHING, self.truth.epochs | {node_id: epoch})
 
-    def lives(self, transaction: Transaction) -> bool:
-        return transaction.life in self.truth.lives.values()
+    def is_live(self, transaction: Transaction) -> bool:
+        return transaction.epoch in self.truth.epochs.values()
 
     def have_all_applied(self, index: int) -> bool:
         return all(
-            life > index or self.processes[node_id].replica.cluster.applied_index >= index
-            for node_id, life in self.truth.lives.items()
+            epoch > index or self.processes[node_id].replica.cluster.applied_index >= index
+            for node_id, epoch in self.truth.epochs.items()
         )
 
     def require_alone(self, transaction_id: int, resource: Any, mode: int) -> None:
         for other, held in self.holders.items():
-            if other.id != transaction_id and self.lives(other):
+            if other.id != transaction_id and self.is_live(other):
                 conflicts = any(r == resource and m & CONFLICTS[mode] for r, m in held)
                 require(not conflicts, "two hold locks that conflict")
 
@@ -417,19 +417,22 @@ class BookWorld:
         self.is_stormy = False
         self.pass_time(30.0)
         for process in self.processes.values():
-            keeper = process.table_locks.keeper
-            require(process.serving_life and not process.transactions, "somebody waits for ever")
-            require(not len(process.locks) and not (keeper and len(keeper.locks)), "a lock stays")
+            global_server = process.table_locks.global_server
+            require(process.serving_epoch and not process.transactions, "somebody waits for ever")
+            require(
+                not len(process.locks) and not (global_server and len(global_server.locks)),
+                "a lock stays",
+            )
             require(not process.waits.releasing, "a release is never confirmed")
         event_count = self.time.event_count
         self.pass_time(5.0)
         require(self.time.event_count == event_count, "an idle book is not silent")
 
-    def _open_sessions(self, process: BookProcess) -> None:
+    def _open_sessions(self, process: LockProcess) -> None:
         for number in range(3):
             in_background(process.session(10 * process.node_id + number))
 
-    def _strike(self, process: BookProcess) -> None:
+    def _strike(self, process: LockProcess) -> None:
         node_id = process.node_id
         match self.random.choice(["lead", "lead", "pause", "bar", "crash"]):
             case "lead":
@@ -437,11 +440,11 @@ class BookWorld:
             case "pause":
                 process.paused_until = self.time.now + self.random.random()
             case "bar":
-                self.new_life(node_id)
+                self.new_epoch(node_id)
             case _:
                 process.die()
-                again = self.processes[node_id] = BookProcess(self, node_id)
-                self.new_life(node_id)
+                again = self.processes[node_id] = LockProcess(self, node_id)
+                self.new_epoch(node_id)
                 self._open_sessions(again)
-                if process.table_locks.keeper is not None:
+                if process.table_locks.global_server is not None:
                     again.soon(again.lead)

@@ -11,7 +11,7 @@ class Timer(Protocol):
         """Forget it; harmless afterwards."""
 
 
-class Schedule(Protocol):
+class Timers(Protocol):
     """The two services of an event loop that need no socket."""
 
     def soon(self, callback: Callable[[], None]) -> None:

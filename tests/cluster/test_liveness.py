@@ -95,7 +95,7 @@ def test_sessions_outlast_the_leader(cluster: ClusterProcess) -> None:
     assert query(leader, "SELECT pg_try_advisory_lock(1)") == [(False,)]
 
 
-def test_a_barred_process_returns_without_what_it_held(cluster: ClusterProcess) -> None:
+def test_a_fenced_process_returns_without_what_it_held(cluster: ClusterProcess) -> None:
     leader = cluster.leader()
     silent = next(node for node in cluster.nodes if node is not leader)
     plain, begun, writer, listener = (silent.connect() for _ in range(4))

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from cluster.follower_read import Ask, BadFollowerReadMessage, Closed, GroupCloser, Pair
+from cluster.follower_read import Ask, BadFollowerReadMessage, Closed, ClosedTimestampTracker, Pair
 from cluster.follower_read.message import decode_message, encode_message
 
 
 def close(
-    closer: GroupCloser,
+    closer: ClosedTimestampTracker,
     oracle: int,
     index: int,
     *bounds: int,
@@ -22,7 +22,7 @@ def close(
 
 
 def test_an_idle_group_is_closed_up_to_what_the_oracle_has_given() -> None:
-    closer = GroupCloser(1)
+    closer = ClosedTimestampTracker(1)
     assert close(closer, 100, 7) == Pair(1, 3, 100, 7)
     assert close(closer, 120, 7) == Pair(1, 3, 120, 7)
     assert closer.closed == 120
@@ -30,13 +30,13 @@ def test_an_idle_group_is_closed_up_to_what_the_oracle_has_given() -> None:
 
 def test_rule_44_nothing_at_or_above_a_commit_on_its_way() -> None:
     """T1 has timestamp 90 and is not in the log when 100 is given: a reader at 90 would miss it."""
-    closer = GroupCloser(1)
+    closer = ClosedTimestampTracker(1)
     assert close(closer, 100, 7, 90 - 1, 95 - 1) == Pair(1, 3, 89, 7)
 
 
 def test_rule_44_at_most_the_bound_of_what_is_prepared() -> None:
     """T1 was prepared when 80 was the newest timestamp: it commits at 81 or above."""
-    closer = GroupCloser(1)
+    closer = ClosedTimestampTracker(1)
     assert close(closer, 100, 7, 80) == Pair(1, 3, 80, 7)
     # It stays there until the outcome is applied; what was closed is repeated, reached sooner.
     assert close(closer, 200, 9, 80) == Pair(1, 3, 80, 7)
@@ -45,19 +45,19 @@ def test_rule_44_at_most_the_bound_of_what_is_prepared() -> None:
 
 def test_rule_45_without_a_lease_nothing() -> None:
     """Deposed without knowing it: the new leader may be committing at this moment."""
-    closer = GroupCloser(1)
+    closer = ClosedTimestampTracker(1)
     assert close(closer, 100, 7, has_lease=False) is None
     assert closer.closed == 0
 
 
 def test_nothing_is_closed_before_the_oracle_was_heard_or_amid_a_decision() -> None:
-    closer = GroupCloser(1)
+    closer = ClosedTimestampTracker(1)
     assert close(closer, 0, 7) is None
     assert close(closer, 100, 7, 0) is None
 
 
 def test_another_term_begins_with_its_own_pair() -> None:
-    closer = GroupCloser(1)
+    closer = ClosedTimestampTracker(1)
     close(closer, 200, 50)
     assert close(closer, 150, 20, term=4) == Pair(1, 4, 150, 20)
 

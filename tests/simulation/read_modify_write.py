@@ -16,9 +16,9 @@ from nodedb.kv.leader.leaseholder import Leaseholder
 from nodedb.kv.leader.read_modify_write import NEVER_HELD, completed
 from nodedb.storage.row_codec import decode_stored, encode_stored
 from nodedb.txn.distributed import DistributedTransaction
-from nodedb.txn.last_agent_commit import ShortCommit
+from nodedb.txn.last_agent_commit import LastAgentCommit
 from tests.lib.raft_checks import Violation
-from tests.simulation.short_commits import LIFE, HastyShortWorld, ShortWorld
+from tests.simulation.last_agent_commits import LIVENESS, HastyLastAgentWorld, LastAgentWorld
 from tests.simulation.workloads import GROUPS, Attempt, Clients, Lists, put
 
 if TYPE_CHECKING:
@@ -34,13 +34,13 @@ ADD_TO_FIRST: Final = ((0, 64),)
 class EditingTransaction(DistributedTransaction):
     """Its one write is the operand of an edit."""
 
-    life = LIFE
+    epoch = LIVENESS
 
-    async def commit(self, _check_life: Any = None) -> int:
+    async def commit(self, _check_epoch: Any = None) -> int:
         ((group_id, writes),) = self._writes.items()
-        presumed: dict[int, r.Presumed] = {group_id: [(COUNTER, NEVER_HELD)]}
+        preconditions: dict[int, r.ExpectedValues] = {group_id: [(COUNTER, NEVER_HELD)]}
         written = {group_id: list(writes.values())}
-        return await ShortCommit(self._coordinator, self, written, presumed, ADD_TO_FIRST)
+        return await LastAgentCommit(self._coordinator, self, written, preconditions, ADD_TO_FIRST)
 
 
 class Increment(Attempt):
@@ -74,7 +74,7 @@ def _count_in(payload: bytes | None) -> int:
     return decode_stored(payload)[0] if payload else 0
 
 
-class EditingWorld(ShortWorld):
+class EditingWorld(LastAgentWorld):
     """One run."""
 
     name = " WORLD=edits"
@@ -100,7 +100,7 @@ class EditingWorld(ShortWorld):
                     raise Violation(f"group {group_id} counts {count} of {committed[group_id]}")
 
 
-class HastyEditingWorld(EditingWorld, HastyShortWorld):
+class HastyEditingWorld(EditingWorld, HastyLastAgentWorld):
     """One whose groups change leaders all the time."""
 
     name = " WORLD=hasty-edits"
@@ -110,20 +110,20 @@ class EditedOnArrival(Leaseholder):
     """Makes the row a moment before it validates it."""
 
     async def _commit(self, request: r.Commit) -> r.Answer:
-        if request.edits:
-            request = replace(completed(request, self.group), edits=())
+        if request.modifications:
+            request = replace(completed(request, self.group), modifications=())
             await self._pause(0.05)
         return await super()._commit(request)
 
-    def _commit_at_once(self, request: r.Commit, life: int, reply: r.OnAnswer) -> bool:
-        return not request.edits and super()._commit_at_once(request, life, reply)
+    def _commit_at_once(self, request: r.Commit, epoch: int, reply: r.OnAnswer) -> bool:
+        return not request.modifications and super()._commit_at_once(request, epoch, reply)
 
 
 class EditedUnderALock(Leaseholder):
     """Does not look whether somebody has locked the row."""
 
     def _check_lock_lease(self, request: r.Commit | r.Prepare, keys: Sequence[bytes]) -> None:
-        super()._check_lock_lease(request, () if request.presumed == [] else keys)
+        super()._check_lock_lease(request, () if request.preconditions == [] else keys)
 
 
 CANARIES: Final = {

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
 
-class GroupCloser:
+class ClosedTimestampTracker:
     """One group at its leader. Invariant: within a term neither timestamp nor index falls."""
 
     def __init__(self, group_id: int) -> None:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sql.planner.physical import PointEdit
+from sql.planner.physical import PointModification
 from sql.types.catalog import INT2, INT4, INT8, NUMERIC, TEXT
 from tests.lib.catalog_fixture import make_table
 from tests.lib.sql_runner import Runner
@@ -13,10 +13,10 @@ RUNNER = Runner(
 )
 
 
-def edit_of(assignments: str, rest: str = "") -> PointEdit | None:
+def modification_of(assignments: str, rest: str = "") -> PointModification | None:
     point = RUNNER.plan(f"UPDATE t SET {assignments} WHERE k = 1 {rest}").point
     assert point is not None
-    return point.make_edit() if point.make_edit else None
+    return point.make_modification() if point.make_modification else None
 
 
 @pytest.mark.parametrize(
@@ -31,7 +31,7 @@ def edit_of(assignments: str, rest: str = "") -> PointEdit | None:
     ],
 )
 def test_columns_are_set_or_added_to(assignments: str, changes: tuple, operands: tuple) -> None:
-    edit = edit_of(assignments)
+    edit = modification_of(assignments)
     assert edit is not None
     assert (edit.changes, edit.make_operands(RUNNER.context((None,)))) == (changes, operands)
 
@@ -41,10 +41,10 @@ def test_columns_are_set_or_added_to(assignments: str, changes: tuple, operands:
     ["b = 3 - b", "b = -b", "b = b * 2", "b = b + s", "b = s + 1::int8", "n = n + 1", "u = 1"],
 )
 def test_other_assignments_need_the_row(assignments: str) -> None:
-    assert edit_of(assignments) is None
+    assert modification_of(assignments) is None
 
 
 def test_so_do_conditions_results_and_what_is_volatile() -> None:
-    assert edit_of("b = 1", "AND b = 0") is None
-    assert edit_of("b = 1", "RETURNING s") is None
-    assert edit_of("n = random()") is None
+    assert modification_of("b = 1", "AND b = 0") is None
+    assert modification_of("b = 1", "RETURNING s") is None
+    assert modification_of("n = random()") is None

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 from sql.binder import bound as b
 from sql.catalog.base import FIRST_USER_ID
 from sql.planner.codegen import Writer
-from sql.planner.physical import PointEdit
+from sql.planner.physical import PointModification
 from sql.planner.walk import is_volatile, used_columns
 from sql.planner.writer import seal
 from sql.types.catalog import INT2, INT4, INT8
@@ -22,9 +22,9 @@ if TYPE_CHECKING:
 _INTEGER_BITS: Final = {INT2: 16, INT4: 32, INT8: 64}
 
 
-def point_edit(
+def point_modification(
     target: b.TargetTable, old: tuple[b.OutputColumn, ...], assignments: dict[int, Any]
-) -> PointEdit | None:
+) -> PointModification | None:
     """Return the edit that assignments are, or None; ``old`` are the columns that they read."""
     if _depends_on_row(target, assignments) or is_volatile(tuple(assignments.values())):
         return None
@@ -43,7 +43,7 @@ def point_edit(
         codes[position] = sign + name
         changes.append((position, bits))
     writer.line(f"return ({', '.join(codes)},)")
-    return PointEdit(tuple(changes), seal(writer, "make_operands(context)").call)
+    return PointModification(tuple(changes), seal(writer, "make_operands(context)").call)
 
 
 def _depends_on_row(target: b.TargetTable, changed: Collection[int]) -> bool:
