@@ -362,7 +362,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--name", help="only benchmarks of these names, by commas")
     parser.add_argument("--seconds", type=float, default=10, help="length of one run")
     parser.add_argument("--rounds", type=int, default=3, help="runs per side; the median counts")
-    parser.add_argument("--num-groups", type=int, default=0, help="of our cluster; 0: by itself")
+    parser.add_argument("--num-groups", type=int, default=0, help="of our cluster; 0: automatic")
     parser.add_argument("--folder", type=Path, default=ROOT / "build", help="where the data lies")
     return parser.parse_args()
 

@@ -104,7 +104,7 @@ def give_history(node: NodeProcess) -> None:
 
 @contextlib.contextmanager
 def started(folder: Path, count: int) -> Iterator[list[NodeProcess]]:
-    """Run a node by itself, or a cluster; the first is one that does not lead, if there is one."""
+    """Run a standalone node, or a cluster; the first is one that does not lead, if there is one."""
     if count == 1:
         with running(folder / "store") as node:
             node.kill()

@@ -1,7 +1,7 @@
 """What several data groups cost where one process leads them all: ``python -m bench.groups``.
 
 A cluster of one node with three groups runs pgbench in turn with one that has a single group, and
-with a node by itself. Printed are its rate as a share of theirs: the median, and the middle half
+with a standalone node. Printed are its rate as a share of theirs: the median, and the middle half
 of the rounds.
 """
 

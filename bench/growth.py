@@ -49,7 +49,7 @@ GROUPS_TTL_SECONDS = 10
 SETTLE_SECONDS = 0.2
 """What a server leaves for later, freeing and writing back, counts for the step."""
 SETTLED_SHARE = 0.8
-"""Collecting garbage goes on for long, but pauses."""
+"""MVCC garbage collection goes on for a long time, but with pauses."""
 READ = "SELECT n FROM small WHERE id = 1"
 WRITE = "UPDATE small SET n = n + 1 WHERE id = 2"
 QUICK_STEPS = ("count after delete", "min after delete")

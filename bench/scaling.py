@@ -10,11 +10,11 @@ most of two cores and the smaller one does not, so what is stolen lowers the rat
 
 | comparison | larger | smaller |
 | --- | --- | --- |
-| nodes | 4 nodes, one replica | one node by itself |
+| nodes | 4 nodes, one replica | one standalone node |
 | replicas | 6 nodes, three replicas | 3 nodes, three replicas |
-| processes | 4 processes of one node | one node by itself |
-| apart-4 | 4 nodes, each by itself | one node by itself |
-| apart-6 | 6 nodes, each by itself | 3 such nodes |
+| processes | 4 processes of one node | one standalone node |
+| apart-4 | 4 standalone nodes | one standalone node |
+| apart-6 | 6 standalone nodes | 3 such nodes |
 | twins | 2 clusters of 3 nodes, three replicas | one such cluster |
 
 The last three are run on request. Their nodes or clusters exchange nothing, so they show what the
@@ -246,7 +246,7 @@ def _rate(command: list[str], script: str, server: Server, seconds: int) -> floa
 
 
 def rows_that_fit(shape: ClusterShape, options: argparse.Namespace) -> int:
-    """Insert rows of 1.3 kB, first those of the large tenant, until there is no room."""
+    """Insert rows of 1.3 kB, first those of the large tenant, until a disk is full."""
     count = 0
     with (
         running(shape, options.folder, options.disk_mib * MIB) as servers,
@@ -318,7 +318,9 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--cores", type=float, default=0.25, help="of each process; 0: all share")
     parser.add_argument("--seconds", type=int, default=10, help="length of one run")
     parser.add_argument("--rounds", type=int, default=3, help="runs per side; the median counts")
-    parser.add_argument("--disk-mib", type=int, default=384, help="of each node, for room")
+    parser.add_argument(
+        "--disk-mib", type=int, default=384, help="of each node, for the row 'room'"
+    )
     parser.add_argument("--folder", type=Path, default=ROOT / "build", help="where the data lies")
     parser.add_argument("--report", action="store_true", help="write JSON into bench/results")
     options = parser.parse_args()

@@ -97,7 +97,7 @@ PANELS: Final = (
         "bytes",
         (
             _line("min", "nodedb_disk_free_bytes", "free"),
-            _line("min", "nodedb_store_room_bytes", "room for rows"),
+            _line("min", "nodedb_store_room_bytes", "free space for rows"),
             _line("sum", "nodedb_engine_file_bytes", "engine"),
         ),
     ),

@@ -111,7 +111,9 @@ def test_statements_and_sessions_end_from_any_node(cluster: ClusterProcess, text
         assert isinstance(outcome[0], errors.AdminShutdown)
 
 
-def test_who_may_not_is_told_so(cluster: ClusterProcess) -> None:
+def test_ordinary_role_cannot_terminate_a_superuser_on_another_node(
+    cluster: ClusterProcess,
+) -> None:
     first, second, _ = cluster.nodes
     query(first, "CREATE ROLE act_clerk LOGIN")
     known = "SELECT 1 FROM pg_roles WHERE rolname = 'act_clerk'"

@@ -26,7 +26,7 @@ def changes(node: NodeProcess) -> list[str]:
     return [data for (data,) in query(node, f"SELECT data FROM {CHANGES}")]
 
 
-def test_it_outlasts_moves_new_storage_and_a_kill(tmp_path: Path) -> None:
+def test_feed_survives_vshard_moves_table_rewrites_and_a_kill(tmp_path: Path) -> None:
     with running(tmp_path / "store", groups="3") as node:
         query(node, "ALTER CLUSTER SET rebalance_interval = 0")
         query(node, "CREATE TABLE t (a int PRIMARY KEY, b int, c text)")

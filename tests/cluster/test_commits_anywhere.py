@@ -154,7 +154,7 @@ def test_an_insert_outside_a_block_leaves_every_index_entry_where_a_block_looks(
     assert one(second, f"SELECT count(*) FROM {table}") == len(rows)
 
 
-def test_updates_that_the_leader_edits_lose_nothing(clients: list[Client]) -> None:
+def test_concurrent_read_modify_writes_lose_no_update(clients: list[Client]) -> None:
     clients[0].execute("CREATE TABLE counter (k int PRIMARY KEY, up int, down int8)")
     clients[0].execute("INSERT INTO counter SELECT generate_series(0, 4), 0, 0")
 

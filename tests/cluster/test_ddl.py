@@ -30,7 +30,7 @@ def tables(node: object, like: str) -> set[str]:
 
 
 @pytest.mark.parametrize("place", [0, 1, 2])
-def test_it_is_seen_where_it_was_acknowledged_at_once_and_elsewhere_soon(
+def test_ddl_is_visible_at_once_on_its_gateway_and_soon_on_other_nodes(
     cluster: ClusterProcess, place: int
 ) -> None:
     name = f"seen_{place}"
@@ -77,7 +77,7 @@ def test_rows_and_definitions_commit_together(cluster: ClusterProcess) -> None:
         assert query(node, "SELECT * FROM kept_rows") == [(1,)]
 
 
-def test_nobody_sees_rows_without_the_definition_that_came_with_them(
+def test_reader_sees_rows_and_ddl_of_a_transaction_together(
     cluster: ClusterProcess,
 ) -> None:
     """A reader that never stops finds both halves of each transaction, or none."""

@@ -71,7 +71,7 @@ def test_a_session_reads_what_it_has_written(cluster: ClusterProcess, level: str
         connection.execute("CREATE TABLE own (id int PRIMARY KEY, v int)")
         connection.execute("INSERT INTO own VALUES (1, 0)")
         for value in range(1, 60):
-            # With several groups this node writes one row by itself.
+            # With several groups this node writes one row without forwarding.
             connection.execute("UPDATE own SET v = %s" + " WHERE id = 1" * (value % 2), [value])
             assert connection.execute("SELECT v FROM own WHERE id = 1").fetchone() == (value,)
             assert connection.execute("SELECT max(v) FROM own").fetchone() == (value,)
@@ -142,7 +142,7 @@ def test_the_newest_rows_without_the_leader(cluster: ClusterProcess) -> None:
     assert min(served) > 0, (served, counts)
 
 
-def test_bounds_forks_and_halves(cluster: ClusterProcess) -> None:
+def test_stale_reads_are_bounded_atomic_and_in_one_order(cluster: ClusterProcess) -> None:
     """One writer, two readers elsewhere.
 
     A row carries the time of its writing, so a read knows how old it is. x and y are written in turn,

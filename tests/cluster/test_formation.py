@@ -115,7 +115,7 @@ def test_health_tells_the_truth_about_the_quorum(tmp_path: Path) -> None:
         wait_for(lambda: http(node, "/health/ready")[0] == 200, 20, "the quorum again")
 
 
-def test_a_lost_disk_is_refused_with_a_sentence(tmp_path: Path) -> None:
+def test_node_with_a_lost_disk_is_refused_with_an_explanation(tmp_path: Path) -> None:
     with running_cluster(tmp_path) as cluster:
         lost = cluster.nodes[2]
         lost.kill()
@@ -178,7 +178,7 @@ def test_a_malformed_seed_stops_the_start(tmp_path: Path) -> None:
     assert "localhost:x" in done.stderr
 
 
-def test_a_seed_list_in_which_nobody_answers_ends_with_a_sentence_per_seed(tmp_path: Path) -> None:
+def test_start_fails_and_names_each_seed_if_none_answers(tmp_path: Path) -> None:
     done = run_to_end(
         [
             *("start", "--store", str(tmp_path / "s"), "--insecure"),

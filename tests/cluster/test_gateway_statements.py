@@ -1,4 +1,4 @@
-"""Statements that a node runs itself though another one coordinates, beside what bars them.
+"""Gateway transactions under central coordination, and the statements that block them.
 
 That is how a cluster works until its version is raised to 9.
 """
@@ -149,7 +149,7 @@ def test_indexes_and_columns_that_come_meanwhile_are_whole(cluster: ClusterProce
     assert query(cluster.nodes[1], whole) == [(sum(writers.counts), 10 * sum(writers.counts))]
 
 
-def test_who_reads_while_the_table_is_emptied_gets_all_or_nothing(cluster: ClusterProcess) -> None:
+def test_read_concurrent_with_truncate_sees_all_rows_or_none(cluster: ClusterProcess) -> None:
     query(cluster.nodes[0], "CREATE TABLE page (id int PRIMARY KEY, text text)")
     fill = "INSERT INTO page SELECT i, repeat('x', 50) FROM generate_series(1, 5000) i"
     stop = threading.Event()

@@ -249,7 +249,7 @@ def test_a_silent_node_loses_its_locks_builds_and_temporary_tables(clients: list
     assert isinstance(building.exception(), errors.StatementCompletionUnknown)
     with pytest.raises(errors.AdminShutdown):
         attached("SELECT 1")
-    reading = a.waits_in("TABLE held")  # It has read the book.
+    reading = a.waits_in("TABLE held")  # It has learned the cached locks.
     c("COMMIT")
     assert reading.result() == 1
     _check_index(a, "adopted")

@@ -169,7 +169,7 @@ def test_without_a_quorum_a_node_still_shows_and_reads(cluster: ClusterProcess) 
 
 
 @pytest.mark.slow
-def test_the_story_of_a_leader_that_dies_and_comes_back(tmp_path: Path) -> None:
+def test_health_reports_follow_a_leader_through_death_and_restart(tmp_path: Path) -> None:
     with running_cluster(tmp_path, 3, "--num-groups", "1") as cluster:
         leader, witness = cluster.leader(), followers(cluster)[0]
         node_id, changes = id_of(leader), len(events(witness, "leader changed"))
@@ -190,7 +190,7 @@ def test_the_story_of_a_leader_that_dies_and_comes_back(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_looking_wakes_no_group(tmp_path: Path) -> None:
+def test_health_queries_do_not_wake_quiescent_groups(tmp_path: Path) -> None:
     with running_cluster(tmp_path, 3, "--num-groups", "1") as cluster:
         node = cluster.nodes[0]
         groups = "SELECT term, last_index, quiescent FROM [SHOW RAFT GROUPS]"

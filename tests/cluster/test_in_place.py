@@ -1,4 +1,4 @@
-"""A store that a node used by itself becomes a cluster's first member, and others join it."""
+"""A standalone node becomes a cluster's first member, and other nodes join it."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def alone(store: Path, rpc: str, *flags: str) -> NodeProcess:
 
 def test_from_one_node_to_three(tmp_path: Path) -> None:
     cluster = ClusterProcess(tmp_path)
-    # Not the smallest seed, which founds when all of them are empty.
+    # Not the smallest seed, which bootstraps when all of them are empty.
     first = cluster.nodes[2]
     try:
         single = alone(first.store, cluster.rpc[2]).start()
@@ -107,7 +107,7 @@ def test_a_store_with_rows_joins_no_other_cluster(tmp_path: Path) -> None:
 
 @pytest.fixture(scope="module")
 def used_store(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Return a store that a node has used by itself, to be copied."""
+    """Return a store that a standalone node has used, to be copied."""
     store = tmp_path_factory.mktemp("used") / "store"
     node = alone(store, "127.0.0.1:0").start()
     fill(node)
@@ -136,7 +136,7 @@ def member(store: Path, rpc: str, *flags: str) -> NodeProcess:
 def attempt(path: Path) -> None:
     """Leave what a release left that could not make a member of a store with rows.
 
-    It wrote the files of a founder, without nodes, and no member into the metadata group.
+    It wrote the files of a bootstrap node, without nodes, and no member into the metadata group.
     """
     store = StoreDirectory(str(path))
     file = MembershipFile(store)

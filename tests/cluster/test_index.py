@@ -39,7 +39,9 @@ def test_clients_of_all_nodes_go_on_writing(tmp_path: Path, count: int) -> None:
 
 
 @pytest.mark.parametrize("count", [1, 3], ids=["one group", "three groups"])
-def test_it_goes_on_when_the_lead_returns_to_who_had_it(tmp_path: Path, count: int) -> None:
+def test_index_build_finishes_when_leadership_returns_to_the_former_leader(
+    tmp_path: Path, count: int
+) -> None:
     with running_cluster(tmp_path, 3, "--fault-injection", "--num-groups", str(count)) as cluster:
         first = cluster.leader(1)
         make_rows(first)
@@ -55,7 +57,7 @@ def test_it_goes_on_when_the_lead_returns_to_who_had_it(tmp_path: Path, count: i
             check_built(first)
 
 
-def test_it_goes_on_when_the_only_group_is_split(tmp_path: Path) -> None:
+def test_index_build_resumes_when_the_only_group_is_split(tmp_path: Path) -> None:
     with running_cluster(tmp_path, 3, "--num-groups", "1") as cluster:
         leader = cluster.leader(1)
         make_rows(leader)

@@ -1,4 +1,4 @@
-"""A cluster goes over to lives under load; then sessions stay where they are, whoever leads."""
+"""A cluster switches to distributed coordination under load; sessions then outlast leaders."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def test_clients_see_nothing_of_the_switch(switched: tuple[ClusterProcess, Load]
     assert not load.errors
 
 
-def test_what_is_written_and_analysed_is_counted_everywhere(cluster: ClusterProcess) -> None:
+def test_table_statistics_sum_the_writes_and_analyzes_of_all_nodes(cluster: ClusterProcess) -> None:
     query(cluster.nodes[0], "CREATE TABLE counted (a int)")
     for node in cluster.nodes:
         query(node, "INSERT INTO counted VALUES (1), (2)")
@@ -57,7 +57,7 @@ def test_what_is_written_and_analysed_is_counted_everywhere(cluster: ClusterProc
 
 
 def test_a_schedule_runs_once_while_leaders_hand_over(cluster: ClusterProcess) -> None:
-    """Their lives go on, and with them their runs' transactions."""
+    """The leaders keep their epochs, and so the transactions of their runs go on."""
     run = cluster.nodes[0].connect().execute
     run("CREATE TABLE ticks (at timestamptz)")
     run(

@@ -86,7 +86,7 @@ def test_a_leader_lost_amid_a_long_copy_leaves_all_or_nothing(cluster: ClusterPr
 
     thread = threading.Thread(target=run)
     thread.start()
-    # The log of the leader grows when the pieces come.
+    # The log of the leader grows when the chunks come.
     log = victim.store / "log"
     before = sum(file.stat().st_size for file in log.iterdir())
     wait_for(

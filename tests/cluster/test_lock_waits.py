@@ -89,7 +89,9 @@ def test_waits_look_alike_everywhere(cluster: ClusterProcess, sessions: list[Ses
     assert run(a, "SELECT v FROM r WHERE id = 1").rows == [["abc"]]
 
 
-def test_who_is_cancelled_leaves_the_line(cluster: ClusterProcess, sessions: list[Session]) -> None:
+def test_cancelled_waiter_leaves_the_lock_queue(
+    cluster: ClusterProcess, sessions: list[Session]
+) -> None:
     a, b, c = sessions
     run(a, "BEGIN; SELECT FROM r WHERE id = 2 FOR SHARE")
     run(a, "SAVEPOINT s; SELECT FROM r WHERE id = 2 FOR UPDATE")

@@ -104,7 +104,7 @@ def test_the_order_of_restarts(cluster: ClusterProcess) -> None:
     assert "one after the other" in table.stdout
 
 
-def test_what_the_cluster_says_in_one_file(cluster: ClusterProcess, tmp_path: Path) -> None:
+def test_debug_zip_collects_reports_from_all_nodes(cluster: ClusterProcess, tmp_path: Path) -> None:
     node = cluster.nodes[1]
     url = f"postgresql://nodedb@{node.host}:{node.port}/nodedb"
     path = tmp_path / "cluster.zip"
@@ -331,7 +331,7 @@ def is_fast_asleep(cluster: ClusterProcess) -> bool:
     return all(group["is_quiescent"] for group in groups) and not any(leases)
 
 
-def test_a_cluster_that_has_fallen_asleep_wakes_up_for_whoever_asks(tmp_path: Path) -> None:
+def test_quiescent_cluster_wakes_for_a_statement_at_any_node(tmp_path: Path) -> None:
     with running_cluster(tmp_path, 3, "--debug") as cluster:
         query(cluster.nodes[0], "CREATE TABLE t (id int PRIMARY KEY)")
         # Transaction blocks sleep through it, whose node leads or not.

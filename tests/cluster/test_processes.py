@@ -53,7 +53,7 @@ def one(connection: psycopg.Connection, text: str) -> Any:
     return connection.execute(text).fetchone()[0]
 
 
-def test_it_is_one_node(machine: NodeProcess) -> None:
+def test_processes_appear_to_clients_as_one_node(machine: NodeProcess) -> None:
     sessions = one_in_each(machine, 3)
     sessions[1].execute("CREATE TABLE seen (id int PRIMARY KEY)")
     for number, session in enumerate(sessions):
@@ -70,7 +70,7 @@ def test_the_socket_in_the_store_leads_to_it(machine: NodeProcess) -> None:
     assert done.returncode == 0, done.stderr
 
 
-def test_its_store_is_locked(machine: NodeProcess) -> None:
+def test_second_start_on_the_same_store_is_refused(machine: NodeProcess) -> None:
     done = run_to_end(machine.command()[1:])
     assert done.returncode == 1
     assert "another process has the store open" in done.stderr
@@ -173,7 +173,7 @@ def test_batches_of_rows_take_as_many_values_as_they_need(machine: NodeProcess) 
     assert one(a, draw) + 1 == one(b, draw), "what a failed batch has left is not used later"
 
 
-def test_a_cache_is_the_sessions(machine: NodeProcess) -> None:
+def test_sequence_cache_belongs_to_the_session(machine: NodeProcess) -> None:
     a, b, c = one_in_each(machine, 3)
     a.execute("CREATE SEQUENCE cached CACHE 10")
     assert [one(each, "SELECT nextval('cached')") for each in (a, b, c, b)] == [1, 11, 21, 12]

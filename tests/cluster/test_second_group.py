@@ -1,4 +1,4 @@
-"""A cluster that was founded with one data group gets a second one, in the middle of its work."""
+"""A cluster that was bootstrapped with one data group gets a second one, in the middle of its work."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def pay_and_find(connection: psycopg.Connection, account: int) -> None:
         connection.execute(PAY, (-1, account), prepare=True)
 
 
-def test_it_is_split_under_load(tmp_path: Path) -> None:
+def test_only_group_is_split_under_load(tmp_path: Path) -> None:
     with running_cluster(tmp_path, 3, "--num-groups", "1") as cluster:
         query(cluster.nodes[0], "ALTER CLUSTER SET rebalance_interval = 0")
         make_accounts(cluster.nodes[0])

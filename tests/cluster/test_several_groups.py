@@ -139,7 +139,7 @@ def test_a_block_sees_what_was_committed_since(cluster: ClusterProcess) -> None:
             assert reader.execute("SELECT n FROM seen").fetchone() == (number,)
 
 
-def test_who_refers_to_a_row_sees_what_others_change_in_it(cluster: ClusterProcess) -> None:
+def test_key_share_holder_sees_updates_of_other_columns(cluster: ClusterProcess) -> None:
     """KEY SHARE keeps the row there, not as it was."""
     leader = cluster.leader()
     query(leader, "CREATE TABLE parent (id int PRIMARY KEY, label text UNIQUE, note text)")
@@ -302,7 +302,7 @@ def test_rows_of_a_tenant_are_found_by_upserts_and_the_fast_path(cluster: Cluste
     assert found == [(tenant, 2, 6) for tenant in range(20)]
 
 
-def test_what_was_read_under_a_savepoints_lock_is_validated(cluster: ClusterProcess) -> None:
+def test_read_under_a_rolled_back_savepoint_lock_is_validated(cluster: ClusterProcess) -> None:
     node = cluster.leader(1)
     query(node, "CREATE TABLE rota (id int PRIMARY KEY, n int); INSERT INTO rota VALUES (1, 0)")
     with psycopg.connect(node.dsn(), autocommit=True) as client:

@@ -1,4 +1,4 @@
-"""A node whose disk fills up gives rows to those with room, before anybody gets 53100."""
+"""A node whose disk fills up gives rows to nodes with free space, before any client gets 53100."""
 
 from __future__ import annotations
 

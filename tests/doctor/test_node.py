@@ -216,7 +216,7 @@ def test_a_slot_that_is_lost(store: Path, doctor: Doctor) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("processes", [1, 2])
 def test_dangerous_settings(store: Path, doctor: Doctor, processes: int) -> None:
-    """Each printed start is the node's own but for what it mends."""
+    """Each printed start command differs from the node's own only by the remedy."""
     with running(store, insecure=False) as node:
         assert node.stop() == 0
         node.flags = ["--fault-injection", "--debug", "--insecure", "--processes", str(processes)]
@@ -303,7 +303,7 @@ def test_a_node_without_processor_time(store: Path, doctor: Doctor) -> None:
 @pytest.mark.slow
 def test_a_node_near_its_memory(store: Path, doctor: Doctor) -> None:
     with running(store, "--memory-bytes", str(256 << 20)) as node:
-        # A transaction is refused long before the node is full, so the mark is near.
+        # A transaction is refused long before the node is full, so the limit is near.
         ((used,),) = query(node, "SELECT memory_bytes FROM nodedb_internal.node_health")
         doctor.at("--store", store, "--threshold", f"memory_share={(used / (1 << 20) + 16) / 256}")
         assert "memory-short" not in doctor.checks()

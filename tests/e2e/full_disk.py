@@ -45,7 +45,7 @@ def check(node: NodeProcess, acknowledged: int) -> None:
 
 
 def with_reserve(store: Path) -> None:
-    """Refused in time: the node lives, reads, and deletes."""
+    """Refused in time: the node stays up, reads, and deletes."""
     flags = (*FLAGS, "--disk-reserve-bytes", str(16 * MIB))
     with running(store, *flags) as node:
         acknowledged, state = fill(node)

@@ -121,7 +121,7 @@ def test_a_store_that_fails_amid_backup_and_restore(s3: S3Server, tmp_path: Path
         assert json.loads(command("backup", "list", "--json", *where))["backups"] == []
         node.connect().execute("SET lock_timeout = '30s'; LOCK customer, letter")
 
-        # Killed while its pieces are under way.
+        # Killed while its chunks are under way.
         is_writing = threading.Event()
         proxy.rule = lambda method, path: (
             (is_writing.set() or "hang") if method == "PUT" and "/pieces/" in path else ""

@@ -145,7 +145,7 @@ def test_no_space_below_the_disk_reserve(store: Path) -> None:
 
 
 def test_a_full_map_refuses_writes(store: Path) -> None:
-    """The engine's map is full: 53100, the node lives, acknowledged rows are there after kill."""
+    """The engine's map is full: 53100, the node stays up, acknowledged rows are there after kill."""
     acknowledged = 0
     with running(store, "--map-bytes", str(8 * MIB), "--wal-segment-bytes", str(4 * MIB)) as node:
         with node.connect() as connection:

@@ -100,7 +100,7 @@ def test_unread_answers_have_a_limit(
     assert served[0]
     assert 1 <= sum(served) <= 3
     assert [a.get("E", "served") for a in answers] == ["served" if s else "53200" for s in served]
-    # Those who were refused go on, and by now there is room again.
+    # Those who were refused go on, and by now there is memory again.
     refused = clients[served.index(False)]
     refused.send(*messages)
     assert "E" not in dict(refused.read_to_ready())

@@ -1,7 +1,7 @@
 """Statements that run on the fast path answer like those that go the long way.
 
 One session may take the short cut. The other has a statement_timeout, for which the fast path
-declines. Both run the same random statements on tables of their own, from the same packets that
+falls back. Both run the same random statements on tables of their own, from the same packets that
 libpq sends for a prepared execution, or as simple queries.
 """
 

@@ -1,4 +1,4 @@
-"""A repository without room can be verified, restored from and pruned."""
+"""A repository without free space can be verified, restored from and pruned."""
 
 import errno
 import os

@@ -1,4 +1,4 @@
-"""Hierarchies of heirs outlast dumps, backups and restarts, and stay whole under concurrent DDL."""
+"""Inheritance trees survive dumps, backups and restarts, and stay whole under concurrent DDL."""
 
 from __future__ import annotations
 

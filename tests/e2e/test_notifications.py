@@ -311,7 +311,7 @@ def _fill(connection: psycopg.Connection, round_number: int) -> None:
 
 
 def _fill_up(connection: psycopg.Connection) -> int:
-    """Notify until there is no room; return how many rounds there was."""
+    """Notify until the queue is full; return the number of rounds."""
     rounds = 0
     full = "^too many notifications in the NOTIFY queue$"
     with pytest.raises(psycopg.errors.ProgramLimitExceeded, match=full):

@@ -1,4 +1,4 @@
-"""Writes through a partitioned table beside other sessions, and by the short cuts for one row."""
+"""Writes through a partitioned table beside other sessions, and by the fast path for one row."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""pgcrypto: PostgreSQL decrypts what a node encrypts and the reverse; costly hashes wait apart."""
+"""pgcrypto: PostgreSQL decrypts what a node encrypts and the reverse; costly hashes block no one."""
 
 from __future__ import annotations
 

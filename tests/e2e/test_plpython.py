@@ -1,4 +1,4 @@
-"""Python functions: values, plpy, and the life of their process."""
+"""Python functions: values, plpy, and the lifetime of their process."""
 
 import contextlib
 import textwrap

@@ -13,7 +13,7 @@ Rows = list[tuple[object, ...]]
 
 @pytest.fixture(scope="module")
 def shared_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
-    """Always a node by itself, whatever ``--cluster`` says."""
+    """Always a standalone node, whatever ``--cluster`` says."""
     with running(tmp_path_factory.mktemp("shown") / "store") as node:
         yield node
 

@@ -1,4 +1,4 @@
-"""Nodes that hold only their share: one of them is full, or a machine with its processes leaves."""
+"""Nodes that hold only their share of the rows: one is full, or a multi-process node leaves."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def test_another_node_is_full_until_rows_are_removed(tmp_path: Path) -> None:
         wait_for(lambda: not refusal(), 60, "room")
 
 
-def test_a_machine_is_one_line_and_leaves_with_all_its_processes(tmp_path: Path) -> None:
+def test_multi_process_node_is_listed_once_and_decommissioned_whole(tmp_path: Path) -> None:
     with pair(tmp_path, "--processes", "2") as cluster:
         first = cluster.nodes[0]
         leaders = "SELECT count(DISTINCT leader_id) FROM [SHOW RAFT GROUPS] WHERE vshards > 0"

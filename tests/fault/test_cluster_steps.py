@@ -117,7 +117,7 @@ def order(node: NodeProcess, text: str) -> None:
         query(node, text)
 
 
-def test_vshards_move_whoever_dies(cluster: ClusterProcess) -> None:
+def test_vshard_move_finishes_despite_a_crash_at_each_step(cluster: ClusterProcess) -> None:
     load = begin(cluster)
     began = time.monotonic()
     query(cluster.nodes[0], "ALTER CLUSTER SET rebalance_interval = 0")
@@ -146,8 +146,8 @@ def test_vshards_move_whoever_dies(cluster: ClusterProcess) -> None:
 
 
 @pytest.mark.parametrize("step", ["second_group/begin", "second_group/end"])
-def test_the_only_group_is_split_whoever_dies(tmp_path: Path, step: str) -> None:
-    """Whoever founds the second group says again what is wanted, where a node was lost to it."""
+def test_split_of_the_only_group_finishes_despite_crashes(tmp_path: Path, step: str) -> None:
+    """The node that bootstraps the second group repeats the request if a crash has lost it."""
     with running_cluster(tmp_path, 3, "--fault-injection") as cluster:
         load = begin(cluster)
         began = time.monotonic()
@@ -174,7 +174,7 @@ def is_split(cluster: ClusterProcess) -> bool:
     return False
 
 
-def test_a_decommission_ends_whoever_dies(tmp_path: Path) -> None:
+def test_decommission_finishes_despite_a_crash_at_each_step(tmp_path: Path) -> None:
     """At each change of a group's members, and before each word to the metadata group."""
     with running_cluster(tmp_path, 4, "--fault-injection") as cluster:
         load = begin(cluster)

@@ -27,7 +27,7 @@ FREED_SECONDS = 60.0
 
 
 def fill(node: NodeProcess, first: int = 0) -> int:
-    """Insert until there is no room; returns the next number."""
+    """Insert until the disk is full; returns the next number."""
     with node.connect() as connection:
         while True:
             refusal = ""
@@ -67,7 +67,7 @@ def metric(node: NodeProcess, name: str) -> float:
     return next(float(line.split()[-1]) for line in lines if line.startswith(name + " "))
 
 
-def test_whoever_deletes_writes_again(tmp_path: Path) -> None:
+def test_deleting_rows_on_a_full_disk_allows_writes_again(tmp_path: Path) -> None:
     """With the default ``--gc-ttl-seconds`` of ten minutes, and without a restart."""
     with small_disk(tmp_path / "disk", 128 * MIB) as disk, running(disk / "store", *FLAGS) as node:
         with node.connect() as connection:
@@ -107,7 +107,7 @@ def test_whoever_deletes_writes_again(tmp_path: Path) -> None:
         assert query(node, "SELECT count(*) FROM big") == [(0,)]
 
 
-def test_others_take_the_last_byte(tmp_path: Path) -> None:
+def test_delete_works_after_other_programs_fill_the_disk(tmp_path: Path) -> None:
     """The reserve was allocated before: deleting goes on, and nothing acknowledged is lost."""
     with small_disk(tmp_path / "disk", 128 * MIB) as disk, running(disk / "store", *FLAGS) as node:
         with node.connect() as connection:

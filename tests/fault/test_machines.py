@@ -1,4 +1,4 @@
-"""Stores that get more or fewer processes, and machines that are lost with all of theirs."""
+"""Stores that get more or fewer processes, and multi-process nodes that are lost whole."""
 
 from __future__ import annotations
 
@@ -75,7 +75,9 @@ def test_a_failed_write_stops_the_whole_node(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_a_machine_with_passwords_becomes_a_member_with_certificates(tmp_path: Path) -> None:
+def test_multi_process_node_with_passwords_becomes_a_member_with_certificates(
+    tmp_path: Path,
+) -> None:
     store, certs, secret = tmp_path / "store", tmp_path / "certs", tmp_path / "secret"
     for words in (["create-ca"], ["create-node", "127.0.0.1", "localhost"]):
         assert run_to_end(["cert", *words, "--certs-dir", str(certs)]).returncode == 0
@@ -102,7 +104,7 @@ def test_a_machine_with_passwords_becomes_a_member_with_certificates(tmp_path: P
 
 
 @pytest.mark.slow
-def test_a_machine_is_lost_with_all_its_processes(tmp_path: Path) -> None:
+def test_loss_of_a_multi_process_node_loses_no_acknowledged_commit(tmp_path: Path) -> None:
     cluster = ClusterProcess(tmp_path, 0)
     cluster.rpc = rpc_addresses(3, 2)
     cluster.nodes = nodes = [
@@ -153,7 +155,7 @@ def test_a_machine_is_lost_with_all_its_processes(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_a_machine_joins_and_is_decommissioned_as_one(tmp_path: Path) -> None:
+def test_multi_process_node_joins_and_is_decommissioned_as_one(tmp_path: Path) -> None:
     with running_cluster(tmp_path, 3, "--num-groups", "0") as cluster:
         first = cluster.nodes[0]
         query(first, FILL)

@@ -59,7 +59,7 @@ class Register(Workload):
         arguments, has_result = [register], not is_write or client.chance.random() < RESULT_SHARE
         if is_write:
             arguments.append(next(self._values))
-            # Without a result the row's leader edits it.
+            # Without a result it is a read-modify-write at the row's leader.
             statement = f"UPDATE {table} SET v = $2 WHERE k = $1" + " RETURNING v" * has_result
         else:
             statement = f"SELECT v FROM {table} WHERE k = $1"

@@ -54,7 +54,7 @@ KEYED_TABLES: Final = {
     ),
     "partitioned": _partitioned("int PRIMARY KEY", has_binary_ctids=True),
     "partitioned_without_key": _partitioned("int", has_binary_ctids=False),
-    "inherited": KeyedTable(  # The parent and its heir have the same keys.
+    "inherited": KeyedTable(  # The parent and its child have the same keys.
         "CREATE TABLE t (k int PRIMARY KEY, n int, v int DEFAULT 0);"
         "CREATE TABLE t0 (PRIMARY KEY (k)) INHERITS (t);"
         "INSERT INTO t SELECT i / 2, i FROM {numbers} WHERE i % 2 = 0;"

@@ -84,7 +84,7 @@ def eventually(node: NodeProcess, text: str) -> list[tuple[Any, ...]]:
 
 
 def rpc_addresses(machine_count: int, process_count: int) -> list[str]:
-    """Return an address for each machine, behind which its further processes have free ports."""
+    """Return an address for each node, followed by free ports for its further processes."""
     while True:
         first = free_ports(1)[0]
         ports = range(first, first + machine_count * process_count)

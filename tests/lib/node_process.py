@@ -1,4 +1,4 @@
-"""A real node as a child process: on free ports, stopped by its process id, its log at hand."""
+"""A real node as a child process: on free ports, stopped by its process id, with its log."""
 
 import abc
 import contextlib

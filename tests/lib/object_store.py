@@ -77,7 +77,7 @@ class FaultyProxy(ThreadingHTTPServer):
     "" passes it. "drop" closes without passing it, "lose" after the server has done it. "cut" sends
     half of the body, "trickle" a byte now and then, "hang" nothing. "page" answers as a web server
     does. "busy", "refuse" and "old" are S3's 503, 403 and 501. "full", "quota" and "hard quota"
-    are how other stores say that they have no room; "gone" and "no bucket" are 404.
+    are how other stores say that they have no space; "gone" and "no bucket" are 404.
     """
 
     def __init__(self, target_port: int) -> None:

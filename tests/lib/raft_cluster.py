@@ -2,7 +2,7 @@
 
 Each node's turn is the driver's: inputs, flush, ``on_flushed``, ``ready``, send, apply. Messages
 wait in ``network`` until delivered, dropped or duplicated; a raft snapshot is a message like the
-others. What figure 3 of the paper promises is checked after every turn (``raft_checks``).
+others. What figure 3 of the paper promises is checked after every cycle (``raft_checks``).
 """
 
 import random
@@ -388,7 +388,7 @@ NOTHING_KEPT: Final = HardState(0, 0, 0)
 
 
 def plant(store: MemoryLogStore, terms: list[int], hard_state: HardState = NOTHING_KEPT) -> None:
-    """Fill a log with entries of given terms, durably, as a former life left it."""
+    """Fill a log with entries of given terms, durably, as an earlier run left it."""
     store.set_hard_state(hard_state._replace(term=max([hard_state.term, *terms])))
     if terms:
         entries = [(at + 1, term, f"e{at + 1}@{term}".encode()) for at, term in enumerate(terms)]

@@ -2,7 +2,7 @@
 
 Everything ``RaftCluster`` can do: delivery in any order, loss, repetition, restarts that lose what
 was not flushed, cuts, transfers, membership changes, compaction, disks that do not answer. All is
-checked after each turn. ``heal_and_check`` ends a walk: the network is mended, and within a bound
+checked after each cycle. ``heal_and_check`` ends a walk: the network is mended, and within a bound
 there is a leader, all logs agree, and nothing that was acknowledged is missing.
 """
 

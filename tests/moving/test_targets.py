@@ -1,4 +1,4 @@
-"""Imports into other kinds of node than one by itself, and as a role with limits."""
+"""Imports into other kinds of node than a standalone one, and as a role with limits."""
 
 import json
 import os

@@ -1,7 +1,7 @@
 """The same SQL says the same on nodedb as PostgreSQL 15 said when it was recorded.
 
 One test per corpus file; a difference is accepted only when the corpus marks it ``@differs`` with a
-reason (by design) or ``@open`` (a defect not mended yet), and a mark whose difference is gone fails
+reason (by design) or ``@open`` (a defect not fixed yet), and a mark whose difference is gone fails
 as stale. Together they stay below 2 %, and open defects are not accepted any more. ``report.py`` prints all differences.
 """
 
@@ -60,7 +60,7 @@ def test_answers_do_not_depend_on_the_plan(path: Path, forced: Server) -> None:
 
 @pytest.fixture(scope="module")
 def member(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
-    """A node that has a third of the rows, and has to ask another for timestamps and the book."""
+    """A node that has a third of the rows, and asks another for timestamps and global locks."""
     flags = "--num-groups", "0", "--replication-factor", "1", *FLAGS
     with closing(ClusterProcess(tmp_path_factory.mktemp("cluster"), 3, *flags)) as cluster:
         cluster.start()

@@ -28,7 +28,7 @@ Handler = Callable[[int, bytes], Awaitable[bytes]]
 
 
 class Calls:
-    """One life's calls of one node: those it makes, and those it answers."""
+    """The calls of one node in one epoch: those it makes, and those it answers."""
 
     def __init__(self, node: SimulatedMember) -> None:
         self.handlers: dict[str, Handler] = {}

@@ -35,7 +35,7 @@ KINDS_MIN, KINDS_MAX = 4, 8
 STRIKES_MIN, STRIKES_MAX = 6, 14
 QUOTA_BYTES = 1 << 30
 LONG_WRITES, LONG_VALUE_BYTES = 12, 30_000
-"""Written while a disk is full: more than its segments have room for."""
+"""Written while a disk is full: more than its segments have space for."""
 
 
 class Faults:
@@ -97,7 +97,7 @@ class Faults:
     def _contest(self, voter: SimulatedMember) -> None:
         """Have two nodes campaign at once, while the one whose vote counts starts again and again.
 
-        Slow messages let it meet both requests, in different lives.
+        Slow messages let it meet both requests, in different epochs.
         """
         world, chance, time = self._world, self._chance, self._world.time
         world.crash(voter, power_loss=False, down_seconds=0.3)
@@ -164,7 +164,7 @@ class Faults:
             self._transfer(node, group_id)
 
     def _transfer(self, leader: SimulatedMember, group_id: int) -> None:
-        """Have a leader hand over; sometimes it does not hear from its heir any more."""
+        """Have a leader hand over; sometimes it does not hear from its successor any more."""
         chance, network = self._chance, self._world.network
         voters = leader.core(group_id).configuration.voters
         successors = [voter for voter in voters if voter != leader.node_id]

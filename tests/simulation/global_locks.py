@@ -1,9 +1,9 @@
 """Sessions of several processes that lock tables and change the catalog, in virtual time.
 
-Real are the book's keeper and clients, the lock tables, the commit of catalog changes and the
+The product's own code runs the global lock server and clients, the lock tables, catalog commits and the
 metadata's state machine. The metadata log is a list that each process applies when it gets to it,
-and lives end whenever chance has it. Letters are lost, late and doubled; processes pause and crash;
-deposed keepers go on for a while.
+and epochs end at random. Envelopes are lost, delayed and duplicated; processes pause and crash;
+deposed lock servers go on for a while.
 
 A table's definition is a number, which DDL raises by one.
 """
@@ -103,7 +103,7 @@ class PreparedRows:
 
 
 class LockProcess:
-    """A process: its own schedule, clock, lives and running transactions."""
+    """A process: its own timers, clock, liveness and running transactions."""
 
     def __init__(self, world: GlobalLockWorld, node_id: int) -> None:
         self.world, self.node_id, self.timers = world, node_id, self
@@ -155,7 +155,7 @@ class LockProcess:
         self.later(seconds, partial(waiter.set_result, None))
         return waiter
 
-    # The log, and lives
+    # The log, and epochs
 
     def apply_up_to(self, index: int) -> None:
         for entry in self.world.log[self.replica.cluster.applied_index : index]:
@@ -220,7 +220,7 @@ class LockProcess:
         await self.sleep(world.delay())
         return msgspec.msgpack.encode(world.append(command))
 
-    # The book
+    # The global lock manager
 
     def lead(self) -> None:
         server_term = self.world.append(NOTHING)

@@ -24,7 +24,7 @@ def place_of(key: bytes) -> int:
 
 
 class NewestRead(Lists):
-    """Reads one list again and again, without a timestamp where it is at hand.
+    """Reads one list again and again, without a timestamp where it is local.
 
     That must show what a timestamp of the same moment does (rule 72).
     """

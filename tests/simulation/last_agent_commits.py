@@ -180,7 +180,7 @@ class HastyLastAgentWorld(LastAgentWorld, HastyWorld):
 
 
 class JoinsWhatHasLeft(Leaseholder):
-    """Gives a commit the timestamp that was asked for before its marks (rule 72)."""
+    """Gives a commit the timestamp that was asked for before its pending writes (rule 72)."""
 
     def _number(self, request: r.Commit, pending: Pending, reply: OnAnswer) -> None:
         if self._asking is None or not self._validated:
@@ -202,7 +202,7 @@ class NoDecision(Leaseholder):
 
 
 class PreconditionsUnchecked(Leaseholder):
-    """Does not look whether keys hold what was presumed (rule 84)."""
+    """Does not check the preconditions of an optimistic write (rule 84)."""
 
     def _validate(self, request: r.Commit | r.Prepare) -> Pending:
         return super()._validate(msgspec.structs.replace(request, preconditions=None))

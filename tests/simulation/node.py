@@ -96,7 +96,7 @@ class SimulatedMember:
         self.fatal: StorageError | None = None
         world.network.receivers[node_id] = self._on_message
 
-    # Life
+    # Starting and stopping
 
     def now(self) -> float:
         return self.clock_offset + self.world.time.now * self.clock_rate
@@ -152,7 +152,7 @@ class SimulatedMember:
         self.fatal = error
 
     def run(self, callback: Callable[[], None]) -> Callable[[], None]:
-        """Return the callback for this life of the node only, and only while it is not frozen."""
+        """Return the callback for this run of the node only, and only while it is not frozen."""
         incarnation = self.incarnation
 
         def guarded() -> None:

@@ -41,11 +41,11 @@ NODES = 7
 STEP_SECONDS = 0.2
 CHANGES = 10
 LACKING_MAX = 12
-"""Ten entries by the rule, and what may be committed in the same turn."""
+"""Ten entries by the rule, and what may be committed in the same cycle."""
 
 
 class ClusterMachine(MetadataState):
-    """The metadata group's state, with what the world asks of a machine."""
+    """The metadata group's state, with what the world asks of a state machine."""
 
     @property
     def chain(self) -> str:
@@ -132,7 +132,7 @@ class PlacementWorld(World):
     # The operator
 
     def _bootstrap(self) -> None:
-        """Tell the metadata group who is there, as a founder does."""
+        """Tell the metadata group which nodes exist, as a bootstrap node does."""
         joins = [_join(node_id) for node_id in self.initial_voters]
         promotions = [PromoteToActive(node_id) for node_id in self.initial_voters]
         groups = tuple(GroupReplicas(group_id, self.initial_voters) for group_id in self.groups)

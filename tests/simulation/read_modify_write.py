@@ -1,4 +1,4 @@
-"""Counters that their leaders edit (PROTOCOL rule 84), while others lock them and write them.
+"""Counters changed by read-modify-write (PROTOCOL rule 84), while others lock them and write them.
 
 In the end each holds as many increments as have committed, however often a request was repeated.
 ``CANARIES`` are such worlds with one mistake each.
@@ -32,7 +32,7 @@ ADD_TO_FIRST: Final = ((0, 64),)
 
 
 class EditingTransaction(DistributedTransaction):
-    """Its one write is the operand of an edit."""
+    """Its one write is the operand of a read-modify-write."""
 
     epoch = LIVENESS
 

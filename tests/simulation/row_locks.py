@@ -50,7 +50,7 @@ CALL_SECONDS = 1.5
 
 
 class LockingProcess:
-    """One life of a process; stands for its router, schedule, clock and peers."""
+    """One epoch of a process; stands for its router, timers, clock and peers."""
 
     def __init__(self, world: LockingWorld, node_id: int) -> None:
         self.world, self.node_id, self.epoch = world, node_id, next(world.numbers)

@@ -1,7 +1,7 @@
 """Groups spread over machines that come and go: replicas are moved, removed and opened again.
 
-On top of ``PlacementWorld`` four more registers are founded, so the product plans, exchanges
-bulletins, and keeps replicas only where they belong. The operator also changes the replication
+On top of ``PlacementWorld`` four more registers are bootstrapped, so the product plans, exchanges
+gossiped statuses, and keeps replicas only where they belong. The operator also changes the replication
 factor back and forth, and the clients' load shifts. Raft's properties are watched in every group.
 At the end each is on as many machines as it should be, all hold and lead their share and know who
 leads, and nothing is left of a replica that was removed.

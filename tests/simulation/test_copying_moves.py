@@ -180,7 +180,7 @@ MISTAKES: dict[Callable[[MoveScene], bool], tuple[type, str, Any]] = {
 
 @pytest.mark.sample(2)
 @pytest.mark.parametrize("holds", MISTAKES)
-def test_it_holds_and_its_canary_is_caught(
+def test_move_scenario_passes_and_fails_with_its_canary(
     holds: Callable[[MoveScene], bool], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     assert holds(MoveScene())

@@ -1,4 +1,4 @@
-"""The book and catalog changes from any process: seeds, canaries, and the order of a queue.
+"""Global locks and catalog changes from any process: seeds, canaries, and queue order.
 
 ``BOOK_SEEDS=2000`` runs more seeds.
 """
@@ -130,7 +130,7 @@ def test_weak_and_strong_requests_are_served_in_their_order(has_new_server: bool
         locker.end()
 
 
-def test_a_reader_that_alters_goes_before_who_waits_for_it() -> None:
+def test_lock_upgrade_goes_before_the_waiters_that_it_blocks() -> None:
     world = GlobalLockWorld(0)
     reader, other, later = (Locker(world, node_id) for node_id in (1, 2, 3))
     reader.lock(ACCESS_SHARE)
@@ -152,7 +152,7 @@ def test_a_try_finds_free_what_was_just_released(resource: Any, held: int, tried
     first.lock(held, resource)
     assert second.lock(tried, resource, waits=False).done
     assert not second.holds
-    first.process.paused_until = world.time.now + 0.5  # Its letter is late.
+    first.process.paused_until = world.time.now + 0.5  # Its envelope is late.
     first.end(0.0)
     second.lock(tried, resource, waits=False)
     assert second.holds
@@ -165,7 +165,7 @@ def test_a_short_lock_timeout_does_not_fail_a_free_lock() -> None:
     assert locker.holds
 
 
-def test_a_holder_is_suspected_only_while_somebody_waits_for_it() -> None:
+def test_holder_epoch_is_reported_as_awaited_only_while_it_has_a_waiter() -> None:
     world = GlobalLockWorld(0)
     holder, reader, global_server = (
         Locker(world, 2),
@@ -189,7 +189,7 @@ def test_a_lock_server_out_of_reach_ends_the_wait() -> None:
     assert locking.error.sqlstate == "57P03"
 
 
-def test_a_forgotten_abort_mark_still_refuses() -> None:
+def test_evicted_abort_record_still_refuses_its_transaction() -> None:
     order = CatalogOrder()
     for number in range(1, ABORT_RECORDS_MAX + 2):
         order = order.with_abort_record(transaction_id=number, index=10 + number)

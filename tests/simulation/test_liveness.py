@@ -1,4 +1,4 @@
-"""Lives: a few seeds (``make sim WORLD=lives`` for the many), and schedules with their canaries."""
+"""Liveness: a few seeds (``make sim WORLD=lives`` runs many), and schedules with canaries."""
 
 from __future__ import annotations
 
@@ -89,7 +89,7 @@ def test_an_idle_cluster_sleeps_and_keeps_its_epochs() -> None:
     assert world.leader.liveness.live_epochs() == living
 
 
-def test_a_pause_that_nobody_waits_for_ends_nothing_unless_it_is_long() -> None:
+def test_paused_process_without_waiters_is_fenced_only_after_a_long_pause() -> None:
     world = Calm()
     world.other.freeze(15)
     world.pass_time(20)
@@ -105,7 +105,9 @@ def test_a_pause_that_nobody_waits_for_ends_nothing_unless_it_is_long() -> None:
 @pytest.mark.parametrize("seed", range(1, 5))
 @pytest.mark.parametrize("idle_seconds", [0, 15])
 @pytest.mark.parametrize("silent", ["other", "leader"])
-def test_a_silent_process_holds_nobody_up(silent: str, idle_seconds: int, seed: int) -> None:
+def test_silent_process_is_fenced_soon_when_others_wait_for_it(
+    silent: str, idle_seconds: int, seed: int
+) -> None:
     world = Calm(seed)
     node = getattr(world, silent)
     world.write(node, X)
@@ -117,7 +119,7 @@ def test_a_silent_process_holds_nobody_up(silent: str, idle_seconds: int, seed: 
     assert list(world.ended_at) == [node.liveness.epoch]
 
 
-def test_nobody_waits_long_for_a_leader_that_is_silent_and_stays_one() -> None:
+def test_requests_to_a_silent_leader_fail_within_a_bound() -> None:
     world = Calm()
     leaders, calls = world.other.router.coordinator, world.other.groups.calls
     calls._leader_of = lambda _: world.third.node_id
@@ -130,7 +132,7 @@ def test_nobody_waits_long_for_a_leader_that_is_silent_and_stays_one() -> None:
     assert not leaders.is_silent(1)
 
 
-def test_a_leader_that_stood_still_blames_nobody_for_it() -> None:
+def test_paused_leader_does_not_count_its_own_pause_as_silence_of_others() -> None:
     table = leases.EpochLeases(0.0)
     table.probed(leases.Silence(7, is_awaited=True), 0.0)
     assert table.overdue(60.0) == []
@@ -147,7 +149,7 @@ def test_an_epoch_that_is_given_up_is_followed_by_another() -> None:
 
 
 def a_lease_outlives_its_leader() -> None:
-    """The next leader is asked at once to end a life whose lease it has not granted."""
+    """The next leader is asked at once to end an epoch whose lease it has not granted."""
     world = Calm()
     epoch = world.other.liveness.epoch
     world.begin(world.other)
@@ -162,7 +164,7 @@ def a_lease_outlives_its_leader() -> None:
 
 
 def a_commit_comes_after_its_epoch() -> None:
-    """It has no lock that would be missed, and is sent again in the process's next life."""
+    """It has no lock that would be missed, and is sent again in the process's next epoch."""
     world = Calm()
     transaction = world.begin(world.other)
     transaction.put((0, X), b"late", 0)

@@ -69,8 +69,8 @@ def test_vshards_do_move() -> None:
     assert sum(node.router.relocation.moved_count for node in world.nodes.values()) > 100
 
 
-def test_gateway_transactions_write_while_nothing_moves_and_read_but_amid_a_cut() -> None:
-    """A timestamp above that of the cut, with the places of before, would show no rows."""
+def test_gateway_transactions_cannot_write_during_a_move_or_read_during_cutover() -> None:
+    """A timestamp above the cutover, with the earlier routing, would show no rows."""
     world = MovingWorld(1)
     node = serving_node(world)
     seen: dict[str, tuple[bool, bool]] = {}
@@ -103,7 +103,7 @@ class CarelessWorld(MovingWorld):
 
 
 @pytest.mark.parametrize(("kind", "outcome"), [(MovingWorld, "40001"), (CarelessWorld, "ok")])
-def test_who_relies_on_an_absent_key_fails_when_it_has_moved(
+def test_read_of_an_absent_key_conflicts_after_its_vshard_has_moved(
     kind: type[MovingWorld], outcome: str
 ) -> None:
     """It is inserted in its new group, and the old one, which was read, hears nothing of it."""

@@ -1,4 +1,4 @@
-"""A few seeds of rows that their leaders edit, and their mistakes; ``make sim WORLD=edits``."""
+"""A few seeds of read-modify-writes, and their canaries; ``make sim WORLD=edits``."""
 
 import pytest
 

@@ -281,14 +281,14 @@ def test_only_the_mistake_is_caught(name: str, monkeypatch: pytest.MonkeyPatch) 
         schedule(Scene())
 
 
-def test_a_move_that_is_called_off_leaves_no_fence_and_no_notes() -> None:
+def test_cancelled_move_leaves_no_vshard_fence_and_no_write_tracking() -> None:
     scene = Scene()
     move_is_given_up(scene, is_lost=False)
     scene.pass_time(1.1 * COPY_SECONDS)
     assert not any(n.machines[g].notes for n in scene.nodes.values() for g in (1, 2, 3))
 
 
-def test_a_slow_cut_keeps_its_fence() -> None:
+def test_slow_cutover_keeps_its_vshard_fence() -> None:
     scene = Scene()
     scene.hold(r.Prepare, lambda: scene.want(X, 3))
     scene.pass_time(SILENCE_SECONDS + 2)
@@ -321,7 +321,7 @@ def test_a_snapshot_carries_the_fences() -> None:
     assert scene.third.machines[2].records.vshard_fences.closed == {place_of(X)}
 
 
-def test_notes_that_a_later_leader_began_late_do_not_count() -> None:
+def test_write_tracking_begun_late_by_a_new_leader_is_not_trusted() -> None:
     scene = Scene()
     scene.hold(r.FenceVshards, lambda: scene.want(X, 3))
     twin = r.NoteWrites(scene.other.machines[2].notes.copy_id, (place_of(X),))

@@ -1,7 +1,7 @@
 """Every process draws from one sequence and notifies, while leaders crash, pause and are cut off.
 
-The lock in the book is played by the world: the next sender goes when the last has returned, or its
-life has ended.
+The world stands in for the global lock: the next sender goes when the last has returned, or its
+epoch has ended.
 """
 
 from __future__ import annotations
@@ -126,7 +126,7 @@ class SharingWorld(Calm):
     def __init__(self, seed: int) -> None:
         print(f"seed {seed}")
         self.owed: set[tuple[int, int]] = set()
-        """(life, commit) of listeners that have neither heard nor lost their connections."""
+        """(epoch, commit) of listeners that have neither heard nor lost their connections."""
         super().__init__(seed)
         self.drawn: set[int] = set()
         self.heard: dict[int, list[int]] = defaultdict(list)

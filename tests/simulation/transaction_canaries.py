@@ -101,7 +101,7 @@ class OneGroupReadsNotHeld(Leaseholder):
 
 
 class MarksFreedEarly(Leaseholder):
-    """Frees marks and holds when the timestamp is there, not when the entry is applied (rule 2)."""
+    """Drops pending writes and read locks at the timestamp, before the entry is applied (rule 2)."""
 
     def _check_timestamp(self, timestamp: int, keys: Sequence[bytes]) -> None:
         for pending in self.pending:
@@ -126,7 +126,7 @@ class WeakIgnoresHold(Leaseholder):
 
 
 class UnknownIsAborted(Leaseholder):
-    """Says that an unknown transaction was aborted, and writes no mark (rule 19)."""
+    """Says that an unknown transaction was aborted, and writes no abort record (rule 19)."""
 
     async def _abort(self, transaction_id: int, term: int) -> int:
         if transaction_id not in self._records.intents:
@@ -287,7 +287,7 @@ class DecisionDropped(DistributedTransaction):
 
 
 class TimestampTaken(Leaseholder):
-    """Commits at a timestamp from before its marks (rule 72)."""
+    """Commits at a timestamp from before its pending writes (rule 72)."""
 
     async def _commit_timestamp(self, pending: Pending, deadline: float) -> int:
         return pending.bound

@@ -249,7 +249,7 @@ class World:
         self.histories[group_id].on_restart(node.node_id)
 
     def _check(self) -> None:
-        """Look at the nodes in which a turn has ended since the last look."""
+        """Look at the nodes in which a replication cycle has ended since the last look."""
         if not self._touched:
             return
         touched, self._touched = self._touched, {}

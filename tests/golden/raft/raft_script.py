@@ -292,7 +292,7 @@ class Script:
         self._cluster.partition(*([int(n) for n in side.split(",")] for side in sides.split("|")))
 
     def heal(self) -> None:
-        """``heal`` mends all links."""
+        """``heal`` restores all links."""
         self._cluster.heal()
 
     def stabilize(self) -> None:

@@ -1,7 +1,7 @@
 """Raft as a transcript: verbs above ``---``, what the nodes do below. See ``raft_script``.
 
 ``GOLDEN_REWRITE=1`` records; review the diff like code. The properties of figure 3 of the paper
-are checked in every turn of every script.
+are checked in every cycle of every script.
 """
 
 import os

@@ -1,4 +1,4 @@
-"""Queries over partitions and heirs answer as over one plain table with the same rows."""
+"""Queries over partitions and child tables answer as over one plain table with the same rows."""
 
 from __future__ import annotations
 

@@ -104,7 +104,7 @@ def led_and_left(config: RaftConfig) -> RaftCluster:
 
 
 def see_the_next_leader(cluster: RaftCluster) -> None:
-    """Every turn checks that nobody serves beside it (``raft_checks.check_leases``)."""
+    """Every cycle checks that no two leaders serve (``raft_checks.check_leases``)."""
     for _ in range(30):
         cluster.run(500)
         cluster.campaign(2)  # As a driver may have it, before its time is up.

@@ -1,6 +1,6 @@
 """Raft under random schedules: loss, repetition, any order, kills that lose what was not flushed.
 
-Figure 3 of the paper is checked after every turn, and at the end everything is mended: within a
+Figure 3 of the paper is checked after every cycle, and at the end all faults are healed: within a
 bound the group goes on, its replicas are equal, and nothing that was acknowledged is missing. The
 canaries see that these checks see.
 """

@@ -22,7 +22,7 @@ KEYS = st.one_of(
 )
 ENDS = st.one_of(st.none(), KEYS)
 LONG_COUNTS = st.sampled_from([1019, 1020, 1021, 2500])
-# Some are longer than a page, so that they lie in pieces.
+# Some are longer than a page, so that they are stored in chunks.
 VALUES = st.one_of(
     st.binary(max_size=40),
     st.builds(lambda part, count: part * count, st.binary(min_size=4, max_size=4), LONG_COUNTS),

@@ -24,7 +24,7 @@ def test_each_error_is_of_one_family() -> None:
             assert sum(issubclass(value, family) for family in families) == 1, value
 
 
-def test_not_leader_names_who_is() -> None:
+def test_not_leader_error_names_the_leader() -> None:
     assert str(errors.NotLeader(3)) == "not the leader of the group; node 3 leads it"
     assert errors.NotLeader(0).leader_id == 0
     assert "no leader is known" in str(errors.NotLeader(0))

@@ -91,7 +91,7 @@ NOW_MS = 1_700_000_000_000
         max_size=40,
     ),
 )
-def test_who_waits_never_gets_more_than_the_lead_ahead_of_the_highest_clock(
+def test_timestamps_stay_within_the_maximum_lead_if_callers_wait(
     start_ms: int, steps: list[tuple[int, int]]
 ) -> None:
     oracle = TimestampOracle(pack_timestamp(start_ms))
@@ -117,7 +117,7 @@ def test_who_waits_never_gets_more_than_the_lead_ahead_of_the_highest_clock(
             newest = oracle.allocate(now_ms, load).timestamp + load - 1
 
 
-def test_a_clock_an_hour_back_stops_nobody() -> None:
+def test_clock_set_back_an_hour_causes_no_wait() -> None:
     oracle = TimestampOracle(pack_timestamp(1))
     newest = oracle.allocate(NOW_MS).timestamp
     for second in range(3_600):

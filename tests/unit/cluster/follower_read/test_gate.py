@@ -69,7 +69,7 @@ def test_rule_47_the_bound() -> None:
     assert choose(level, [90], age=math.inf, seen=0).refusal is ReadRefusal.TOO_OLD
 
 
-def test_what_is_for_the_leader() -> None:
+def test_strong_reads_and_reads_without_a_closed_timestamp_go_to_the_leader() -> None:
     assert choose(Strong(), [90], age=0.0, seen=0).refusal is ReadRefusal.STRONG
     assert choose(Eventual(), [90, 0], age=0.0, seen=0).refusal is ReadRefusal.NOTHING_CLOSED
     assert choose(Eventual(), [], age=0.0, seen=0).refusal is ReadRefusal.NOTHING_CLOSED

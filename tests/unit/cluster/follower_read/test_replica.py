@@ -24,7 +24,7 @@ def test_older_pairs_count_while_newer_ones_wait() -> None:
     assert closed.usable(1, 100) == 104
 
 
-def test_what_counts_never_falls() -> None:
+def test_usable_closed_timestamp_never_decreases() -> None:
     """Neither with another leader, whose pairs start lower, nor with one that came late."""
     closed = ClosedTimestamps()
     closed.add(Pair(1, 3, 100, 7))
@@ -62,7 +62,7 @@ def test_a_replica_far_behind_keeps_a_bounded_list_and_gets_on() -> None:
     assert closed.usable(1, 9_999) == 9_999
 
 
-def test_groups_are_apart() -> None:
+def test_closed_timestamp_of_one_group_does_not_apply_to_another() -> None:
     closed = ClosedTimestamps()
     closed.add(Pair(0, 3, 100, 7))
     assert closed.usable(1, 99) == 0

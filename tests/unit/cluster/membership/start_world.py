@@ -200,7 +200,7 @@ class SimNode:
         self.attempts = 0
         world.nodes[address] = self
 
-    # Life
+    # Starting and stopping
 
     def start(self) -> None:
         world = self.world

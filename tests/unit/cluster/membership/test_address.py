@@ -57,7 +57,7 @@ def test_one_form(text: str, form: str) -> None:
         ("http://host:9400", "stands in brackets"),
     ],
 )
-def test_what_is_no_address(text: str, reason: str) -> None:
+def test_malformed_addresses_are_refused(text: str, reason: str) -> None:
     with pytest.raises(MalformedAddress, match=reason):
         parse_address(text)
 
@@ -65,7 +65,7 @@ def test_what_is_no_address(text: str, reason: str) -> None:
 @pytest.mark.parametrize(
     "text", ["0.0.0.0:9400", "[::]:9400", "[::ffff:0.0.0.0]:9400", "224.0.0.1:1", "[ff02::1]:1"]
 )
-def test_what_is_never_advertised(text: str) -> None:
+def test_unconnectable_addresses_cannot_be_advertised(text: str) -> None:
     assert parse_address(text)
     with pytest.raises(MalformedAddress, match="nobody can connect"):
         parse_advertised(text)

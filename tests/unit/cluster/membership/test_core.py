@@ -86,12 +86,12 @@ def asked(effects: list[Effect]) -> list[str]:
     return [effect.address for effect in effects if isinstance(effect, SendJoin)]
 
 
-# A store with the rows of a node by itself
+# A store with the rows of a standalone node
 
 ALONE = Identity("own", 1, is_bootstrap_node=True)
 
 
-def test_a_store_with_rows_becomes_the_first_member_whoever_is_the_smallest_seed() -> None:
+def test_store_with_rows_bootstraps_even_if_it_is_not_the_smallest_seed() -> None:
     core = core_at(C, alone=ALONE)
     assert greeted(core, 100.0) == [A, B]
     core.on_greet_reply(A, empty(A), 100.1)
@@ -118,7 +118,7 @@ def test_seeds_that_are_not_there_yet_hold_it_up_for_a_moment() -> None:
         ((A,), empty(A), f"put its own address ({B}) into --join"),
     ],
 )
-def test_a_store_with_rows_joins_nobody(
+def test_store_with_rows_refuses_to_join_another_cluster(
     seeds: tuple[str, ...], greeting: GreetReply, sentence: str
 ) -> None:
     core = core_at(B, seeds, alone=ALONE)
@@ -201,7 +201,7 @@ def test_nothing_is_due_while_answers_are_outstanding() -> None:
 
 
 @pytest.mark.parametrize("news", ["start", "member"])
-def test_news_from_a_seed_begin_the_back_off_anew(news: str) -> None:
+def test_changed_greeting_from_a_seed_resets_the_backoff(news: str) -> None:
     core = core_at()
     for now in (100.0, 100.25, 100.75, 101.75):
         greeted(core, now)
@@ -220,7 +220,7 @@ def test_news_from_a_seed_begin_the_back_off_anew(news: str) -> None:
         assert (core.attempt, core.due_at) == (1, due_at)
 
 
-def test_news_in_the_middle_of_an_attempt_count_after_it() -> None:
+def test_greeting_during_an_attempt_resets_the_backoff_afterwards() -> None:
     core = core_at()
     greeted(core, 100.0)
     core.on_greeting(empty(C), 100.1)
@@ -229,7 +229,7 @@ def test_news_in_the_middle_of_an_attempt_count_after_it() -> None:
     assert (core.attempt, core.due_at) == (0, 101.0)
 
 
-def test_a_stranger_that_is_empty_wakes_nobody() -> None:
+def test_greeting_from_an_empty_non_seed_does_not_reset_the_backoff() -> None:
     core = core_at()
     greeted(core, 100.0)
     core.on_greet_failed(A, "x", 100.0)
@@ -238,7 +238,7 @@ def test_a_stranger_that_is_empty_wakes_nobody() -> None:
     assert core.attempt == 1
 
 
-# Founding
+# Bootstrap
 
 
 def test_the_smallest_seed_bootstraps_with_a_majority() -> None:
@@ -277,7 +277,7 @@ def test_greetings_count_as_answers() -> None:
     assert isinstance(core.decision, Bootstrap)
 
 
-def test_who_waits_for_somebody_else_is_no_vote() -> None:
+def test_seed_that_votes_for_another_node_does_not_count_for_bootstrap() -> None:
     core = core_at(A)
     greeted(core, 100.0)
     core.on_greet_reply(B, empty(B, vote=B), 100.1)
@@ -525,7 +525,7 @@ def test_a_redirect_to_this_node_is_not_followed() -> None:
     )
 
 
-def test_a_final_refusal_ends_the_start_with_its_sentence() -> None:
+def test_final_refusal_ends_the_start_with_its_message() -> None:
     core = core_at()
     joining(core, A, C)
     core.on_join_response(A, JoinResponse(False, "node_id 2 already ...", is_final=True), 100.1)

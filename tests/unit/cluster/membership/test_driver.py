@@ -192,7 +192,7 @@ def test_a_standalone_node_bootstraps_without_asking() -> None:
     asyncio.run(scenario())
 
 
-def test_nobody_answers_within_the_budget() -> None:
+def test_start_fails_if_no_seed_answers_within_the_budget() -> None:
     async def scenario() -> None:
         async with some_nodes() as nodes:
             ports = sorted(free_ports(2))
@@ -349,7 +349,7 @@ def test_a_silent_name_server_is_an_error_in_bounded_time() -> None:
 
 
 def test_nodes_find_each_other_by_a_name_that_fills_up() -> None:
-    """Each node alone in DNS founds nothing; with the second record the smallest one does."""
+    """Each node alone in DNS bootstraps nothing; with the second record the smallest one does."""
 
     async def scenario() -> None:
         server, resolver, transport = await name_server()

@@ -1,4 +1,4 @@
-"""What a process makes of bulletins does not depend on the order in which they come."""
+"""What a process makes of gossiped statuses does not depend on the order in which they come."""
 
 from itertools import permutations
 

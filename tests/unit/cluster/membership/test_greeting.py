@@ -102,7 +102,7 @@ def test_a_majority_of_strangers_makes_this_store_stale() -> None:
     assert core.is_over
 
 
-def test_one_friend_or_two_kinds_of_strangers_prove_nothing() -> None:
+def test_store_is_not_stale_if_a_seed_is_of_its_cluster_or_the_others_disagree() -> None:
     friend = announcement((A, B, C, "10.0.0.4:9400"))
     friend.on_reply(A, member("c2"), 0.0)
     friend.on_reply(C, member("c2", C), 0.0)

@@ -90,7 +90,7 @@ def test_a_ping_from_a_peer_that_is_behind_is_answered_with_a_push_too() -> None
 
 
 @pytest.mark.parametrize("version", [7, 8])
-def test_nothing_is_pushed_to_who_knows_as_much_or_more(version: int) -> None:
+def test_topology_is_not_pushed_to_a_peer_that_is_up_to_date(version: int) -> None:
     core = monitor()
     pinged(core, 0.0)
     core.on_pong(2, Pong(2, version))
@@ -117,7 +117,7 @@ def test_a_topology_of_another_cluster_or_without_this_node_is_not_adopted() -> 
     assert core.topology.version == 7
 
 
-def test_nobodys_state_changes() -> None:
+def test_pings_never_change_the_state_of_a_node() -> None:
     """Mistake M7: silence made a node draining there, and any pong made it active again."""
     nodes = topology(7, n2="draining")
     core = HealthMonitor(SETTINGS, node_id=1, cluster_id="c1", topology=nodes, now=0.0)

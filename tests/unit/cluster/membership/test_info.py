@@ -12,7 +12,7 @@ from cluster.membership.seeds import SeedList, parse_seeds
 SECRET = b"a secret of the cluster"
 
 
-def test_the_hash_tells_secrets_apart_and_gives_nothing_away() -> None:
+def test_secret_hash_is_scrypt_and_differs_between_secrets() -> None:
     slow = hashlib.scrypt(SECRET, salt=b"nodedb cluster secret\0", n=16384, r=8, p=1)
     assert secret_hash(SECRET) == slow.hex()[:16]
     assert secret_hash(SECRET) not in hashlib.sha256(SECRET).hexdigest()

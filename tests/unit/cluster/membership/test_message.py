@@ -126,7 +126,7 @@ def test_an_older_peer_may_say_less() -> None:
         (b"\x01" + b"\x91" * 100_000, "malformed"),
     ],
 )
-def test_what_is_no_message(payload: bytes, error: str) -> None:
+def test_malformed_messages_are_refused(payload: bytes, error: str) -> None:
     with pytest.raises(MalformedMessage, match=error):
         decode_message(payload, Ping)
 

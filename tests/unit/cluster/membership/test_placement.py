@@ -155,7 +155,7 @@ def test_a_replica_never_votes() -> None:
         ((1, 2, 3), (6, 7, 8, 9, 10), (1, 6, 7)),
     ],
 )
-def test_most_who_vote_on_the_first_data_vote_on_the_metadata(
+def test_most_voters_of_the_first_data_group_are_metadata_voters(
     voters: tuple[int, ...], metadata_voters: tuple[int, ...], expected: tuple[int, ...]
 ) -> None:
     """Else no node can lead both, or the loss of one is the loss of all."""
@@ -271,7 +271,7 @@ def test_a_draining_node_gives_up_its_replicas_after_its_replacement_votes() -> 
     assert end.configuration == Configuration((1, 3, 4))
 
 
-def test_who_leaves_stays_until_its_replacement_has_caught_up() -> None:
+def test_leaving_voter_stays_until_its_replacement_has_caught_up() -> None:
     nodes = (node(1), node(2, state="draining"), node(3), node(4))
     assert next_step(view((1, 2, 3), (4,), group_id=1, behind=(4,)), nodes) is None
     gone = (node(1), node(3), node(4))

@@ -113,7 +113,7 @@ def test_a_machine_of_role_replica_has_every_group_once_and_no_vote() -> None:
     assert [(group.voters, group.learners) for group in groups] == [((1,), (2,)), ((1,), (3,))]
 
 
-def test_the_machine_with_the_clients_leads_what_it_votes_in() -> None:
+def test_node_with_the_clients_leads_the_groups_in_which_it_votes() -> None:
     groups = [GroupFacts(g, (1, 2, 3), (), g) for g in (1, 2, 3)] + [GroupFacts(4, (4,), (), 4)]
     assert spread_leaders(machines(1, 1, 1, 1), groups) == {}
     assert spread_leaders(machines(1, 1, 1, 1), groups, focus=2) == {1: 2, 3: 2}

@@ -188,7 +188,7 @@ def test_two_that_join_at_once_get_two_ids(seed: int) -> None:
     assert_one_cluster([*nodes, *late])
 
 
-def test_a_restart_needs_nobody() -> None:
+def test_restart_needs_no_other_node() -> None:
     world = World(3)
     nodes = nodes_of(world, 3)
     start_all(world, nodes, [0.0, 0.0, 0.0])
@@ -229,7 +229,7 @@ def test_a_stale_store_learns_that_its_cluster_is_gone() -> None:
     assert [address for address, _ in others[0].greeter.refusals] == ["10.0.0.1:9400"]
 
 
-def test_nobody_answers() -> None:
+def test_start_gives_up_after_the_budget_if_no_seed_answers() -> None:
     """The budget is spent, with the schedule's attempts and one at the end."""
     world = World(5)
     (node,) = nodes_of(world, 3)[1:2]
@@ -304,7 +304,7 @@ def test_a_node_outside_the_list_joins_only() -> None:
     assert (seed.node_id, node.node_id) == (1, 2)
 
 
-def test_lists_that_differ_found_one_cluster() -> None:
+def test_different_seed_lists_bootstrap_one_cluster() -> None:
     """The others vote for the smallest of their own list, which is all that is asked of it."""
     world = World(9)
     names = [f"10.0.0.{number}:9400" for number in (1, 2, 3)]
@@ -368,7 +368,7 @@ def test_a_node_with_the_id_of_another_is_refused_at_once() -> None:
     )
 
 
-def test_a_replica_cannot_found() -> None:
+def test_node_of_role_replica_cannot_bootstrap() -> None:
     world = World(13)
     names = ("10.0.0.1:9400", "10.0.0.2:9400", "10.0.0.3:9400")
     settings = StartSettings(budget_seconds=10)

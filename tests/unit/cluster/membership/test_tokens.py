@@ -1,4 +1,4 @@
-"""Join tokens: their bytes, every way to be wrong, and their life in the metadata group."""
+"""Join tokens: their bytes, every way to be wrong, and their lifecycle in the metadata group."""
 
 from __future__ import annotations
 
@@ -63,7 +63,9 @@ def test_the_bytes_are_the_references() -> None:
         (TEXT, SECRET, NOW + 3600, Expired),
     ],
 )
-def test_faults(text: str, secret: bytes, now: int, fault: type[TokenFault]) -> None:
+def test_invalid_tokens_are_refused(
+    text: str, secret: bytes, now: int, fault: type[TokenFault]
+) -> None:
     with pytest.raises(fault, match=r"^token: "):
         read_token(text, secret, now)
 

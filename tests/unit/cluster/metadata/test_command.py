@@ -131,7 +131,7 @@ def test_every_command_has_golden_bytes_and_a_tag_of_its_own() -> None:
     assert sorted(tags) == [*range(1, 32), 60, 61, 90]
 
 
-def test_what_version_1_wrote_is_still_read() -> None:
+def test_commands_written_by_version_1_are_still_decoded() -> None:
     """Entries of stores from before there were clusters; their bytes, not our encoder's."""
     for golden, command in (
         ("019201cf1000000000000000", TimestampWindow(1 << 60)),
@@ -181,7 +181,7 @@ def wire(*members: object, version: int = 2) -> bytes:
     ],
     ids=lambda payload: payload[:12].hex(),
 )
-def test_what_is_not_ours_is_never_guessed(payload: bytes) -> None:
+def test_unknown_payloads_are_refused(payload: bytes) -> None:
     with pytest.raises(UnknownCommand):
         decode_command(payload)
 

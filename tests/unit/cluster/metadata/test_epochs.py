@@ -1,4 +1,4 @@
-"""Lives in the metadata group's state."""
+"""Epochs in the metadata group's state."""
 
 import msgspec
 

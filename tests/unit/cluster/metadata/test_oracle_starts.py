@@ -15,7 +15,7 @@ NOW = 1_700_000_000_000
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_what_was_given_before_a_time_lies_below_its_place(seed: int) -> None:
+def test_time_maps_above_earlier_timestamps_and_below_later_ones(seed: int) -> None:
     chance, now_ms = random.Random(seed), NOW
     oracle, starts = TimestampOracle(pack_timestamp(1)), OracleStarts()
     given = []

@@ -74,7 +74,7 @@ def test_units_are_named_when_a_duration_is_wrong() -> None:
     assert '"min"' in caught.value.hint
 
 
-def test_what_another_release_wrote_counts_as_the_default() -> None:
+def test_unreadable_stored_value_falls_back_to_the_default() -> None:
     assert value_of("replication_factor", "lots") == 3.0
     assert value_of("heartbeat_interval", "-1") == 0.15
 
@@ -88,7 +88,7 @@ def test_what_another_release_wrote_counts_as_the_default() -> None:
         ({"heartbeat_interval": "10ms"}, "tick_ms"),
     ],
 )
-def test_elections_need_room(changes: dict[str, str], hint: str) -> None:
+def test_incompatible_election_settings_are_refused(changes: dict[str, str], hint: str) -> None:
     with pytest.raises(BadSetting, match="do not go together") as caught:
         check_elections(lambda name: value_of(name, changes.get(name)))
     assert hint in caught.value.hint

@@ -368,7 +368,7 @@ def test_a_standalone_node_has_settings_before_it_has_members() -> None:
 # Leases and drains: M5
 
 
-def test_a_lease_that_ran_out_is_in_nobodys_way() -> None:
+def test_expired_descriptor_lease_does_not_block_a_drain() -> None:
     """M5: node 3 was killed at 0 s; its lease runs out at 300 s and no command ever ends it."""
     log = three_nodes()
     log.apply(DescriptorLeaseGrant(7, 4, 2, at(0), at(10)))

@@ -30,7 +30,7 @@ def test_a_step_is_caught_up_with_at_half_the_pace() -> None:
     assert line.at(NOW + 17 * HOUR_MS) == NOW + 17 * HOUR_MS
 
 
-def test_it_never_falls_whatever_the_clock_did() -> None:
+def test_time_line_never_decreases_whatever_the_clock_does() -> None:
     seed = random.randrange(1 << 32)
     print(f"seed {seed}")
     chance = random.Random(seed)
@@ -48,7 +48,7 @@ def test_it_never_falls_whatever_the_clock_did() -> None:
         assert line.at(clock_ms) >= newest - HOUR_MS * 8
 
 
-def test_what_it_cannot_read_counts_for_nothing() -> None:
+def test_unreadable_text_gives_an_empty_time_line() -> None:
     assert read_time_line("") == TimeLine()
     assert read_time_line("later") == TimeLine()
     assert read_time_line("5+3") == TimeLine((TimeLineStep(5, 8),))

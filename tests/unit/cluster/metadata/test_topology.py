@@ -116,7 +116,9 @@ def test_a_repeated_join_is_no_change() -> None:
         (join(-4), "invalid node_id -4: it must be above 0"),
     ],
 )
-def test_whose_id_it_is(command: NodeJoin, reason: str) -> None:
+def test_command_with_a_conflicting_node_identity_is_refused(
+    command: NodeJoin, reason: str
+) -> None:
     assert Members().refuse(command) == reason
 
 
@@ -219,7 +221,7 @@ def test_a_decommission_must_leave_enough_nodes() -> None:
     ],
     ids=lambda command: type(command).__name__,
 )
-def test_nobody_of_that_id(command: object) -> None:
+def test_command_for_an_unknown_node_is_refused(command: object) -> None:
     assert Members().refuse(command) == "node 9 does not exist"
 
 
@@ -242,7 +244,7 @@ def test_a_cluster_of_five_may_shrink_to_three() -> None:
     assert "group 0 with 2 of 5 replicas" in members.refuse(StartDecommission(2))
 
 
-def test_who_may_go_does_not_depend_on_what_is_recorded_of_its_votes() -> None:
+def test_decommission_check_does_not_rely_on_recorded_voters() -> None:
     """Node 4 may vote by now, in place of node 1; so none of the three that stay may go."""
     members = Members(4)
     members.state.cluster_version = 2

@@ -126,7 +126,7 @@ def asleep(group_count: int = 3, node_count: int = 3) -> Nodes:
 # Turns
 
 
-def test_a_turn_gathers_what_all_groups_have_to_say_by_peer() -> None:
+def test_cycle_batches_the_messages_of_all_groups_by_peer() -> None:
     nodes = Nodes(5)
     nodes.elect(1)
     raft = nodes.rafts[1]
@@ -140,7 +140,7 @@ def test_a_turn_gathers_what_all_groups_have_to_say_by_peer() -> None:
         assert sorted(message.group_id for message in messages) == [0, 1, 2, 3, 4]
 
 
-def test_groups_in_which_nothing_happened_cost_a_turn_nothing() -> None:
+def test_cycle_skips_idle_groups() -> None:
     nodes = Nodes(50)
     nodes.elect(1)
     nodes.calls.clear()
@@ -217,7 +217,7 @@ def test_a_proposal_wakes_its_group_and_no_other() -> None:
     assert nodes.rafts[2].cores[2].is_quiescent
 
 
-def test_orphans_wake_and_elect() -> None:
+def test_quiescent_followers_wake_and_elect_when_beats_stop() -> None:
     nodes = asleep()
     nodes.cut |= {(1, 2), (1, 3), (2, 1), (3, 1)}
     nodes.pass_time(CONFIG.election_timeout_seconds_max + 0.3)
@@ -249,7 +249,7 @@ def test_a_beat_that_speaks_for_other_groups_wakes_them_after_a_while() -> None:
     assert not any(core.is_quiescent for core in raft.cores.values())
 
 
-def test_disagreements_must_follow_each_other() -> None:
+def test_only_consecutive_digest_mismatches_wake_groups() -> None:
     nodes = asleep()
     raft = nodes.rafts[2]
     right = digest_of((group_id, core.term) for group_id, core in raft.cores.items())
@@ -267,7 +267,7 @@ def test_a_leader_that_has_lost_a_group_unnoticed_wakes_the_others() -> None:
     assert not nodes.rafts[2].cores[2].is_quiescent
 
 
-def test_a_group_that_wakes_and_sleeps_under_another_leader_within_a_turn() -> None:
+def test_digest_follows_a_leader_change_within_one_cycle() -> None:
     """The digest follows: node 1's beats no longer speak for it at node 3."""
     nodes = asleep(2)
     raft = nodes.rafts[3]

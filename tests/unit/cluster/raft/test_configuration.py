@@ -22,7 +22,9 @@ START = Configuration((1, 2, 3), (4,))
         (ConfChange("remove", 4), (1, 2, 3), ()),
     ],
 )
-def test_changes(change: ConfChange, voters: tuple[int, ...], learners: tuple[int, ...]) -> None:
+def test_membership_changes_give_the_expected_configuration(
+    change: ConfChange, voters: tuple[int, ...], learners: tuple[int, ...]
+) -> None:
     assert apply_change(START, change) == Configuration(voters, learners)
 
 

@@ -83,7 +83,7 @@ def test_an_only_voter_commits_with_its_own_flush_and_not_before() -> None:
     assert core.applied_index == 2
 
 
-def test_the_short_way_of_an_only_voter_comes_to_what_the_long_one_does() -> None:
+def test_commit_alone_commits_durable_entries_as_ready_does() -> None:
     core = only_voter()
     log = core.log
     assert isinstance(log, MemoryLogStore)
@@ -93,7 +93,7 @@ def test_the_short_way_of_an_only_voter_comes_to_what_the_long_one_does() -> Non
     assert core.commit_alone() == core.commit_index == core.ready().commit_index == 2
 
 
-def test_an_only_voter_goes_the_long_way_when_there_is_more_to_do() -> None:
+def test_commit_alone_falls_back_for_reads_and_membership_changes() -> None:
     core = only_voter()
     core.read_index(9, 5.0)
     assert core.commit_alone() == -1, "a read is to be answered"
@@ -473,7 +473,7 @@ def test_reads_are_refused_when_leadership_is_lost() -> None:
     assert core.ready().read_states == [(1, -1), (2, -1)]
 
 
-def test_reads_of_one_turn_share_a_round_and_none_joins_one_that_left() -> None:
+def test_reads_of_one_cycle_share_a_round_and_later_reads_get_a_new_one() -> None:
     cluster = RaftCluster([1, 2, 3], config=CONFIG)
     core = cluster.elect(1)
     for context in range(5):
@@ -528,7 +528,7 @@ def test_no_change_before_the_terms_first_entry_is_committed() -> None:
         ("remove", 9, "is not a member of the group"),
     ],
 )
-def test_changes_that_make_no_sense_are_refused(kind: str, node_id: int, reason: str) -> None:
+def test_invalid_membership_changes_are_refused(kind: str, node_id: int, reason: str) -> None:
     cluster = RaftCluster([1, 2, 3, 4], voters=(1, 2, 3), learners=(4,), config=CONFIG)
     cluster.isolate(4)
     core = cluster.elect(1)
@@ -636,7 +636,7 @@ def test_leadership_goes_to_another_voter_only(target: int) -> None:
     assert cluster.core(2).transferring_to == 0
 
 
-def test_leadership_goes_to_nobody_who_has_not_answered_this_leader() -> None:
+def test_leadership_is_not_transferred_to_a_peer_that_never_answered() -> None:
     """The one whose loss made this replica the leader is the likeliest to be named."""
     cluster = RaftCluster([1, 2, 3], config=CONFIG)
     cluster.elect(1)
@@ -695,7 +695,7 @@ def test_appends_are_batched_up_to_their_limit() -> None:
     assert sizes == [2, 2, 2, 1]
 
 
-def test_a_follower_answers_once_for_all_appends_of_a_turn() -> None:
+def test_follower_answers_once_for_all_appends_of_a_cycle() -> None:
     cluster = RaftCluster([1, 2], config=CONFIG)
     cluster.elect(1)
     for at in range(5):
@@ -975,7 +975,7 @@ def test_waking_gives_a_quorum_time_to_be_heard() -> None:
     assert not core.is_leader
 
 
-def test_answers_from_before_do_not_wake() -> None:
+def test_late_responses_do_not_wake_a_quiescent_leader() -> None:
     config = RaftConfig(quiesce_after_seconds=0.5)
     cluster = RaftCluster([1, 2, 3], config=config)
     core = cluster.elect(1)
@@ -1003,7 +1003,7 @@ def test_one_seed_is_one_history() -> None:
     assert len({str(history(seed)) for seed in range(6)}) > 1
 
 
-def test_a_vote_is_answered_by_whoever_was_not_asked_in_vain() -> None:
+def test_forced_vote_request_is_answered_and_its_term_deposes_the_leader() -> None:
     """A candidate of a higher term makes a stale leader step down by its answer to a heartbeat."""
     cluster = RaftCluster([1, 2, 3], config=CONFIG)
     cluster.elect(1)
@@ -1017,7 +1017,7 @@ def test_a_vote_is_answered_by_whoever_was_not_asked_in_vain() -> None:
     cluster.run_until(lambda: cluster.leader is not None)
 
 
-def test_a_leader_that_is_sparing_tells_of_a_commit_at_its_next_tick() -> None:
+def test_sparing_leader_announces_a_commit_at_its_next_tick() -> None:
     cluster = RaftCluster([1, 2, 3], config=CONFIG)
     leader = cluster.elect(1)
     leader.tells_commit_sparingly = True

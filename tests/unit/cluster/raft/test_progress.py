@@ -40,14 +40,14 @@ def test_next_is_always_above_match() -> None:
 
 
 @given(st.lists(st.integers(0, 9), min_size=1, max_size=7), st.data())
-def test_what_a_quorum_reaches(values: list[int], data: st.DataObject) -> None:
+def test_newest_value_reached_by_a_quorum(values: list[int], data: st.DataObject) -> None:
     quorum = data.draw(st.integers(1, len(values)))
     found = newest_reached_by_quorum([float(value) for value in values], quorum)
     assert sum(value >= found for value in values) >= quorum
     assert sum(value > found for value in values) < quorum
 
 
-def test_too_few_reach_nothing() -> None:
+def test_fewer_values_than_a_quorum_reach_nothing() -> None:
     assert newest_reached_by_quorum([5.0], 2) == -math.inf
 
 

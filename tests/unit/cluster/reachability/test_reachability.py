@@ -86,7 +86,7 @@ def test_a_peer_is_not_probed_twice_at_once() -> None:
     assert core.tick(peers("OPEN", "OPEN"), 60.0) == addresses(2)
 
 
-def test_the_cap_leaves_nobody_out_for_ever() -> None:
+def test_probe_cap_starves_no_peer() -> None:
     core = ReachabilityCore(ReachabilitySettings(peers_per_tick_max=2), 0.0)
     dead = peers(*["OPEN"] * 5)
     probed: list[list[str]] = []
@@ -115,7 +115,7 @@ def test_probes_under_way_count_against_the_cap() -> None:
     assert core.counters.answered == 1
 
 
-def test_what_recovered_is_forgotten() -> None:
+def test_probe_history_of_a_recovered_peer_is_dropped() -> None:
     core = ReachabilityCore(ReachabilitySettings(peers_per_tick_max=1), 0.0)
     core.tick(peers("OPEN", "OPEN"), 30.0)
     core.on_result(addresses(1)[0], is_answered=True)

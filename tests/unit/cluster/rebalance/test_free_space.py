@@ -1,4 +1,4 @@
-"""Stores that fill up give rows to those with room, and the load does not bring them back."""
+"""Stores that fill up give rows to those with free space, and the load does not bring them back."""
 
 from __future__ import annotations
 
@@ -124,6 +124,6 @@ def test_load_and_space_come_to_rest(seed: int) -> None:
     assert max(fullness(settled(vshards, stores), stores).values()) <= max(before, FULL_SHARE) * 1.1
 
 
-def test_the_processes_of_a_machine_share_what_is_left() -> None:
+def test_processes_of_a_node_share_its_free_space() -> None:
     assert capacity_of([StoreUse(100, 50), StoreUse(200, 49)]) == 349
     assert capacity_of([StoreUse(100, 50), StoreUse()]) == 0

@@ -146,7 +146,7 @@ def test_groups_that_are_busy_are_not_merged_however_small() -> None:
     assert {move.source, move.target} == {2, 3}, "the others may be"
 
 
-def test_what_the_cluster_began_with_is_used_again() -> None:
+def test_initial_group_ids_are_reused_for_a_split() -> None:
     everything = [each._replace(group_id=3) for each in even()]
     assert not plan(everything, LEADERS, IDLE, 0).moves
     (move,) = plan(everything, LEADERS, IDLE, 0, Limits(groups_min=3)).moves

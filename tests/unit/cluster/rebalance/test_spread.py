@@ -22,7 +22,9 @@ from cluster.rebalance.spread import GroupGoal, goal_for, spread
         (VSHARD_COUNT, 5, 3, (VSHARD_COUNT, 1)),
     ],
 )
-def test_the_goal(num_groups: int, processes: int, copies: int, goal: tuple[int, int]) -> None:
+def test_goal_for_the_number_of_groups(
+    num_groups: int, processes: int, copies: int, goal: tuple[int, int]
+) -> None:
     assert goal_for(num_groups, process_count=processes, copy_count=copies) == goal
 
 

@@ -170,7 +170,7 @@ def test_a_late_direct_ack_saves_the_target_too() -> None:
 
 
 @pytest.mark.parametrize("case", ["other probe", "other target", "unasked"])
-def test_a_wrong_ack_saves_nobody(case: str) -> None:
+def test_mismatched_ack_does_not_complete_the_probe(case: str) -> None:
     bench = Bench(2, 3)
     (probe,) = probes(bench.advance(1.0))
     other = 5 - probe.recipient
@@ -237,7 +237,7 @@ def test_suspects_are_probed_and_told_the_dead_are_only_told() -> None:
     assert all(one.message.piggyback[0] == update_of(peer(2, DEAD)) for one in told)
 
 
-def test_what_a_message_carries_is_merged_before_it_is_answered() -> None:
+def test_piggybacked_updates_are_merged_before_the_answer() -> None:
     bench = Bench()
     rumour = MemberUpdate(1, "10.0.0.1:9400", SUSPECT, 0, 1, 3)
     (answer,) = [
@@ -287,7 +287,7 @@ def test_a_helper_that_hears_nothing_says_so_before_the_prober_gives_up() -> Non
     assert [one for one in bench.advance(0.5) if isinstance(one.message, Nack)] == []
 
 
-def test_a_helper_says_dead_of_the_dead_and_answers_for_itself() -> None:
+def test_ping_req_gets_a_nack_for_a_dead_target_and_an_ack_for_the_helper_itself() -> None:
     bench = Bench(2)
     bench.receive(Ack(0, update_of(peer(2)), NodeId(2), (update_of(peer(3, DEAD)),)))
     (nack,) = bench.receive(PingReq(77, update_of(peer(2)), NodeId(3), "10.0.0.3:9400"))
@@ -353,7 +353,7 @@ def test_interval_and_timeout_grow_with_the_score_and_shrink_again() -> None:
     assert len(probes(bench.advance(0.02))) == 1
 
 
-def test_refuting_counts_one() -> None:
+def test_refuting_a_suspicion_raises_the_awareness_score_by_one() -> None:
     bench = Bench(2)
     rumour = MemberUpdate(1, "10.0.0.1:9400", SUSPECT, 0, 1, 3)
     bench.receive(Ack(0, update_of(peer(2)), NodeId(2), (rumour,)))
@@ -390,7 +390,7 @@ def test_telling_suspects_and_the_dead_uses_nothing_up() -> None:
 # Seeds
 
 
-def test_a_seed_is_pinged_at_once_until_somebody_answers() -> None:
+def test_seed_is_pinged_at_once_and_until_it_answers() -> None:
     bench = Bench()
     bench.core.join_addresses(["10.0.0.2:9400", "10.0.0.1:9400"], 0.0)
     sent = bench.advance(3.5)
@@ -480,7 +480,7 @@ def test_a_stale_ping_is_answered_with_the_boot_to_exceed_once_per_interval() ->
     assert bench.take() == [], "only a Ping is answered"
 
 
-def test_whoever_is_told_that_its_boot_is_stale_becomes_a_newer_one() -> None:
+def test_stale_boot_nack_makes_the_node_raise_its_boot_number() -> None:
     bench = Bench()
     bench.core.join_addresses(["10.0.0.2:9400"], 0.0)
     (ping,) = bench.advance(0.0)

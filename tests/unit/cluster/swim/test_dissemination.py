@@ -63,7 +63,7 @@ def test_a_newer_record_replaces_and_starts_again() -> None:
     assert taken == [(update(2, 1),)] * 6 + [()]
 
 
-def test_what_the_recipient_must_hear_comes_first() -> None:
+def test_updates_for_the_recipient_are_sent_first() -> None:
     queue = Dissemination(SwimSettings(piggyback_max=2))
     for node_id in (2, 3, 4):
         queue.enqueue(update(node_id))

@@ -181,7 +181,7 @@ def test_leaving_is_known_before_the_socket_closes() -> None:
     run(body)
 
 
-def test_leaving_waits_for_nobody_for_long() -> None:
+def test_leaving_does_not_wait_long_for_a_silent_peer() -> None:
     async def body(cluster: Cluster) -> None:
         await cluster.mesh(2)
         await cluster.silence(2)
@@ -289,7 +289,7 @@ def test_delayed_datagrams_arrive() -> None:
     run(body)
 
 
-def test_names_are_looked_up_and_an_unknown_one_hurts_nobody() -> None:
+def test_seed_names_are_resolved_and_an_unknown_name_is_harmless() -> None:
     async def body(cluster: Cluster) -> None:
         await cluster.add(1)
         second = await cluster.add(2)
@@ -304,7 +304,7 @@ def test_names_are_looked_up_and_an_unknown_one_hurts_nobody() -> None:
     run(body)
 
 
-def test_what_a_subscriber_raises_stops_neither_the_others_nor_the_node() -> None:
+def test_subscriber_exception_stops_neither_other_subscribers_nor_the_node() -> None:
     async def body(cluster: Cluster) -> None:
         reported: list[dict[str, Any]] = []
         asyncio.get_running_loop().set_exception_handler(lambda _, what: reported.append(what))

@@ -55,11 +55,11 @@ def test_golden_bytes() -> None:
     assert len(datagram) == OVERHEAD_BYTES + 4
 
 
-def test_what_was_sealed_is_opened() -> None:
+def test_sealed_datagram_opens_to_its_content() -> None:
     assert opener().open(sealer().seal(b"x", recipient=B, boot=7)) == Opened(A, 7, b"x", None, 7)
 
 
-def test_a_datagram_for_whoever_is_there_is_taken_by_all() -> None:
+def test_datagram_without_a_recipient_is_accepted_by_any_node() -> None:
     datagram = sealer().seal(b"x", recipient=UNKNOWN_NODE, boot=7)
     assert isinstance(opener(B).open(datagram), Opened)
     assert isinstance(opener(C).open(datagram), Opened)
@@ -140,7 +140,7 @@ def test_an_earlier_boot_is_refused_and_the_newest_boot_named() -> None:
     receiver.open(old[0])
     receiver.open(after.seal(b"new", recipient=B, boot=9))
     assert receiver.open(old[1]) == Opened(A, 7, b"old", Flaw.BOOT, 9)
-    # And it did not disturb the window of the present life.
+    # And it did not disturb the window of the current boot.
     assert flaw_of(receiver.open(after.seal(b"new", recipient=B, boot=9))) is None
 
 

@@ -114,7 +114,7 @@ def test_rumours_about_ourselves(rumour: Member, outcome: MergeOutcome) -> None:
 
 
 @pytest.mark.parametrize("state", MemberState)
-def test_a_node_that_has_left_contradicts_nobody(state: MemberState) -> None:
+def test_node_that_has_left_refutes_no_rumour(state: MemberState) -> None:
     assert self_merge_outcome(member(LEFT, 3), member(state, 4)) is IGNORE
 
 

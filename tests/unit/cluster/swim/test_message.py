@@ -94,7 +94,7 @@ def raw(**changed: object) -> bytes:
         b"\x91" * 5000,
     ],
 )
-def test_what_is_no_message(body: bytes) -> None:
+def test_undecodable_messages_are_refused(body: bytes) -> None:
     with pytest.raises(UndecodableMessage):
         decode_message(body)
 

@@ -23,7 +23,7 @@ def test_no_candidate_no_target() -> None:
     assert order.next_target(CANDIDATES, lambda _: False) is None
 
 
-def test_who_is_no_candidate_any_more_is_passed_over() -> None:
+def test_former_candidates_are_skipped() -> None:
     order = ProbeOrder(Random(3))
     order.next_target(CANDIDATES, lambda _: True)
     targets = [order.next_target(CANDIDATES, lambda node_id: node_id % 2 == 0) for _ in range(20)]

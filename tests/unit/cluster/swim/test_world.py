@@ -77,7 +77,7 @@ LONG = [pytest.param(seed, 5, 12.0, marks=pytest.mark.slow) for seed in range(20
 @pytest.mark.parametrize(
     ("seed", "count", "hours"), [(1, 3, 0.5), (2, 5, 0.25), (3, 16, 0.03), *LONG]
 )
-def test_under_a_third_of_loss_nobody_alive_is_declared_dead(
+def test_no_live_node_is_declared_dead_at_30_percent_loss(
     seed: int, count: int, hours: float
 ) -> None:
     """30 % of all datagrams, each way; suspicions happen, deaths must not."""
@@ -137,7 +137,7 @@ def test_a_cut_between_two_nodes_is_bridged_by_helpers(seed: int) -> None:
     assert world.core(1).counters.indirect_acks > 5
 
 
-def test_a_node_that_hears_nobody_is_dead_to_the_others() -> None:
+def test_node_that_sends_but_cannot_receive_is_declared_dead() -> None:
     """It still speaks, so a detector that counts any sign of life would keep it."""
     world = World(9)
     world.start(5)
@@ -224,7 +224,7 @@ def test_leaving_is_heard_under_loss() -> None:
 @pytest.mark.sample(4)
 @pytest.mark.parametrize("seed", range(3))
 @pytest.mark.parametrize("seconds", [3.0, 15.0, 120.0])
-def test_a_frozen_process_accuses_nobody_when_it_wakes(seed: int, seconds: float) -> None:
+def test_frozen_process_suspects_no_peer_when_it_resumes(seed: int, seconds: float) -> None:
     world = World(seed)
     world.start(5)
     world.run(2.0)

@@ -1,4 +1,4 @@
-"""The circuit breaker's life, on a clock of the test."""
+"""The circuit breaker's states, on a clock of the test."""
 
 import pytest
 
@@ -7,7 +7,7 @@ from cluster.transport.config import TransportSettings
 from cluster.transport.link import Link
 
 
-def test_it_opens_after_five_failures_in_a_row() -> None:
+def test_breaker_opens_after_five_failures_in_a_row() -> None:
     breaker = Breaker(5, 10.0)
     for _ in range(4):
         assert breaker.on_failure(0.0) is False
@@ -69,7 +69,7 @@ def test_a_trial_that_never_reports_does_not_block_for_ever() -> None:
     assert breaker.may_try(20.0)
 
 
-def test_evidence_ends_the_waiting() -> None:
+def test_evidence_of_a_live_peer_half_opens_the_breaker() -> None:
     breaker = opened()
     breaker.on_evidence(3.0)
     assert breaker.state(3.0) == "half-open"

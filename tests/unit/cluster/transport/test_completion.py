@@ -67,7 +67,7 @@ def test_a_task_that_waits_can_be_cancelled_and_timed_out(run: Callable[[Any], A
     run(main())
 
 
-def test_a_waiter_runner_is_resumed_in_the_same_turn() -> None:
+def test_waiter_runner_is_resumed_synchronously() -> None:
     got: list[object] = []
     completion: Completion[int] = Completion()
 

@@ -150,7 +150,7 @@ def test_the_bound_of_64_mib(pair: Any) -> None:
     uvloop.run(main())
 
 
-def test_nobody_there_is_surely_not_handled(run: Any) -> None:
+def test_call_to_an_unreachable_address_raises_peer_unavailable(run: Any) -> None:
     async def main() -> None:
         one, two = Node(1), Node(2)
         async with running(one, two):
@@ -299,7 +299,7 @@ def test_a_connection_that_was_put_away_and_is_made_late_supersedes_nothing(run:
     run(main())
 
 
-def test_a_restart_that_nobody_noticed_ends_the_old_connections(run: Any) -> None:
+def test_greeting_from_a_restarted_peer_closes_its_old_connections(run: Any) -> None:
     """The peer's machine vanished, so no FIN came; its new process greets us.
 
     Both connections with the old one end at once: what hangs on them must not wait for silence.
@@ -373,7 +373,7 @@ def test_a_hung_peer_costs_no_more_than_the_rpc_timeout(run: Any, pair: Any) -> 
     run(main())
 
 
-def test_who_connects_and_says_nothing_is_sent_away(run: Any, pair: Any) -> None:
+def test_connection_without_a_handshake_is_closed_after_a_timeout(run: Any, pair: Any) -> None:
     async def main() -> None:
         one, _two = pair(rpc_timeout_seconds=0.2)
         async with running(one):

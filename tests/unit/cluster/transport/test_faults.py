@@ -43,7 +43,9 @@ def test_lines_and_json_say_the_same() -> None:
         ('{"action": ["cut"]}', "expected cut"),
     ],
 )
-def test_what_cannot_be_read_is_named_and_nothing_happens(text: str, sentence: str) -> None:
+def test_unreadable_fault_description_is_refused_and_changes_nothing(
+    text: str, sentence: str
+) -> None:
     policy = FaultPolicy(random.Random(1))
     with pytest.raises(FaultDescriptionError, match=sentence.replace("'", "'")):
         policy.apply(parse_faults(text))

@@ -137,7 +137,7 @@ def test_a_gap_ends_the_connection() -> None:
         (encoded([(f.PING, 0, 0, 0, b"")], version=2), "a frame of wire version 2 arrived on a"),
     ],
 )
-def test_strangers_are_told_apart(data: bytes, sentence: str) -> None:
+def test_foreign_protocols_are_named_in_the_error(data: bytes, sentence: str) -> None:
     decoder = established()
     assert decoder.feed(data) == []
     assert sentence in decoder.error
@@ -151,7 +151,7 @@ def test_an_unknown_type_is_refused() -> None:
     assert "not of this protocol" in decoder.error
 
 
-def test_the_buffer_always_has_room() -> None:
+def test_decoder_always_offers_a_non_empty_buffer() -> None:
     """Whatever arrives in whatever sizes, there is somewhere to put the next bytes."""
     rng = random.Random(5)
     decoder = established()

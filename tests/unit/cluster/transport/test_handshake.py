@@ -156,7 +156,7 @@ def test_a_node_without_a_cluster_may_greet(which: int) -> None:
     assert meet(dialler, accepter) == ("ok", "ok")
 
 
-def test_nobody_else_has_my_id() -> None:
+def test_peer_with_this_nodes_id_is_refused() -> None:
     dialler = side(hello(2, address="10.0.0.9:9400"), is_dialler=True)
     accepter = side(hello(2), is_dialler=False)
     assert meet(dialler, accepter) == refused_by_accepter(
@@ -165,7 +165,7 @@ def test_nobody_else_has_my_id() -> None:
     )
 
 
-def test_nobody_else_has_my_id_and_address() -> None:
+def test_peer_with_this_nodes_id_and_address_is_refused() -> None:
     dialler = side(hello(2, incarnation=1), is_dialler=True)
     accepter = side(hello(2, incarnation=4), is_dialler=False)
     assert meet(dialler, accepter) == refused_by_accepter(
@@ -179,7 +179,7 @@ def test_a_node_may_speak_to_itself() -> None:
     assert meet(side(mine, is_dialler=True), side(hello(2), is_dialler=False)) == ("ok", "ok")
 
 
-def test_an_older_wire_version_is_told_who_is_too_old() -> None:
+def test_wire_version_mismatch_names_the_side_that_is_too_old() -> None:
     old = side(hello(1, version_min=1, version_max=1), is_dialler=True)
     new = side(hello(2, version_min=2, version_max=3), is_dialler=False)
     assert meet(old, new) == refused_by_accepter(
@@ -208,7 +208,7 @@ def test_the_newest_common_version_is_spoken(
     assert negotiate(ours, theirs) == version
 
 
-def test_the_owner_may_refuse_who_has_proved_itself() -> None:
+def test_owner_may_refuse_an_authenticated_peer() -> None:
     accepter = side(hello(2), is_dialler=False, admit="node 1 was decommissioned")
     assert meet(side(hello(1), is_dialler=True), accepter) == refused_by_accepter(
         "node 1 was decommissioned"
@@ -236,7 +236,7 @@ def test_a_hello_of_a_later_version_with_more_fields_is_read() -> None:
         (f.HELLO, msgspec.msgpack.encode([2, *msgspec.to_builtins(hello(1))[1:]])),
     ],
 )
-def test_what_is_not_the_handshake_is_refused(frame_type: int, payload: bytes) -> None:
+def test_frames_other_than_the_handshake_are_refused(frame_type: int, payload: bytes) -> None:
     with pytest.raises(HandshakeRefused) as refused:
         side(hello(2), is_dialler=False).on_frame(frame_type, payload)
     assert refused.value.by == "us"

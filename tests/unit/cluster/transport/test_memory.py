@@ -253,7 +253,7 @@ def test_strangers_are_refused() -> None:
         world.run(newcomer.call("a:1", ECHO, b"hi", 1.0))
 
 
-def test_it_runs_under_asyncio_as_well() -> None:
+def test_memory_transport_also_runs_under_asyncio() -> None:
     async def main() -> None:
         loop: Any = asyncio.get_running_loop()
 

@@ -44,7 +44,7 @@ def test_messages_wait_for_a_connection_and_for_a_full_socket() -> None:
     assert heard == [b"early", b"while it is full"]
 
 
-def test_a_call_is_answered_in_one_turn_of_each_side() -> None:
+def test_call_takes_one_write_on_each_side() -> None:
     pair = Pair()
     pair.accepter.calls[ECHO] = echo
     pair.start(pair.dialler.session.call(ECHO, b"hello", 1.0))
@@ -55,7 +55,7 @@ def test_a_call_is_answered_in_one_turn_of_each_side() -> None:
     assert pair.silent_calls == 0
 
 
-def test_what_a_handler_refuses_arrives_as_it_was_said() -> None:
+def test_handler_errors_reach_the_caller_with_code_and_message() -> None:
     async def refuse(_peer: Peer, _payload: bytes) -> bytes:
         raise RemoteError("57P03", "no leader")
 
@@ -320,7 +320,7 @@ def test_too_many_calls_and_streams_are_refused() -> None:
     assert pair.accepter.failed_with == ""
 
 
-def test_who_does_not_read_its_answers_is_not_read_either() -> None:
+def test_accepter_stops_reading_from_a_peer_that_does_not_read_answers() -> None:
     """The accepter's memory is bounded by what it lets itself be asked."""
     pair = Pair(queue_bytes_max=100_000)
     pair.accepter.calls[ECHO] = echo
@@ -350,7 +350,7 @@ def test_messages_of_a_superseded_connection_come_too_late() -> None:
     assert pair.outcomes == [(b"still answered", None)]
 
 
-def test_a_failing_message_handler_harms_nobody_else() -> None:
+def test_failing_message_handler_does_not_affect_later_messages() -> None:
     pair = Pair()
     heard: list[bytes] = []
 
@@ -367,7 +367,7 @@ def test_a_failing_message_handler_harms_nobody_else() -> None:
 
 
 @pytest.mark.parametrize("seed", range(30))
-def test_random_frames_end_in_a_sentence_or_nothing(seed: int) -> None:
+def test_random_frames_raise_no_exception(seed: int) -> None:
     """A peer that has proved itself may still be broken: no exception gets out."""
     rng = random.Random(seed)
     pair = Pair()

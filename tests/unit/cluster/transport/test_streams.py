@@ -235,7 +235,7 @@ def test_a_handler_that_fails_breaks_the_stream_with_its_words() -> None:
     assert pair.accepter.failed_with == ""
 
 
-def test_an_unknown_stream_is_refused_with_a_sentence() -> None:
+def test_unknown_stream_is_refused_with_an_explanation() -> None:
     pair = Pair()
 
     async def use() -> object:

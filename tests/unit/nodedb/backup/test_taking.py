@@ -23,7 +23,7 @@ ROWS = random_rows(8000, seed=1)
 
 @pytest.fixture
 def repository(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Repository:
-    """Has pieces of a 32nd of their size, and cuts them at the same rows in every run."""
+    """Has chunks of a 32nd of their size, and cuts them at the same rows in every run."""
     for name in ("CHUNK_BYTES_MIN", "CHUNK_BYTES_MEAN", "CHUNK_BYTES_MAX"):
         monkeypatch.setattr(chunks, name, getattr(chunks, name) // 32)
     with monkeypatch.context() as patch:

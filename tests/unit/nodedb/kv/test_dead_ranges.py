@@ -117,7 +117,7 @@ def test_the_head_of_a_queue_is_found_at_once(read: list[int], *, reverse: bool)
         table.write([coming], b"job")
 
 
-def test_a_run_that_nobody_has_noted_is_read_once_and_in_steps(read: list[int]) -> None:
+def test_unrecorded_run_of_tombstones_is_read_once_and_in_steps(read: list[int]) -> None:
     table = Table()
     table.write(range(8001), b"row")
     table.write(range(8000), b"")

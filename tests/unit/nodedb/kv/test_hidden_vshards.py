@@ -43,13 +43,13 @@ COPY = e.CopyBegun(10, (VSHARD,)), e.CopiedRows(10, 12, row(b"a")), e.CopiedRows
 SWEEP = e.SweptRows(row(b""), (VSHARD,))
 
 
-def test_copied_rows_show_from_the_cut_on() -> None:
+def test_copied_rows_are_visible_from_the_cutover_on() -> None:
     assert shown(after(*COPY), 12, 99) == [b"", b""]
     assert not after(*COPY).has_newer(*prefix_range(TABLE), 5)
     assert shown(after(*COPY, *cut(20, is_leaving=False)), 12, 19, 20) == [b"", b"", b"b"]
 
 
-def test_what_comes_late_or_again_changes_nothing() -> None:
+def test_late_or_repeated_copy_entries_change_nothing() -> None:
     late = *COPY, e.CopiedRows(10, 30, row(b"c")), e.CopyBegun(10), SWEEP
     assert shown(after(*COPY, *COPY[:2], *cut(20, is_leaving=False), *late), 99) == [b"b"]
 
@@ -67,7 +67,7 @@ def test_a_copy_that_was_given_up_never_shows_and_is_swept_before_the_next() -> 
     assert not group.vshard_keys[VSHARD]
 
 
-def test_rows_that_have_left_show_below_the_cut_only() -> None:
+def test_moved_rows_are_visible_in_the_old_group_only_below_the_cutover() -> None:
     written = e.RowWrites(5, 0, [*row(b"a"), (VSHARD, SYSTEM + b"k", b"s")])
     left = written, *cut(20, is_leaving=True)
     for group in after(*left), after(*left, SWEEP):
@@ -76,6 +76,6 @@ def test_rows_that_have_left_show_below_the_cut_only() -> None:
         assert group.records.vshard_fences.last_cutover == 20
 
 
-def test_nothing_is_hidden_once_the_cut_is_below_the_watermark() -> None:
+def test_nothing_is_hidden_once_the_cutover_is_below_the_watermark() -> None:
     group = after(*COPY, *cut(20, is_leaving=False), e.CollectGarbage(20))
     assert not group.records.vshard_fences.hidden.has_any

@@ -33,7 +33,7 @@ def test_the_first_decision_counts() -> None:
     assert group.records.outcome(5) == 20
 
 
-def test_nothing_comes_of_a_transaction_behind_its_abort_mark() -> None:
+def test_prepare_and_commit_have_no_effect_after_an_abort_record() -> None:
     group = DataGroup(1, MemoryEngine())
     marks = [Outcome(name, 0, is_decision=True, aborted_at=9) for name in (5, 6)]
     apply(group, *marks, intent(5, 10, b"k"), OneGroupCommit(6, 20, [write(b"k")]))

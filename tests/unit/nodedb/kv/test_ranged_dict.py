@@ -14,7 +14,7 @@ TABLE_KEYS = 12
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_it_is_as_one_dictionary(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ranged_dict_behaves_like_a_dict(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ranged_dict, "TABLE_KEYS_MAX", TABLE_KEYS)
     chance = random.Random(seed)
     plain = dict.fromkeys(chance.sample(KEYS, chance.randrange(60)), 0)

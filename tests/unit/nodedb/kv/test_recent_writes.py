@@ -87,7 +87,7 @@ def test_a_bulk_commit_is_known_by_its_spans() -> None:
     assert recent.conflict(reads_of([b"index1b"], [(b"index1g", b"index1z")]), 10) is None
 
 
-def test_nothing_is_kept_that_nobody_can_be_validated_against() -> None:
+def test_writes_are_kept_only_while_a_snapshot_may_be_validated_against_them() -> None:
     recent = RecentWrites()
     assert not recent.is_watched
     recent.watch(1, snapshot=99)
@@ -103,7 +103,9 @@ def test_nothing_is_kept_that_nobody_can_be_validated_against() -> None:
     assert not recent.is_watched
 
 
-def test_who_reads_below_what_is_known_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_snapshot_older_than_the_remembered_writes_is_refused(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(recent_writes, "RECENT_KEYS_MAX", 10)
     recent = RecentWrites()
     recent.watch(1, snapshot=10)

@@ -100,14 +100,14 @@ def test_a_range_that_is_not_long_is_read_whole() -> None:
     assert count == len(ordered) == len(values) == len(set(values))
 
 
-def test_what_is_deleted_does_not_count() -> None:
+def test_deleted_rows_are_not_counted() -> None:
     space, ordered = _space({_number(n) for n in range(1000)})
     for key in ordered[::2]:
         space.put(PREFIX + key, HEADER.pack(8, 0))
     assert _sample(space, 1)[0] == 500
 
 
-def test_nothing_is_there() -> None:
+def test_empty_range_gives_an_empty_sample() -> None:
     space, _ = _space(set())
     assert _sample(space, 1) == (0.0, [])
 

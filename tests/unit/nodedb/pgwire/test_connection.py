@@ -466,7 +466,7 @@ def test_every_row_of_one_batch_is_sent_once(count: int) -> None:
 
 
 class AtOnce(NamedTuple):
-    """An answer of the session's short cuts."""
+    """An answer of the session's fast path."""
 
     columns: Any
     rows: list[Any]

@@ -45,7 +45,7 @@ files = [directory.open(f"{number}.wal", create=True) for number in range(4)]
 directory.sync()
 for file in files:
     file.pwrite(b"x", 0)
-# Once there is room the spares are put aside again, for the next time.
+# Once file descriptors are free, the spares are put aside again, for the next time.
 for descriptor in taken:
     os.close(descriptor)
 directory.open("4.wal", create=True)

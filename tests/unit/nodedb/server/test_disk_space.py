@@ -1,4 +1,4 @@
-"""How a node lives with little room: levels, what they change, and what is refused."""
+"""A node with little free disk space: levels, what they change, and what is refused."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ RESERVE = 64 * MIB
 
 
 class FakeEngine:
-    """An engine that has as much room as it is told."""
+    """An engine that has as much free space as it is told."""
 
     path = "/store/data"
 

@@ -1,4 +1,4 @@
-"""What a long statement leaves is freed a portion in each turn of the loop."""
+"""What a long statement leaves is freed a portion in each event-loop iteration."""
 
 from __future__ import annotations
 

@@ -83,7 +83,7 @@ def restart(engine, kind, path):
 
 
 def databases(engine):
-    """Return the names of all but those with pieces of long values, which go with their owners."""
+    """Return the names of all but those with chunks of long values, which go with their owners."""
     with engine._txn.cursor() as cursor:
         names = [key.decode() for key in cursor.iternext(keys=True, values=False)]
     owners = [name for name in names if not name.startswith(CHUNKS)]
@@ -297,7 +297,7 @@ class TestAppliedIndexes:
         target.close()
 
     def test_others_put_their_state_and_the_group_loses_its_old_one(self, target, source, inbox):
-        """Callbacks run before the switch: the machine's old state goes with the old rows."""
+        """Callbacks run before the switch: the state machine's old state goes with the old rows."""
 
         def save():
             target.space("group1.meta").put(b"group-state", b"old state in memory")

@@ -1,4 +1,4 @@
-"""Long values of the LMDB engine: in pieces that take any free page, beside those of old stores."""
+"""Long values of the LMDB engine: in chunks that take any free page, beside those of old stores."""
 
 import lmdb
 import pytest

@@ -271,7 +271,7 @@ class TestRecovery:
         assert open_wal(disk).last_index(1) == 2
 
     def test_old_records_in_a_recycled_segment_are_never_taken(self):
-        """The new tail ends exactly where a whole batch of the segment's former life begins."""
+        """The new tail ends exactly where a whole batch of the segment's previous use begins."""
         disk = SimulatedDisk(1)
         wal = filled(disk, 20)
         wal.compact(1, 18)

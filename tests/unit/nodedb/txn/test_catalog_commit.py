@@ -153,7 +153,7 @@ def test_long_transactions_too(long_bytes: int, monkeypatch: pytest.MonkeyPatch)
     assert facts(leader, row_count=LONG_ROWS + APPLY_SLICE_ROWS) == (True, True, 0)
 
 
-def test_nobody_is_served_between_the_decision_and_the_rows() -> None:
+def test_leader_does_not_serve_between_the_decision_and_the_rows() -> None:
     cluster, leader = started()
     seen: set[tuple[bool, bool, bool]] = set()
 
@@ -295,7 +295,7 @@ def test_a_transfer_that_comes_to_nothing_does_not_lose_the_decided_rows() -> No
 # Fences
 
 
-def test_what_a_deposed_leader_decides_is_refused() -> None:
+def test_decision_of_a_deposed_leader_is_refused() -> None:
     cluster, leader = started()
     leader_term = leader.manager.leader_term
     fence = CatalogFence(leader_term + 1, 2)
@@ -334,7 +334,7 @@ def test_a_decision_that_is_repeated_changes_nothing() -> None:
 
 @pytest.mark.parametrize("wave", range(6))
 def test_a_disk_that_is_full_in_between(wave: int) -> None:
-    """Decided rows wait for room, with a timestamp of their own time; others are refused."""
+    """Decided rows wait for space, with a timestamp of their own time; others are refused."""
     cluster, leader = started()
     cluster.pass_time(1)
     fill_to_the_brim(cluster, leader)
@@ -367,14 +367,14 @@ def fill_to_the_brim(cluster: SmallCluster, leader: Any) -> None:
 
 
 def test_rows_finished_late_get_a_timestamp_of_that_moment() -> None:
-    """Another transaction commits while the finish waits for room: timestamps grow all the same."""
+    """Another transaction commits while the finish waits for space: timestamps grow all the same."""
     cluster, leader = started()
     cluster.pass_time(1)
     filler: list[Any] = []
 
     def fill(_: object) -> None:
         if facts(leader)[0] and not filler:
-            # It is flushed with the finish, and no segment has so much room.
+            # It is flushed with the finish, and no segment has so much space.
             leader.disk.quota = 0
             filler.append(propose(leader, PreparedRows(1 << 60, (bytes(SEGMENT_BYTES),))))
 

@@ -137,7 +137,7 @@ def run(fatal: int | None, row_count: int) -> tuple[Dying, SimulatedNode, Task |
 
 @pytest.mark.sample(1)
 @pytest.mark.parametrize("row_count", [FEW, MANY])
-def test_whatever_place_it_dies_at_all_or_nothing_is_there(row_count: int) -> None:
+def test_crash_at_any_fault_point_leaves_all_or_nothing(row_count: int) -> None:
     whole, _, task = run(None, row_count)
     assert task is not None
     assert task.done

@@ -83,7 +83,7 @@ def test_a_deferred_key_has_two_rows_until_it_is_checked() -> None:
 
 
 @pytest.mark.parametrize("end", ["delete", "change"])
-def test_either_row_may_give_way(end: str) -> None:
+def test_deferred_duplicate_is_resolved_by_deleting_or_updating_the_row(end: str) -> None:
     node = filled(DEFERRED, THREE)
     session = Session(node, DEFERRED)
     node.finish(session.insert((9, 2, "x")))

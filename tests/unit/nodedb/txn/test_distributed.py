@@ -126,7 +126,7 @@ def test_only_the_coordinators_oracle_counts() -> None:
     assert 1 << 30 < decisions.fresh_timestamp() == groups.coordinator.newest.value
 
 
-def test_who_no_longer_coordinates_does_not_know_what_an_unanswered_commit_has_done() -> None:
+def test_fenced_coordinator_reports_an_unanswered_commit_as_unknown() -> None:
     fenced = r.Refused(r.FENCED)
     assert isinstance(Groups(0).commit_one(fenced), LeaderChanged), "surely not committed"
     assert isinstance(Groups(0).commit_one(None, fenced), StatementCompletionUnknown)

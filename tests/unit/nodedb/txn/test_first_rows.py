@@ -1,4 +1,4 @@
-"""The first rows of a scan in one plain call are those that the scan itself gives."""
+"""The first rows of a scan in one synchronous call are those that the scan itself gives."""
 
 from __future__ import annotations
 

@@ -40,7 +40,7 @@ def test_commits_share_a_flush_while_they_keep_coming_but_it_waits_for_no_stragg
     assert node.replicator.flush_count == before + 1
 
 
-def test_among_few_a_commit_waits_for_nobody() -> None:
+def test_commit_is_not_delayed_when_there_are_few_writers() -> None:
     node, sessions = writers(SIBLINGS_MIN - 1)
     waiter = commit(sessions[0])
     node.timers.turn()
@@ -48,7 +48,9 @@ def test_among_few_a_commit_waits_for_nobody() -> None:
 
 
 @pytest.mark.parametrize(("count", "is_at_once"), [(SIBLINGS_MIN, True), (SIBLINGS_MIN + 1, False)])
-def test_a_commit_does_not_wait_for_who_waits_for_a_lock(count: int, *, is_at_once: bool) -> None:
+def test_commit_is_not_delayed_for_a_writer_that_waits_for_a_lock(
+    count: int, *, is_at_once: bool
+) -> None:
     node, (holder, other, *_) = writers(count)
     assert node.transactions.locks.try_acquire(holder.transaction, b"a row", ROW_UPDATE)
     assert node.transactions.lock_waits.queue(other.transaction, b"a row", ROW_UPDATE, "updating")

@@ -62,7 +62,7 @@ def _short_runs(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.sample(1)
 @pytest.mark.usefixtures("_short_runs")
 @pytest.mark.parametrize("seed", range(20))
-def test_it_is_as_one_dictionary(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_large_buffer_behaves_like_a_dict(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     small, expected = random_history(seed)
     monkeypatch.setattr(transaction, "LARGE_KEYS", 30)
     large, seen = random_history(seed)

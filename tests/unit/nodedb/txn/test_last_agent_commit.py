@@ -79,7 +79,9 @@ def test_a_decision_stays_that_is_not_confirmed() -> None:
         ({"Commit": [r.Refused(r.NOT_SERVED)]}, CannotConnectNow),
     ],
 )
-def test_what_surely_has_not_committed_is_taken_back(answers: dict, error: type) -> None:
+def test_prepares_are_aborted_when_the_commit_has_certainly_failed(
+    answers: dict, error: type
+) -> None:
     script = Script(**answers)
     assert isinstance(script.commit.error, error)
     assert script.asked[-1] == (1, r.Finish(NAME, 0))
@@ -88,7 +90,7 @@ def test_what_surely_has_not_committed_is_taken_back(answers: dict, error: type)
 @pytest.mark.parametrize(
     "then", [None, r.Refused(r.NOT_SERVED), r.Refused(r.FENCED), r.Ended(r.FORGOTTEN)]
 )
-def test_what_may_have_committed_is_left_to_the_groups(then: r.Answer | None) -> None:
+def test_unknown_outcome_is_left_to_the_participants(then: r.Answer | None) -> None:
     script = Script(Commit=[None, then])
     assert isinstance(script.commit.error, StatementCompletionUnknown)
     assert "Finish 1" not in script.steps

@@ -1,7 +1,7 @@
 """Transactions of a cluster whose rows are too many for one entry of the log: all of them or none.
 
 The commit is cut at each place on its way, by the death of the leader and by the loss of its lead;
-then all rows are there on every node, or none is, and nothing is left of the pieces.
+then all rows are there on every node, or none is, and nothing is left of the chunks.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ ROWS = 120
 
 @pytest.fixture(autouse=True)
 def _small_pieces(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Make a few rows a long transaction, of several pieces with several slices each."""
+    """Make a few rows a long transaction, of several chunks with several slices each."""
     monkeypatch.setattr(log_commit, "LONG_BYTES", 1000)
     monkeypatch.setattr(log_commit, "APPLY_SLICE_ROWS", 10)
     monkeypatch.setattr(log_commit, "CHUNK_BYTES", 100)  # A slice ends behind seven rows.

@@ -21,14 +21,14 @@ def test_a_row_is_followed_from_key_to_key() -> None:
     assert moves.follow(b"2", 9) == b"2"
 
 
-def test_a_key_that_has_a_new_row_is_gone_for_those_who_read_the_old_one() -> None:
+def test_replaced_row_is_gone_for_older_snapshots() -> None:
     moves = Moves()
     moves.record(moved((b"1", None)), 10, 0)
     assert moves.follow(b"1", 9) is None
     assert moves.follow(b"1", 10) == b"1"
 
 
-def test_what_one_transaction_does_counts_as_one_move() -> None:
+def test_key_changes_of_one_transaction_count_as_one_move() -> None:
     moves = Moves()
     swap = moved((b"1", b"x"), (b"2", b"1"), (b"x", b"2"), (b"3", b"4"), (b"4", b"3"))
     moves.record(swap, 10, 0)
@@ -45,7 +45,7 @@ def test_a_row_born_in_the_transaction_is_not_the_one_that_left() -> None:
     assert moves.follow(b"2", 19) is None
 
 
-def test_what_nobody_can_ask_for_is_forgotten() -> None:
+def test_moves_below_the_oldest_snapshot_are_forgotten() -> None:
     moves = Moves()
     moves.record(moved((b"1", b"2")), 10, 0)
     moves.record(moved((b"3", b"4")), 20, 10)
@@ -65,7 +65,7 @@ def test_no_more_than_the_limit_is_kept() -> None:
     assert moves.follow(b"k%d" % last, last - 1) == b"n%d" % last
 
 
-def test_of_what_is_forgotten_the_table_is_remembered() -> None:
+def test_table_of_a_forgotten_move_is_remembered() -> None:
     moves = Moves()
     moves.record(moved((b"table1a", b"table1b")), 10, 0)
     moves.record([], 20, 15)
@@ -76,7 +76,7 @@ def test_of_what_is_forgotten_the_table_is_remembered() -> None:
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_followed_like_rows_in_a_dictionary(seed: int) -> None:
+def test_following_random_moves_agrees_with_a_model(seed: int) -> None:
     """Random moves, deletions and insertions; each row knows who it is."""
     rng = random.Random(seed)
     names = [b"%d" % number for number in range(6)]

@@ -56,7 +56,7 @@ def test_old_versions_go_on_every_replica_and_young_ones_stay() -> None:
     assert lag_ms >= TTL_SECONDS * 1000
 
 
-def test_who_does_not_lead_proposes_nothing() -> None:
+def test_follower_does_not_propose_a_watermark() -> None:
     cluster, leader = collected()
     put(cluster, leader, b"x")
     for follower in (cluster.node(2), cluster.node(3)):

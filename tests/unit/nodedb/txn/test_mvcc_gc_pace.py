@@ -58,7 +58,7 @@ class Process:
         return position, limit
 
     def run(self):
-        """Return the share of the time that collecting has taken."""
+        """Return the share of the time that garbage collection has taken."""
         while self.now < SECONDS:
             due, callback = self.due_timers.pop(0)
             began = self.now = max(self.now, due)

@@ -46,7 +46,7 @@ def test_a_pass_copies_a_limited_amount_and_leaves_what_is_too_large() -> None:
     assert next_step({1: 2}, lambda _: 1, lambda *_: VSHARD_BYTES_MAX + 1) is None
 
 
-def test_cuts_are_small_and_cover_everything() -> None:
+def test_cutovers_are_bounded_and_cover_all_vshards() -> None:
     sizes = dict.fromkeys(range(200), 0)
     cuts = _in_cutovers(range(200), sizes)
     assert sorted(v for cut in cuts for v in cut) == list(range(200))
@@ -71,7 +71,7 @@ def test_a_timestamp_is_read_where_the_rows_were() -> None:
 
 
 def test_a_group_that_may_have_rows_is_asked_for_good() -> None:
-    """Also when nothing is wanted there any more: the cut may be on its way."""
+    """Also when nothing is wanted there any more: the cutover may be on its way."""
     cluster = SimpleNamespace(
         routing_version=1, vshard_groups=lambda: [3] * 1024, moved=(), wanted={}
     )

@@ -23,7 +23,7 @@ ROWS = [(n, -n, f"text {n % 17}") for n in range(500)]
 
 
 def cursors(session: Session, store: StatementStore) -> list[tuple[Any, Any]]:
-    """Return pairs of scans: one that may take kept rows, one that never does."""
+    """Return pairs of scans: one that may use the row cache, one that never does."""
     return [
         (store.scan(UNIQUE, spans), store.scan_index(session.access, 2, spans, columns=COLUMNS))
         for spans in (None, EVERYTHING)
@@ -54,7 +54,7 @@ def test_the_third_scan_does_not_read_the_engine(monkeypatch: pytest.MonkeyPatch
     assert session.rows() == ROWS
 
 
-def test_who_only_counts_keeps_next_to_nothing() -> None:
+def test_scan_without_columns_caches_almost_nothing() -> None:
     node = filled(rows=ROWS)
     session = Session(node)
     for _ in range(3):
@@ -147,7 +147,7 @@ def test_tables_that_do_not_fit_together_do_not_drive_each_other_out() -> None:
     assert kept.byte_count == 0
 
 
-def test_memory_that_somebody_needs_is_given_up() -> None:
+def test_row_cache_is_cleared_when_memory_is_short() -> None:
     node = filled(rows=ROWS)
     memory = NodeMemory(Usage(*[1 << 30] * 3), lambda: Usage(*[1 << 30] * 3))
     memory.give_up = node.group.row_cache.clear

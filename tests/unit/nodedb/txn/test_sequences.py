@@ -136,7 +136,7 @@ def begun(node: SimulatedNode, storage_id: int, value: int) -> Sequence:
     return changed
 
 
-def test_what_a_transaction_has_begun_is_written_with_it() -> None:
+def test_new_sequence_storage_is_written_with_its_transaction() -> None:
     node = SimulatedNode()
     draw(node, sequence(), 2)
     entries = node.replicator.entry_count
@@ -151,7 +151,7 @@ def test_what_a_transaction_has_begun_is_written_with_it() -> None:
     assert draw(node.restarted(), changed, 1) == [140]
 
 
-def test_what_was_begun_in_vain_leaves_nothing() -> None:
+def test_rolled_back_sequence_storage_leaves_nothing() -> None:
     node = SimulatedNode()
     draw(node, sequence(), 2)
     keys = node.group.rows.scan(b"\0", None, 100)

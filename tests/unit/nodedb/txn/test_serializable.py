@@ -251,13 +251,13 @@ def test_bulk_commits_are_validated_too(monkeypatch: pytest.MonkeyPatch) -> None
 
 
 @pytest.mark.parametrize("check", ["validates_reads", "first_committer_wins"])
-def test_without_its_check_anomalies_are_found(check: str) -> None:
+def test_anomalies_are_found_when_a_check_is_disabled(check: str) -> None:
     checks = ALL_CHECKS._replace(**{check: False, "validates_reads": False})
     assert any(histories(seed, checks).anomaly() for seed in range(20))
 
 
 @pytest.mark.parametrize("is_long", [False, True])
-def test_a_commit_on_its_way_is_known_to_who_begins_meanwhile(
+def test_transaction_begun_during_a_commit_is_validated_against_it(
     is_long: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A bulk commit is known before its slices, while they are applied, and behind others."""

@@ -1,4 +1,4 @@
-"""Long commits of a node by itself put their rows in place first, where nobody sees them."""
+"""Long commits of a standalone node first write their rows in place, invisibly."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ def seen(node: SimulatedNode, timestamp: int = 0) -> Rows:
 
 
 def turn(node: SimulatedNode) -> None:
-    """Take a turn of the loop, of a millisecond."""
+    """Run one event-loop iteration, which takes a millisecond."""
     timers = node.timers
     timers.seconds += 0.001
     due = [timer for at, timer in timers.due_timers if at <= timers.seconds]
@@ -132,7 +132,7 @@ def amid_staging(
     return node, transaction, task
 
 
-def test_others_commit_meanwhile_and_it_comes_after_them() -> None:
+def test_short_commit_overtakes_a_staging_commit() -> None:
     node, _, task = amid_staging()
     other = commit(node, {ELSEWHERE: b"meanwhile"})
     assert until(node, lambda: other.done) == 1
@@ -165,7 +165,7 @@ def test_a_cancel_ends_it_at_once_and_its_rows_are_free() -> None:
     check_tidy(node, changed(BEFORE, {1: b"other", 2: b"", 4: b"other"}))
 
 
-def test_who_keeps_a_copy_learns_that_rows_were_taken_back() -> None:
+def test_change_reader_learns_that_staged_rows_were_undone() -> None:
     node, transaction, _ = amid_staging()
     transaction.interrupts.interrupt(QueryCanceled("canceling statement due to user request"))
     _, place = node.group.changes.read(PREFIX, None)
@@ -180,7 +180,7 @@ def serializable(node: SimulatedNode, number: int) -> Transaction:
     return transaction
 
 
-def test_what_it_has_read_is_validated_at_the_decision() -> None:
+def test_reads_of_a_staging_commit_are_validated_at_the_decision() -> None:
     node, _, task = amid_staging(lambda node: serializable(node, ELSEWHERE))
     other = commit(node, {ELSEWHERE: b"meanwhile"}, serializable(node, 2))
     until(node, lambda: task.done)
@@ -189,7 +189,7 @@ def test_what_it_has_read_is_validated_at_the_decision() -> None:
     check_tidy(node, BEFORE | {ELSEWHERE: b"meanwhile"})
 
 
-def test_who_has_read_its_rows_meanwhile_cannot_commit_after_it() -> None:
+def test_reader_of_rows_being_staged_cannot_commit_afterwards() -> None:
     node, _, task = amid_staging()
     reader = serializable(node, 2)
     until(node, lambda: task.done)
@@ -248,7 +248,9 @@ def test_a_time_shows_what_was_committed_before_it() -> None:
 
 @pytest.mark.sample(2)
 @pytest.mark.parametrize("seed", range(150))
-def test_whatever_happens_meanwhile(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_random_commits_cancels_and_crashes_agree_with_a_model(
+    seed: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Long and short commits, cancels, collection and crashes; the test's name has the seed."""
     source = random.Random(seed)
     if seed % 5 == 0:

@@ -487,7 +487,7 @@ def test_a_coroutine_torn_down_amid_its_commit_keeps_the_locks() -> None:
     assert second.rows()[0] == (1, 10, "new")
 
 
-def test_whoever_has_the_table_alone_needs_no_row_locks() -> None:
+def test_access_exclusive_holder_takes_no_row_locks() -> None:
     node = filled(PLAIN)
     session, other = Session(node, PLAIN), Session(node, PLAIN)
     locks = node.transactions.locks
@@ -548,7 +548,7 @@ def test_a_batch_of_wide_rows_is_short() -> None:
             reader.rollback()
 
 
-def test_columns_nobody_reads_need_not_be_there() -> None:
+def test_scan_may_leave_out_unrequested_columns() -> None:
     node = filled(PLAIN)
     session = Session(node, PLAIN)
     for own in (False, True):
@@ -593,7 +593,7 @@ def test_no_row_has_a_key_that_is_null() -> None:
     assert finish(store.get_by_index(session.access, 3, [(None,), ("b",)])) == [[], [(2, 20, "b")]]
 
 
-def test_others_run_while_the_many_rows_of_a_key_are_read() -> None:
+def test_reading_many_rows_of_an_index_key_yields_to_other_tasks() -> None:
     session = Session(SimulatedNode())
     rows = [(n, n, "ab"[n > 2]) for n in range(3 * ROWS_AT_ONCE)]
     session.node.finish(session.insert(*rows))

@@ -1,4 +1,4 @@
-"""One request for timestamps serves a turn of the loop, and brings names and row ids along."""
+"""One request for timestamps serves a whole iteration, and also fetches names and row ids."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ class Way:
         on_answer(answer)
 
 
-def test_a_turn_shares_a_request_and_nobody_joins_one_that_has_left() -> None:
+def test_one_iteration_shares_a_request_and_later_callers_get_a_new_one() -> None:
     way = Way()
     first, second = way.batches.allocate().join(), way.batches.allocate().join()
     way.timers.run()

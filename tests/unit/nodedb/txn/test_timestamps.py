@@ -163,7 +163,7 @@ def result_of(waiter: Waiter[int]) -> int:
     return found[0]
 
 
-def test_requests_gather_while_one_is_away() -> None:
+def test_requests_are_batched_while_one_is_in_flight() -> None:
     oracle = Elsewhere()
     first = oracle.requests.request()
     others = [oracle.requests.request(count) for count in (1, 5, 2)]
@@ -177,7 +177,7 @@ def test_requests_gather_while_one_is_away() -> None:
     assert len(oracle.sent) == 2
 
 
-def test_nobody_joins_a_request_that_has_left() -> None:
+def test_caller_never_joins_a_request_in_flight() -> None:
     """PROTOCOL rule 5: the reply may be numbered before the newcomer began."""
     oracle = Elsewhere()
     early = oracle.requests.request()
@@ -192,7 +192,7 @@ def test_nobody_joins_a_request_that_has_left() -> None:
     assert result_of(late) > elsewhere_committed
 
 
-def test_who_asks_on_being_served_joins_a_later_request() -> None:
+def test_caller_that_asks_again_on_its_reply_joins_a_later_request() -> None:
     oracle = Elsewhere()
     found: list[int] = []
 
@@ -226,7 +226,7 @@ def test_failures_and_late_replies() -> None:
     oracle.requests.on_failure(2, lambda: ConnectionError("late"))
 
 
-def test_a_share_that_nobody_awaits_is_not_given_to_another() -> None:
+def test_timestamps_of_a_cancelled_caller_are_not_reassigned() -> None:
     oracle = Elsewhere()
     oracle.requests.request()
     cancelled, kept = oracle.requests.request(3), oracle.requests.request()

@@ -29,7 +29,7 @@ def test_dropped_tables_are_forgotten() -> None:
     assert written.tables() == [7]
 
 
-def test_what_other_nodes_have_written() -> None:
+def test_counts_include_the_writes_of_other_nodes() -> None:
     written = WrittenRows()
     written.of(7)["insert"] += 1
     written.note_others(2, {7: Written(10, 0, 0), 8: Written(1, 0, 0)})

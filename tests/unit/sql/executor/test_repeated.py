@@ -1,4 +1,4 @@
-"""Plans that are run again for each row of an outer query: few rows come in one plain call."""
+"""Plans that are run again for each row of an outer query: few rows take one synchronous call."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a feed makes of SQL on a node by itself."""
+"""What a feed makes of SQL on a standalone node."""
 
 from __future__ import annotations
 

@@ -26,7 +26,7 @@ def begin(leader: Leader) -> int:
     return leader.node.transactions.allocate_timestamp()
 
 
-def test_a_gateway_commits_beside_the_coordinator_at_a_timestamp_from_after_its_marks() -> None:
+def test_gateway_commit_gets_its_timestamp_after_its_pending_writes() -> None:
     """Never at the one that it came with (rule 72)."""
     leader = Leader()
     name = begin(leader)
@@ -44,7 +44,7 @@ def test_a_name_that_others_have_read_above_is_no_timestamp_to_commit_at() -> No
     assert leader.ask(commit(name, locked.lock_lease), coordinator=0).outcome > reader
 
 
-def test_who_is_blocked_gets_nothing_and_who_comes_later_does() -> None:
+def test_block_refuses_earlier_gateway_transactions_and_admits_later_ones() -> None:
     leader = Leader()
     name, idle = begin(leader), begin(leader)
     locked = leader.ask(lock(name), coordinator=0)
@@ -57,7 +57,7 @@ def test_who_is_blocked_gets_nothing_and_who_comes_later_does() -> None:
     assert leader.ask(commit(later, locked.lock_lease), coordinator=0) == r.Ended(later + 1)
 
 
-def test_a_block_of_gateways_frees_who_waits_and_awaits_who_commits() -> None:
+def test_block_ends_gateway_lock_waits_and_awaits_gateway_commits() -> None:
     leader = Leader()
     holder = leader.begin()
     leader.lock(holder, OTHER)
@@ -75,7 +75,7 @@ def test_a_block_of_gateways_frees_who_waits_and_awaits_who_commits() -> None:
     assert blocking == [r.Done()]
 
 
-def test_the_next_leader_does_not_know_the_blocks_and_lets_in_nobody_from_before_it() -> None:
+def test_new_leader_refuses_gateway_transactions_from_before_its_term() -> None:
     leader = Leader()
     name = begin(leader)
     locked = leader.ask(lock(name), coordinator=0)
@@ -95,7 +95,7 @@ def test_a_repeated_commit_of_a_gateway_transaction_is_answered_by_the_next_lead
     assert leader.ask(request, coordinator=0) == r.Ended(name + 1)
 
 
-def test_what_is_weakened_stays_locked_against_gateway_transactions() -> None:
+def test_weakened_lock_still_excludes_gateway_transactions() -> None:
     leader = Leader()
     name = begin(leader)
     lock_lease = leader.lock(name, mode=ROW_SHARE_LOCK).lock_lease

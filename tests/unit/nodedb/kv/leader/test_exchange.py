@@ -67,7 +67,7 @@ def stays(_group_id: int, _node_id: int) -> bool:
     return False
 
 
-def test_a_turn_has_one_frame_for_requests_and_answers() -> None:
+def test_requests_and_answers_of_one_iteration_share_a_frame() -> None:
     one, two = End(), End()
     one.ask(b"late", b"fails", b"a")
     assert one.send_to(two) == 1
@@ -90,7 +90,7 @@ def test_the_bytes_of_a_frame() -> None:
     assert one.frames.pop().hex(" ") == "94 63 00 91 94 01 02 07 93 01 91 c4 01 6b 05 90"
 
 
-def test_what_is_too_long_fails_alone() -> None:
+def test_oversized_request_or_answer_fails_without_affecting_others() -> None:
     one, two = End(), End()
     one.exchange.frame_bytes_max = two.exchange.frame_bytes_max = 500
     one.ask(b"a", bytes(600), b"long")
@@ -114,7 +114,7 @@ def test_requests_are_given_up_by_age_and_with_their_leader() -> None:
     assert one.heard[1:] == [(b"old", None)]
 
 
-def test_only_so_many_wait() -> None:
+def test_number_of_waiting_requests_is_bounded() -> None:
     one = End()
     one.ask(*[b"a"] * WAITING_MAX, b"more")
     assert [key for key, _ in one.heard] == [b"more"]
@@ -168,11 +168,11 @@ def walks(kind: type[Exchange]) -> None:
         walk(seed, kind)
 
 
-def test_every_asker_hears_once_and_the_truth() -> None:
+def test_every_request_gets_exactly_one_correct_outcome() -> None:
     walks(Exchange)
 
 
-def test_the_walk_catches_a_loss_that_is_taken_for_a_refusal() -> None:
+def test_random_walk_catches_a_lost_request_reported_as_refused() -> None:
     class Careless(Exchange):
         def on_lost(self, reason: str, *, was_connected: bool) -> None:
             super().on_lost(reason, was_connected=not was_connected)

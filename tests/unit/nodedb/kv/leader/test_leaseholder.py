@@ -34,7 +34,7 @@ def test_locks_that_a_late_request_took_again_are_not_those_that_were_lost() -> 
     assert reason(leader.ask(leader.commit(name, lock_lease, b"lost update"))) == r.LOCK_LEASE_OVER
 
 
-def test_what_was_validated_in_one_term_is_not_proposed_in_another() -> None:
+def test_commit_validated_in_one_term_is_not_proposed_in_another() -> None:
     leader = Leader()
     name = leader.begin()
     request = leader.commit(name, leader.lock(name).lock_lease)
@@ -128,7 +128,7 @@ def test_a_commit_without_locks_must_have_begun_under_this_leader() -> None:
     assert leader.ask(leader.commit(name, 0)).outcome > name
 
 
-def test_nothing_comes_of_a_transaction_once_somebody_was_told_so() -> None:
+def test_transaction_stays_aborted_after_a_status_request_reported_it() -> None:
     leader = Leader()
     name = leader.begin()
     request = leader.commit(name, leader.lock(name).lock_lease)
@@ -153,7 +153,7 @@ def test_a_deposed_coordinator_learns_what_its_unanswered_commit_has_done() -> N
     assert reason(leader.ask(r.Lock(name, 0, ((KEY, ROW_UPDATE),), 0), DEPOSED)) == r.FENCED
 
 
-def test_nothing_comes_of_a_commit_once_its_deposed_coordinator_was_told_so() -> None:
+def test_delayed_commit_stays_aborted_after_coordinator_is_fenced() -> None:
     leader = Leader()
     name = leader.begin()
     request = leader.commit(name, leader.lock(name).lock_lease)

@@ -1,4 +1,4 @@
-"""Marks and holds of transactions that are on their way to an outcome."""
+"""Pending writes and read locks of transactions whose outcome is not applied yet."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ def pending(name: int, bound: int, *keys: bytes, reads: tuple[bytes, ...] = ()) 
     return Pending(name, bound, keys, ReadSet.of(reads, ()), 0.0)
 
 
-def test_a_reader_waits_for_whoever_may_commit_at_or_below_its_timestamp() -> None:
+def test_reader_waits_for_pending_writes_that_may_commit_within_its_snapshot() -> None:
     table = PendingTable()
     writer = pending(1, 10, b"k")
     table.add(writer)
@@ -20,7 +20,7 @@ def test_a_reader_waits_for_whoever_may_commit_at_or_below_its_timestamp() -> No
     assert table.writer_in(b"a", b"l", 11) is writer
 
 
-def test_what_was_read_stands_in_the_way_of_every_other_writer() -> None:
+def test_read_lock_blocks_every_other_writer() -> None:
     table = PendingTable()
     reader = pending(1, 10, b"w", reads=(b"r",))
     table.add(reader)
@@ -30,7 +30,7 @@ def test_what_was_read_stands_in_the_way_of_every_other_writer() -> None:
     assert table.holder_of([b"r"], but=2) is None
 
 
-def test_whoever_waited_for_an_earlier_leader_finds_what_is_prepared() -> None:
+def test_reader_woken_by_a_leader_change_sees_the_restored_intents() -> None:
     table = PendingTable()
     table.add(pending(1, 10, b"a"))
     seen: list[Pending | None] = []

@@ -257,7 +257,7 @@ def test_an_aggregation(runners: tuple[Runner, Runner], text: str) -> None:
     assert sorted(map(repr, found)) == sorted(map(repr, expected))
 
 
-def test_it_is_done_where_the_rows_are(runners: tuple[Runner, Runner]) -> None:
+def test_grouping_is_pushed_down_to_the_groups(runners: tuple[Runner, Runner]) -> None:
     store = runners[1].store
     assert isinstance(store, SeveralGroupsStore)
     before = store.grouped
@@ -272,13 +272,15 @@ def test_it_is_done_where_the_rows_are(runners: tuple[Runner, Runner]) -> None:
     "text",
     ["select id from t where 10 / n > 1", "select sum(10 / n) from t", "select 1 / n from t"],
 )
-def test_what_fails_fails_as_ever(runners: tuple[Runner, Runner], text: str) -> None:
+def test_division_by_zero_is_raised_with_and_without_pushdown(
+    runners: tuple[Runner, Runner], text: str
+) -> None:
     for runner in runners:
         with pytest.raises(DivisionByZero):
             runner.query(text)
 
 
-def test_what_is_not_reached_does_not_fail(runners: tuple[Runner, Runner]) -> None:
+def test_short_circuited_condition_raises_no_error(runners: tuple[Runner, Runner]) -> None:
     plain, several = runners
     text = "select id from t where n <> 0 and 10 / n > 1"
     assert sorted(several.query(text)) == sorted(plain.query(text))

@@ -1,4 +1,4 @@
-"""A leader makes the row of an edit from the one that is there, once; or it refuses."""
+"""A leader applies a read-modify-write to the current row exactly once, or refuses it."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def modification(leader: Leader, operands: Row) -> r.Commit:
     ("before", "amount", "after"),
     [(5, 2, 7), (None, 2, None), (32766, 1, 32767), (-32767, -1, -32768)],
 )
-def test_a_request_that_comes_again_edits_once(before: int, amount: int, after: int) -> None:
+def test_repeated_request_modifies_the_row_once(before: int, amount: int, after: int) -> None:
     leader = holding(stamped(encode_stored((1, "old", before, [1.5, "x"])), 77))
     request = modification(leader, (None, "new", amount, None))
     ended = leader.ask(request)
@@ -60,20 +60,20 @@ def test_a_request_that_comes_again_edits_once(before: int, amount: int, after: 
     ],
     ids=["absent", "above", "below", "older than its column", "reference", "long"],
 )
-def test_what_is_out_of_the_ordinary_is_refused(row: Row | None, amount: int) -> None:
+def test_unusual_modification_is_refused_and_changes_nothing(row: Row | None, amount: int) -> None:
     payload = None if row is None else encode_stored(row)
     leader = holding(payload or b"")
     assert reason(leader.ask(modification(leader, (None, "new", amount)))) == r.CONFLICT
     assert leader.node.group.newest(KEY) == payload
 
 
-def test_a_locked_row_is_not_edited() -> None:
+def test_locked_row_is_not_modified() -> None:
     leader = holding(encode_stored((1, "old", 0)))
     leader.lock(leader.begin())
     assert reason(leader.ask(modification(leader, (None, "new", 1)))) == r.LOCK_LEASE_OVER
 
 
-def test_a_leader_that_does_not_know_of_edits_refuses() -> None:
+def test_leader_that_ignores_modifications_refuses_the_request() -> None:
     leader = holding(encode_stored((1, "old", 0)))
     assert (
         reason(leader.ask(replace(modification(leader, (None, "new", 1)), modifications=())))

@@ -121,7 +121,7 @@ def test_shared_waiters_are_granted_together() -> None:
     assert all(waiter is not None and waiter.done for waiter in waits)
 
 
-def test_an_upgrade_goes_before_those_who_wait_for_it() -> None:
+def test_lock_upgrade_goes_before_the_waiters_that_it_blocks() -> None:
     bench = Bench(3)
     assert bench.take(0, b"k", ROW_SHARE_LOCK) is None
     assert bench.take(1, b"k", ROW_SHARE_LOCK) is None
@@ -348,7 +348,7 @@ def test_one_mode_of_a_shared_lock_can_be_released() -> None:
     assert bench.owners[0].held == []
 
 
-def test_a_strong_mode_that_is_gone_hinders_nobody() -> None:
+def test_released_lock_mode_no_longer_conflicts() -> None:
     bench = Bench(3)
     assert bench.take(0, 5, ROW_EXCLUSIVE) is None
     assert bench.take(1, 5, ACCESS_SHARE) is None
@@ -435,7 +435,7 @@ def test_many_row_locks_are_taken_and_let_go_of_together() -> None:
     assert len(bench.table) == 0
 
 
-def test_what_a_session_has_left_behind_waits_no_longer() -> None:
+def test_new_wait_of_a_session_cancels_its_abandoned_wait() -> None:
     """Its gateway lost the connection to this node, and has come back with another transaction."""
     table = LockTable()
     holder, old, new = Owner(1), Owner(2, "session"), Owner(3, "session")
@@ -468,7 +468,7 @@ def test_many_rows_locked_by_one_owner_take_little_memory(mode: int) -> None:
 
 
 @pytest.mark.parametrize("mode", [ROW_KEY_SHARE, ROW_SHARE_LOCK, ROW_NO_KEY_UPDATE, ROW_UPDATE])
-def test_who_has_a_row_alone_is_known_as_any_holder(mode: int) -> None:
+def test_sole_holder_of_a_row_is_reported_like_any_other(mode: int) -> None:
     """Locked once, and again after somebody else has looked at it: the answers are the same."""
     bench = Bench(2)
     table, (owner, other) = bench.table, bench.owners

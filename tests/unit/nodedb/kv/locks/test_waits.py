@@ -155,7 +155,7 @@ def test_an_error_has_a_context_only_where_a_transaction_is_waited_for() -> None
     assert context_of(requests[0], Names()) == ""
 
 
-def test_places_fit_their_columns() -> None:
+def test_synthetic_tuple_ids_are_distinct_and_fit_their_columns() -> None:
     places = {place_of(b"%d" % number) for number in range(2000)}
     assert len(places) == 2000
     assert all(0 <= page < 2**31 and 0 < number < 2**15 for page, number in places)

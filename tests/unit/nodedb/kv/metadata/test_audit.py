@@ -39,7 +39,7 @@ def test_several_changes_of_one_entry_are_several_records() -> None:
     assert [record.process_id for record in audit.records()] == [0, 1, 2]
 
 
-def test_the_oldest_go() -> None:
+def test_oldest_records_are_dropped_at_the_limit() -> None:
     engine = MemoryEngine()
     audit = Audit(engine, entries_max=10)
     for index in range(1, 26):

@@ -141,7 +141,7 @@ def test_everything_comes_back_after_a_start() -> None:
     assert len(list(again.audit.records())) == 2
 
 
-def test_what_was_not_saved_comes_back_from_the_log() -> None:
+def test_unsaved_changes_are_replayed_from_the_log() -> None:
     engine = MemoryEngine()
     state = founded(engine)
     state.save()

@@ -12,7 +12,9 @@ from nodedb.session.context.time_slice import SLICE_SECONDS
 @pytest.mark.parametrize(
     ("turn_seconds", "expected"), [(0.0, [4, 8]), (SLICE_SECONDS, [*range(1, 9)])]
 )
-def test_in_which_turns_it_is_done(turn_seconds: float, expected: list[int]) -> None:
+def test_batch_is_delayed_by_the_expected_iterations(
+    turn_seconds: float, expected: list[int]
+) -> None:
     due: list[Any] = []
     done: list[int] = []
     turn = 0
@@ -25,7 +27,7 @@ def test_in_which_turns_it_is_done(turn_seconds: float, expected: list[int]) -> 
     assert (done, due) == (expected, [])
 
 
-def test_those_who_keep_joining_hold_it_up_for_a_bounded_time() -> None:
+def test_continuous_arrivals_delay_a_batch_for_a_bounded_time() -> None:
     due: list[Any] = []
     done: list[int] = []
     turn = 0

@@ -129,7 +129,7 @@ def test_readers_see_all_of_it_or_nothing() -> None:
     check_counters(node)
 
 
-def test_what_follows_is_durable_at_once_and_takes_effect_in_order() -> None:
+def test_entries_behind_a_long_one_are_durable_at_once_and_applied_in_order() -> None:
     node = filled()
     long = propose(node, changes())
     node.timers.turn()
@@ -153,7 +153,7 @@ def test_what_follows_is_durable_at_once_and_takes_effect_in_order() -> None:
 
 
 @pytest.mark.parametrize("are_apart", [True, False])
-def test_other_groups_pass_a_long_entry_where_groups_are_apart(*, are_apart: bool) -> None:
+def test_independent_groups_overtake_a_long_entry(*, are_apart: bool) -> None:
     node = filled()
     second = DataGroup(FIRST_DATA_GROUP + 1, node.engine)
     node.replicator.start_group(second.group_id, second)

@@ -1,4 +1,4 @@
-"""Three replicators: quorum before acknowledgement, fates of entries, disks, restarts, snapshots.
+"""Three replicators: quorum before acknowledgement, proposal outcomes, disks, restarts, snapshots.
 
 The network, the disks and time are simulated, and nothing fails by chance (``small_cluster``). The
 simulation's checkers watch each test too. Mistakes R1, R2, R3, R6 and R9 are
@@ -121,10 +121,10 @@ def test_an_acknowledgement_names_what_has_matched() -> None:
     assert old.wal.last_index(GROUP) == new.wal.last_index(GROUP)
 
 
-# Fates
+# Proposal outcomes
 
 
-def test_what_another_leaders_entry_replaced_is_surely_not_applied() -> None:
+def test_proposal_overwritten_by_another_leader_fails_with_40001() -> None:
     """R9: the waiter knows its term; the other entry at the index is not its own."""
     cluster = SmallCluster()
     old = cluster.elect(1)
@@ -142,7 +142,7 @@ def test_what_another_leaders_entry_replaced_is_surely_not_applied() -> None:
     assert value(old, 1) is None
 
 
-def test_what_a_new_leader_took_over_is_acknowledged_by_the_old_one() -> None:
+def test_old_leader_acknowledges_a_proposal_that_its_successor_committed() -> None:
     """The entry survives its leader: the waiter hears so, for it is that very entry."""
     cluster = SmallCluster()
     old = cluster.elect(1)
@@ -159,7 +159,7 @@ def test_what_a_new_leader_took_over_is_acknowledged_by_the_old_one() -> None:
     assert fate(waiter) == "ok"
 
 
-def test_a_fate_that_stays_unknown_is_said_to_be_after_a_bound() -> None:
+def test_proposal_with_unknown_outcome_fails_with_40003_after_a_bound() -> None:
     cluster = SmallCluster()
     old = cluster.elect(1)
     cluster.isolate(1)
@@ -222,7 +222,7 @@ def test_giving_up_on_old_proposals_leaves_the_new_ones_alone() -> None:
     assert fate(late) == "waits"
 
 
-def test_proposals_during_a_transfer_are_refused_and_harm_nobody() -> None:
+def test_proposals_during_a_transfer_are_refused_and_earlier_ones_commit() -> None:
     cluster = SmallCluster()
     leader = cluster.elect(1)
     cluster.isolate(2)
@@ -240,7 +240,7 @@ def test_proposals_during_a_transfer_are_refused_and_harm_nobody() -> None:
 
 
 def fill_disk(node: Any) -> None:
-    """Leave the log no room but what its segments have."""
+    """Leave the log no space beyond its existing segments."""
     node.disk.quota = 0
 
 
@@ -293,7 +293,7 @@ def test_a_follower_with_a_full_disk_keeps_silent_until_there_is_space() -> None
     cluster.wait_for(lambda: value(follower, 1) == b"row")
 
 
-def test_a_full_disk_takes_back_the_turns_own_proposals_only() -> None:
+def test_full_disk_withdraws_only_the_proposals_of_the_current_cycle() -> None:
     """Those of an earlier time as the leader are still to be told what became of them."""
     cluster = SmallCluster()
     old = cluster.elect(1)
@@ -474,7 +474,7 @@ def install(node: Any, index: int, term: int) -> None:
     node.replicator.finish_install(GROUP, index, term)
 
 
-def test_a_snapshot_makes_the_fate_of_what_was_proposed_unknown() -> None:
+def test_snapshot_makes_the_outcome_of_open_proposals_unknown() -> None:
     cluster = SmallCluster()
     old = cluster.elect(1)
     cluster.isolate(1)
@@ -527,7 +527,7 @@ def test_nothing_is_applied_while_a_snapshot_is_installed() -> None:
 # Members
 
 
-def test_changes_of_the_members_are_kept_with_the_engine() -> None:
+def test_membership_changes_are_stored_in_the_engine() -> None:
     cluster = SmallCluster(has_spare=True)
     leader = cluster.elect(1)
     leader.replicator.propose_conf_change(GROUP, ConfChange("add_learner", 4))
@@ -564,7 +564,7 @@ def test_a_confirmed_read_needs_a_quorum() -> None:
     assert read.value is False
 
 
-def test_a_node_that_has_failed_leaves_nobody_waiting_for_a_read() -> None:
+def test_fatal_error_ends_waiting_reads_and_proposals() -> None:
     cluster = SmallCluster()
     leader = cluster.elect(1)
     cluster.isolate(1)

@@ -36,7 +36,7 @@ def propose(node: SimulatedNode, payload: bytes, key: bytes = KEY) -> Waiter[int
     return node.replicator.propose(FIRST_DATA_GROUP, encode_log_command(command), command)
 
 
-def test_everything_of_a_turn_shares_one_flush_in_order() -> None:
+def test_proposals_of_one_cycle_share_a_flush_and_apply_in_order() -> None:
     node = SimulatedNode()
     waiters = [propose(node, b"%d" % n) for n in range(5)]
     assert node.group.newest(KEY) is None
@@ -106,7 +106,7 @@ def test_a_full_disk_refuses_only_that_flush() -> None:
     assert again.group.newest(KEY) == b"later"
 
 
-def test_what_was_refused_is_never_written() -> None:
+def test_refused_proposal_is_never_written() -> None:
     node = SimulatedNode()
     propose(node, b"small")
     node.timers.run()
@@ -118,7 +118,7 @@ def test_what_was_refused_is_never_written() -> None:
         assert isinstance(refused.error, DiskFull)
         assert node.wal.pending_bytes == pending
     assert node.wal.cached_bytes() < 1 << 21
-    # What fits into the segment at hand goes on while the disk is full.
+    # What fits into the current segment goes on while the disk is full.
     accepted = propose(node, b"fits")
     node.timers.run()
     assert accepted.error is None
@@ -219,7 +219,9 @@ def test_an_entry_that_cannot_be_applied_stops_the_node() -> None:
     assert isinstance(waiter.error, StatementCompletionUnknown)
 
 
-def test_what_is_applied_in_part_is_never_committed(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_partly_applied_entry_is_never_committed_to_the_engine(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     node = SimulatedNode()
     propose(node, b"old")
     node.timers.run()
@@ -273,7 +275,7 @@ def test_a_replay_that_fails_leaves_the_engine_as_it_was(monkeypatch: pytest.Mon
     assert again.group.history.count() == 0
 
 
-def test_whoever_commits_the_engine_the_counters_are_beside_the_rows() -> None:
+def test_every_kind_of_engine_commit_saves_the_counters_with_the_rows() -> None:
     node = SimulatedNode()
     for commit in (node.engine.commit, node.engine.sync, node.engine.read_snapshot):
         propose(node, commit.__name__.encode(), KEY + commit.__name__.encode())
@@ -285,7 +287,7 @@ def test_whoever_commits_the_engine_the_counters_are_beside_the_rows() -> None:
         assert (saved.last_timestamp, list(saved.vshard_keys)) == (last, keys)
 
 
-def test_the_log_is_replayed_in_pieces(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_log_is_replayed_in_chunks(monkeypatch: pytest.MonkeyPatch) -> None:
     node = SimulatedNode()
     for number in range(10):
         propose(node, bytes(1000), KEY + bytes((number + 1,)))

@@ -1,8 +1,8 @@
-"""Gateways and executors in one process, with a clock and a leadership that do what a test says.
+"""Gateways and forwarded sessions in one process; the test controls the clock and leadership.
 
 All nodes of a ``World`` share one data group, as if replication took no time; each has sessions,
 locks names and listeners of its own. Losing a node breaks its streams, which rolls back what its
-executors had open. A client speaks the protocol and gets its answers as short texts::
+forwarded sessions had open. A client speaks the protocol and gets its answers as short texts::
 
     client.run("SELECT 1")          ["T", "D 1", "C SELECT 1", "Z I"]
 """
@@ -72,7 +72,7 @@ class ScriptedLeadership:
 
 
 class Server:
-    """One node: its sessions, and its executors under ``address``."""
+    """One node: its sessions, and its forwarded sessions under ``address``."""
 
     def __init__(self, world: World, node_id: int, leadership: ScriptedLeadership) -> None:
         self.address = f"node{node_id}"
@@ -142,7 +142,7 @@ class Server:
 
 
 class FreezableStream:
-    """An executor's end of a stream, which stands still while its node is frozen."""
+    """A forwarded session's end of a stream, which stands still while its node is frozen."""
 
     def __init__(self, server: Server, stream: Stream) -> None:
         self._server = server
@@ -196,7 +196,7 @@ class World:
             self.node.timers.advance(0.01)
 
     def lose(self, number: int) -> None:
-        """Lose a node with all that its executors had open."""
+        """Lose a node with all that its forwarded sessions had open."""
         server = self.servers[number - 1]
         server.leadership.change(None)
         self.network.lose(server.address)

@@ -311,7 +311,7 @@ def test_much_copy_data_waits_for_its_lock(world: World, client: Client) -> None
     for start in range(3, 3003, 10):
         rows = "".join(f"{n}\t{'w' * 1000}\n" for n in range(start, start + 10))
         client.send(copy_data(rows))
-    world.advance(10)  # Longer than silence may last: the executor still answers.
+    world.advance(10)  # Longer than silence may last: the forwarded session still answers.
     assert client.take() == []
     holder.run("ROLLBACK")
     world.advance(1)

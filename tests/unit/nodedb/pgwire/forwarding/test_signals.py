@@ -60,7 +60,7 @@ def test_functions_reach_sessions_of_any_node(
 ) -> None:
     """Run by its own node or by the leader; asked at the leader or elsewhere."""
     asking, asked = world.client(at), world.client(2)
-    asked.run("SELECT * FROM t")  # So that it has an executor, busy or not.
+    asked.run("SELECT * FROM t")  # So that it has a forwarded session, busy or not.
     asked.run(text)
     assert node_of(asked.process_id) == 2
     assert asking.rows(f"SELECT {function}({asked.process_id})") == ["t"]

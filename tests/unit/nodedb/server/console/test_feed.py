@@ -10,7 +10,7 @@ from tests.unit.nodedb.server.console.test_sign_in import Clock
 
 
 class Server:
-    """Answers with what it is told to, after a turn of the loop."""
+    """Answers with what it is told to, after one event-loop iteration."""
 
     def __init__(self) -> None:
         self.asked: list[str] = []

@@ -1,4 +1,4 @@
-"""Schedules on a node by itself, with a clock that the test moves."""
+"""Schedules on a standalone node, with a clock that the test moves."""
 
 import pytest
 

@@ -56,7 +56,7 @@ def test_silence_is_waited_for_once_and_forgotten_with_an_answer() -> None:
     assert asker.ask(0.5).payload == b"report"
 
 
-def test_an_old_silence_does_not_count() -> None:
+def test_peer_is_waited_for_again_after_its_silence_has_expired() -> None:
     asker = Asker()
     asker.delay = 60
     asker.ask(DEADLINE_SECONDS)
@@ -65,14 +65,14 @@ def test_an_old_silence_does_not_count() -> None:
     assert asker.ask(0.5).payload == b"report"
 
 
-def test_the_dead_are_hardly_waited_for() -> None:
+def test_dead_node_is_waited_for_only_briefly() -> None:
     asker = Asker()
     asker.delay = 60
     asker.view.node_list[2] = asker.view.node_list[2]._replace(liveness="dead")
     assert asker.ask(GRACE_SECONDS).reason == "it is taken for dead"
 
 
-def test_an_older_release_has_answered() -> None:
+def test_answer_of_an_older_release_is_flagged() -> None:
     asker = Asker()
     asker.is_older = True
     assert asker.ask(0).is_older

@@ -96,7 +96,7 @@ def rows(node: Any, timestamp: int) -> list[bytes | None]:
     return [node.group.read(row_key(number), timestamp) for number in range(2 * KEYS)]
 
 
-def test_nobody_asks_nobody_speaks() -> None:
+def test_no_messages_are_sent_without_stale_reads() -> None:
     cluster = SmallCluster()
     cluster.elect(1)
     wires, parts = attach(cluster)
@@ -106,7 +106,7 @@ def test_nobody_asks_nobody_speaks() -> None:
     assert cluster.node(1).core(FIRST_DATA_GROUP).is_quiescent
 
 
-def test_an_idle_group_stays_fresh_while_somebody_asks_and_sleeps_afterwards() -> None:
+def test_idle_group_stays_fresh_during_stale_reads_and_quiesces_afterwards() -> None:
     cluster = SmallCluster()
     leader = cluster.elect(1)
     wires, parts = attach(cluster)

@@ -33,7 +33,7 @@ class Scene:
         return closed / tenths
 
 
-def test_it_waits_for_the_holders_and_stays_closed_until_the_successor_leads() -> None:
+def test_transfer_waits_for_lock_holders_and_blocks_until_the_successor_leads() -> None:
     scene = Scene()
     assert (scene.ask(2), scene.core.transferring_to) == (1, 0)
     scene.leader.is_in_use = False
@@ -48,7 +48,7 @@ def test_a_long_transaction_keeps_its_leader_and_others_get_in() -> None:
     assert not scene.core.transferring_to
 
 
-def test_patience_has_an_end() -> None:
+def test_transfer_starts_after_a_bounded_wait() -> None:
     scene = Scene()
     scene.ask(95, 10)
     assert not scene.core.transferring_to

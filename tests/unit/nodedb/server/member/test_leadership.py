@@ -104,7 +104,7 @@ def led_apart(cluster: SmallCluster) -> Any:
     return node
 
 
-def test_who_leads_the_data_alone_does_not_serve() -> None:
+def test_leader_of_only_the_data_group_does_not_serve() -> None:
     cluster = SmallCluster()
     node = led_apart(cluster)
     cluster.pass_time(3)
@@ -127,7 +127,7 @@ def test_groups_that_sleep_under_two_leaders_wake_up() -> None:
     cluster.wait_for(lambda: node.leadership.leader_term)
 
 
-def test_who_leads_the_metadata_is_told_who_leads_data_that_sleep() -> None:
+def test_metadata_leader_learns_the_leader_of_a_quiescent_data_group() -> None:
     """It has no vote on them, so it does not ask for one when it starts and hears nothing."""
     cluster = SmallCluster(config=RaftConfig(quiesce_after_seconds=1.0))
     node, other = cluster.elect(1), cluster.node(2)
@@ -143,7 +143,7 @@ def test_who_leads_the_metadata_is_told_who_leads_data_that_sleep() -> None:
     cluster.wait_for(lambda: node.leadership.leader_term and node.core(METADATA_GROUP).is_leader)
 
 
-def test_the_data_go_to_who_may_lead_the_metadata_too() -> None:
+def test_data_leadership_moves_to_a_node_that_can_lead_the_metadata_group() -> None:
     """Voters of the groups differ after a decommission that was taken back half-way."""
     cluster = SmallCluster()
     node = led_apart(cluster)
@@ -163,7 +163,7 @@ def test_a_take_over_that_the_disk_refuses_is_tried_again() -> None:
     propose = node.replicator.propose
 
     def full(group_id: int, payload: bytes, value: Any) -> Any:
-        # A window that no segment has room for goes with the fence.
+        # A window that no segment has space for goes with the fence.
         if isinstance(value, CatalogFence) and fill[0] < 3:
             fill[0] += 1
             node.disk.quota = 0
@@ -203,7 +203,7 @@ def test_the_term_ends_with_the_lead_of_either_group(group_id: int) -> None:
     assert done(cluster, task) == "40001"
 
 
-def test_what_began_in_one_term_is_not_committed_in_the_next() -> None:
+def test_transaction_begun_in_one_term_is_not_committed_in_the_next() -> None:
     """Rule 3."""
     cluster = SmallCluster()
     node = cluster.elect(1)
@@ -232,7 +232,7 @@ def test_a_frozen_leader_that_thaws_serves_nothing() -> None:
     assert old.leadership.leader_address == f"node-{new.node_id}"
 
 
-def test_a_leader_that_hears_nobody_stops_serving_within_its_lease() -> None:
+def test_isolated_leader_stops_serving_within_its_lease() -> None:
     cluster = SmallCluster()
     node = cluster.elect(1)
     cluster.isolate(1)
@@ -247,7 +247,7 @@ def test_a_leader_that_hears_nobody_stops_serving_within_its_lease() -> None:
 # Leases
 
 
-def test_groups_that_slept_are_woken_by_who_waits_to_be_served() -> None:
+def test_waiting_statement_wakes_quiescent_groups() -> None:
     """Rule 43: the lease of a sleeping group lapses, and the first read asks a quorum."""
     cluster = SmallCluster(config=RaftConfig(quiesce_after_seconds=1.0))
     node = cluster.elect(1)
@@ -262,7 +262,7 @@ def test_groups_that_slept_are_woken_by_who_waits_to_be_served() -> None:
     assert node.leadership.may_serve
 
 
-def test_whoever_only_watches_does_not_keep_the_groups_awake() -> None:
+def test_watcher_does_not_keep_groups_awake() -> None:
     """A watch asks anew at each change; that must not end in a round of reads without end."""
     cluster = SmallCluster(config=RaftConfig(quiesce_after_seconds=1.0))
     node = cluster.elect(1)
@@ -286,7 +286,7 @@ def test_whoever_only_watches_does_not_keep_the_groups_awake() -> None:
     assert cluster.network.sent_count - sent <= 2 * 3 / cluster.config.heartbeat_seconds + 4
 
 
-def test_nobody_is_told_in_the_turn_in_which_it_asks() -> None:
+def test_leadership_waiter_is_never_completed_synchronously() -> None:
     """A leader that has just lost both groups and does not know it yet must not spin."""
     cluster = SmallCluster()
     node = cluster.elect(1)
@@ -298,7 +298,7 @@ def test_nobody_is_told_in_the_turn_in_which_it_asks() -> None:
     cluster.wait_for(lambda: all(waiter.done for waiter in waiters), 3)
 
 
-def test_who_waits_for_a_commit_to_finish_is_told_when_it_has() -> None:
+def test_leadership_waiter_wakes_when_a_finishing_commit_is_done() -> None:
     cluster = SmallCluster()
     node = cluster.elect(1)
     node.manager.finishing_count = 1
@@ -347,7 +347,7 @@ def test_a_clock_that_is_stepped_under_a_leader_loses_nothing() -> None:
     assert node.metadata.timestamp_window > pack_timestamp(1)
 
 
-def test_who_waited_for_the_window_of_an_old_term_is_told() -> None:
+def test_commit_waiting_for_a_timestamp_window_fails_when_the_term_ends() -> None:
     cluster = SmallCluster()
     node = cluster.elect(1)
     cluster.pass_time(10)  # The window has lapsed: a commit has to raise it first.

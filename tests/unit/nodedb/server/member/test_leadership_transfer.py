@@ -60,7 +60,9 @@ def grow(cluster: Yielders) -> None:
     cluster.pass_time(2)
 
 
-def test_a_reason_moves_both_leads_and_keeps_them_away(cluster: Yielders) -> None:
+def test_node_with_a_reason_not_to_lead_transfers_both_groups_and_stays_follower(
+    cluster: Yielders,
+) -> None:
     grow(cluster)
     cluster.yieldings[1].say("its disk is nearly full")
     cluster.wait_for(lambda: any(cluster.node(n).leadership.may_serve for n in (2, 3)))
@@ -73,14 +75,14 @@ def test_a_reason_moves_both_leads_and_keeps_them_away(cluster: Yielders) -> Non
     )
 
 
-def test_who_is_alone_goes_on(cluster: Yielders) -> None:
+def test_only_node_keeps_leading_despite_a_full_disk(cluster: Yielders) -> None:
     cluster.yieldings[1].say("its disk is nearly full")
     cluster.pass_time(5)
     assert cluster.leads(1) == (True, True)
     assert cluster.node(1).leadership.may_serve
 
 
-def test_the_last_that_does_not_yield_leads(cluster: Yielders) -> None:
+def test_last_eligible_node_leads_even_after_it_is_told_not_to(cluster: Yielders) -> None:
     grow(cluster)
     for node_id in (1, 2):
         cluster.order(Setting(node_id, "may_lead", "off"))

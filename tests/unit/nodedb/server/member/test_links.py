@@ -54,7 +54,7 @@ def append(byte_count: int) -> AppendRequest:
     return AppendRequest(1, 1, 2, 4, 0, 0, 0, 1, [(1, 4, bytes(byte_count))])
 
 
-def test_a_turns_messages_share_a_frame() -> None:
+def test_messages_of_one_cycle_share_a_frame() -> None:
     made, transport, _ = links()
     made.send(2, [heartbeat(1, 2), append(10), heartbeat(1, 2)])
     [(address, kind, payload)] = transport.sent
@@ -70,7 +70,7 @@ def test_frames_stay_within_what_the_transport_carries() -> None:
     assert made.unsent_count == 0
 
 
-def test_what_cannot_be_sent_is_dropped_and_counted() -> None:
+def test_unsendable_messages_are_dropped_and_counted() -> None:
     made, transport, _ = links()
     made.send(9, [heartbeat(1, 9)])
     assert not transport.sent
@@ -92,7 +92,7 @@ def test_misdirected_messages_are_dropped() -> None:
     assert replicator.beats == [Beat(2, 1)]
 
 
-def test_garbage_reaches_nobody_and_breaks_nothing(caplog: Any) -> None:
+def test_garbage_is_logged_and_not_delivered(caplog: Any) -> None:
     _, transport, replicator = links()
     for payload in (b"", b"\x00", b"\x07junk", encode_messages([heartbeat()])[:-2], b"\xff" * 99):
         transport.handlers[RAFT](PEER, payload)
@@ -102,7 +102,7 @@ def test_garbage_reaches_nobody_and_breaks_nothing(caplog: Any) -> None:
     assert "node 2 at b:1" in caplog.text
 
 
-def test_who_looks_at_the_turns_does_not_end_them(caplog: Any) -> None:
+def test_failing_cycle_callback_does_not_stop_the_others(caplog: Any) -> None:
     made, _, _ = links()
     seen: list[int] = []
 

@@ -132,7 +132,7 @@ def test_the_metadata_group_follows_the_data() -> None:
     assert cluster.node(2).core(METADATA_GROUP).is_leader
 
 
-def test_who_drains_takes_no_steps() -> None:
+def test_draining_leader_makes_no_placement_changes() -> None:
     cluster = founded()
     cluster.placings[1].is_handing_over = True
     cluster.join(2, 3)
@@ -143,7 +143,7 @@ def test_who_drains_takes_no_steps() -> None:
     cluster.wait_for(lambda: cluster.configurations() == {ALL}, 60)
 
 
-def test_the_same_is_not_proposed_again_at_once() -> None:
+def test_refused_command_is_not_proposed_again_at_once() -> None:
     """The group may have refused it: the log must not fill with refusals."""
     cluster = founded()
     placing, node = cluster.placings[1], cluster.node(1)
@@ -181,7 +181,7 @@ def test_a_proposal_that_is_lost_is_made_again() -> None:
 
 
 @pytest.mark.parametrize("victim", [1, 2])
-def test_changes_go_on_under_another_leader(victim: int) -> None:
+def test_placement_finishes_after_a_node_was_isolated(victim: int) -> None:
     cluster = founded()
     cluster.join(2, 3)
     leader = cluster.node(1)

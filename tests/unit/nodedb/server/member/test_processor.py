@@ -47,7 +47,7 @@ class Machine:
 
 
 @pytest.mark.parametrize("counts_waiting", [True, False])
-def test_it_tells_waiting_from_working(
+def test_watch_distinguishes_waiting_for_the_processor_from_working(
     caplog: pytest.LogCaptureFixture, *, counts_waiting: bool
 ) -> None:
     caplog.set_level("INFO", "nodedb.processor")

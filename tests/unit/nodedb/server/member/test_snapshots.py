@@ -199,7 +199,7 @@ def test_a_receiver_that_restarts_goes_on_from_its_file(
     asyncio.run(run())
 
 
-def test_who_leads_takes_no_snapshot(cluster: SmallCluster, tmp_path: Path) -> None:
+def test_leader_refuses_an_offered_snapshot(cluster: SmallCluster, tmp_path: Path) -> None:
     async def run() -> None:
         _, one, three = sides(cluster, tmp_path)
         three.transfers.start(GROUP, 1)

@@ -9,7 +9,7 @@ from nodedb.session.plans.process_ids import ProcessIds
 
 
 @pytest.mark.parametrize(("epochs", "orphaned"), [({}, {20_000}), ({2: object()}, set())])
-def test_who_hears_late_of_an_end_spares_those_of_the_next_epoch(
+def test_late_fencing_notice_spares_temporary_schemas_of_the_next_epoch(
     epochs: dict, orphaned: set
 ) -> None:
     schema = SimpleNamespace(id=20_000, name=f"pg_temp_{ProcessIds(2).take(())}")

@@ -37,14 +37,14 @@ def test_a_nodes_own_settings() -> None:
     assert made.heartbeat_ms == RaftConfig().heartbeat_ms
 
 
-def test_all_that_is_wrong_is_said_at_once() -> None:
+def test_all_invalid_settings_are_reported_at_once() -> None:
     with pytest.raises(ValueError, match=r"election_timeout_ms_max.*; .*heartbeat_ms"):
         raft_config(
             node_config(election_timeout_ms_min=500, election_timeout_ms_max=400, heartbeat_ms=450)
         )
 
 
-def test_what_the_cluster_agreed_on_comes_first() -> None:
+def test_cluster_settings_override_the_nodes_own() -> None:
     cluster = agreed(
         election_timeout_min="2s", election_timeout_max="5s", heartbeat_interval="300ms"
     )

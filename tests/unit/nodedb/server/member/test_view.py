@@ -119,13 +119,13 @@ def test_a_node_is_draining_until_it_has_left_or_comes_back(cluster: SmallCluste
     for number, record in nodes.items():
         nodes[number] = replace(record, state="active")
     view.leaving[2] = 1
-    view.leaving[3] = 0  # An earlier life of it.
+    view.leaving[3] = 0  # An earlier run of it.
     assert [node.state for node in view.nodes()] == ["active", "draining", "active"]
     view._liveness_of = lambda node_id: "left" if node_id == 2 else "alive"
     assert [node.state for node in view.nodes()] == ["active", "active", "active"]
 
 
-def test_who_has_gone_for_good_is_no_peer(cluster: SmallCluster) -> None:
+def test_removed_and_decommissioned_nodes_are_not_listed_as_peers(cluster: SmallCluster) -> None:
     peers = Peers()
     peers.known = [health("n3:9400", 3, 1, "closed"), health("seed:1", 0, 7, "refused")]
     peers.known.append(health("n9:9400", 9, 1, "closed"))
@@ -135,7 +135,7 @@ def test_who_has_gone_for_good_is_no_peer(cluster: SmallCluster) -> None:
     assert [peer.address for peer in view_of(cluster.node(1), peers).peers()] == ["n2:9400"]
 
 
-def test_peers_are_all_other_members_and_whoever_was_dialled(cluster: SmallCluster) -> None:
+def test_peers_are_all_other_members_and_all_dialled_addresses(cluster: SmallCluster) -> None:
     peers = Peers()
     peers.known = [health("n3:9400", 3, 7, "connection refused"), health("x:1", 0, 1, "no")]
     shown = view_of(cluster.node(1), peers).peers()
@@ -174,7 +174,7 @@ def test_refusals_end_with_the_join_or_when_they_are_not_repeated(cluster: Small
     assert view.refusals() == [("c", "clock")]
 
 
-def test_to_be_told_to_retry_is_no_refusal(cluster: SmallCluster) -> None:
+def test_retry_answer_is_not_listed_as_a_refusal(cluster: SmallCluster) -> None:
     node = cluster.node(2)
     view = view_of(node, Peers())
     unused: Any = None
@@ -218,7 +218,7 @@ def test_quorum_is_there_while_a_leader_is_heard_or_sleeps(cluster: SmallCluster
     assert views[1].has_quorum()
 
 
-def test_every_node_shows_who_lacks_processor_time(cluster: SmallCluster) -> None:
+def test_every_node_shows_which_nodes_lack_processor_time(cluster: SmallCluster) -> None:
     sentence = "lacks processor time"
     command = Setting(2, LACKS_PROCESSOR, sentence)
     leader = cluster.node(1)

@@ -1,4 +1,4 @@
-"""What a founder writes into an empty store: one entry, all of it or nothing."""
+"""What a bootstrap node writes into an empty store: one entry, all of it or nothing."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The hub by itself: room for what waits, who is warned, and what the end of a session frees."""
+"""The hub alone: its queue limit, which sessions are warned, and what a session's end frees."""
 
 from types import SimpleNamespace
 from typing import TYPE_CHECKING
@@ -68,7 +68,7 @@ class FakeSession:
 
 
 class World:
-    """A hub with little room, two listeners to ``x`` and one who notifies."""
+    """A hub with a small queue, two listeners to ``x`` and one sender."""
 
     def __init__(self) -> None:
         self.now = 100.0

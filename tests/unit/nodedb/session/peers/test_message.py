@@ -1,4 +1,4 @@
-"""Frames between gateway and executor: golden bytes of wire version 1, pieces, and garbage."""
+"""Frames of forwarded sessions: golden bytes of wire version 1, partial frames, and garbage."""
 
 from random import Random
 
