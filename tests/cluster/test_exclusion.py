@@ -93,7 +93,9 @@ def test_a_row_that_is_being_deleted_is_waited_for(
 @pytest.mark.parametrize(
     ("clause", "expected"), [("", "23P01"), ("ON CONFLICT DO NOTHING", "40001")]
 )
-def test_a_row_beyond_the_snapshot_counts(clients: Connections, clause: str, expected: str) -> None:
+def test_exclusion_constraint_sees_rows_committed_after_the_snapshot(
+    clients: Connections, clause: str, expected: str
+) -> None:
     first, second, _ = clients
     create(first)
     second.execute("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT FROM booking")

@@ -73,7 +73,7 @@ def silent(node: NodeProcess) -> Iterator[None]:
         node.signal(signal.SIGCONT)
 
 
-def test_a_change_holds_everywhere_when_it_is_answered(clients: list[Client]) -> None:
+def test_ddl_is_in_force_on_all_nodes_when_it_is_answered(clients: list[Client]) -> None:
     a, b, c = clients
     a("CREATE TABLE made AS SELECT i FROM generate_series(1, 50) i")
     b("ALTER TABLE made ADD id serial PRIMARY KEY")
@@ -104,7 +104,7 @@ def test_all_nodes_make_objects_at_once(clients: list[Client]) -> None:
     assert clients[0]("SELECT nextval('drawn')") == 25, "no statement has run twice"
 
 
-def test_a_name_is_waited_for(clients: list[Client]) -> None:
+def test_create_waits_for_an_uncommitted_table_of_the_same_name(clients: list[Client]) -> None:
     a, b, _ = clients
     a("BEGIN; CREATE TABLE contested (id int)")
     second = b.waits_in("CREATE TABLE contested (id int)")
@@ -113,7 +113,9 @@ def test_a_name_is_waited_for(clients: list[Client]) -> None:
 
 
 @pytest.mark.parametrize("change", ["DROP TABLE below", "ALTER TABLE below DROP id"])
-def test_a_view_that_was_waited_for_is_seen(clients: list[Client], change: str) -> None:
+def test_ddl_sees_a_dependent_view_committed_while_it_waited(
+    clients: list[Client], change: str
+) -> None:
     a, b, _ = clients
     a("DROP TABLE IF EXISTS below CASCADE; CREATE TABLE below (id int)")
     a("BEGIN; CREATE VIEW above AS TABLE below")

@@ -41,7 +41,9 @@ def cluster(switched: tuple[ClusterProcess, Load]) -> Iterator[ClusterProcess]:
         node.close_connections()
 
 
-def test_clients_see_nothing_of_the_switch(switched: tuple[ClusterProcess, Load]) -> None:
+def test_clients_get_no_error_during_the_switch_to_distributed_coordination(
+    switched: tuple[ClusterProcess, Load],
+) -> None:
     cluster, load = switched
     check(cluster, load)
     assert not load.errors

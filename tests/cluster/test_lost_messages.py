@@ -55,7 +55,7 @@ def test_a_move_is_known_everywhere_when_it_is_ordered(
         assert query(b.node, "SHOW RANGES")[0][1] == target
 
 
-def test_rows_are_free_when_that_is_answered(
+def test_row_locks_are_released_before_a_rollback_is_answered(
     cluster: ClusterProcess, clients: list[Client]
 ) -> None:
     a, b, c = clients

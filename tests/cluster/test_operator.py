@@ -171,7 +171,7 @@ def test_a_table_that_is_written_at_one_node(cluster: ClusterProcess) -> None:
         connection.execute("INSERT INTO ruled VALUES (%s)", [7])
 
 
-def test_nodes_go_and_stay_over_http(cluster: ClusterProcess) -> None:
+def test_decommission_requests_over_http(cluster: ClusterProcess) -> None:
     """Three nodes need each other, so none may go; what comes of it is that of the SQL statement."""
     node, node_id = cluster.nodes[0], cluster.node_ids()[2]
     dry_run = f"/cluster/nodes/{node_id}/decommission?dry_run=true"

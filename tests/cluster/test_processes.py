@@ -65,7 +65,7 @@ def test_processes_appear_to_clients_as_one_node(machine: NodeProcess) -> None:
         assert one(session, "SELECT host(inet_client_addr())") == "127.0.0.1"
 
 
-def test_the_socket_in_the_store_leads_to_it(machine: NodeProcess) -> None:
+def test_reset_password_reaches_the_node_through_the_stores_socket(machine: NodeProcess) -> None:
     done = run_to_end(["reset-password", "--store", str(machine.store)])
     assert done.returncode == 0, done.stderr
 
@@ -136,7 +136,7 @@ def test_idle_clients_and_other_sites_get_nothing_of_the_http_port(machine: Node
         urllib.request.urlopen(urllib.request.Request(machine.http_url + "/metrics", None, headers))
 
 
-def test_a_sequence_is_one_for_all(machine: NodeProcess) -> None:
+def test_all_processes_share_one_sequence(machine: NodeProcess) -> None:
     a, b, c = sessions = one_in_each(machine, 3)
     with b.transaction():
         b.execute("CREATE SEQUENCE s START 10 MAXVALUE 100000")
@@ -206,7 +206,7 @@ def test_all_listeners_hear_the_order_of_commits(machine: NodeProcess) -> None:
         assert [int(each.payload) for each in heard] == list(range(1, 301))
 
 
-def test_a_backlog_in_another_process_counts(machine: NodeProcess) -> None:
+def test_notification_queue_usage_includes_other_processes(machine: NodeProcess) -> None:
     _, listener, sender = one_in_each(machine, 3)
     listener.execute("LISTEN slow")
     with listener.transaction():

@@ -66,7 +66,9 @@ def far_row(cluster: ClusterProcess, table: str) -> int:
 
 
 @pytest.mark.parametrize("level", ["read committed", "serializable"])
-def test_random_statements_do_what_operators_do(cluster: ClusterProcess, level: str) -> None:
+def test_fast_path_on_remote_rows_agrees_with_the_general_path(
+    cluster: ClusterProcess, level: str
+) -> None:
     seed = random.randrange(1 << 32)
     print("seed", seed)
     source = random.Random(seed)

@@ -152,7 +152,7 @@ def test_key_share_holder_sees_updates_of_other_columns(cluster: ClusterProcess)
         assert connection.execute(text).fetchone() == ("new",)
 
 
-def test_a_deadlock_over_groups_costs_one_of_them(cluster: ClusterProcess) -> None:
+def test_deadlock_across_groups_aborts_exactly_one_transaction(cluster: ClusterProcess) -> None:
     query(cluster.nodes[0], "CREATE TABLE ring (id int PRIMARY KEY, n int)")
     query(cluster.nodes[0], "INSERT INTO ring SELECT i, 0 FROM generate_series(0, 5) i")
     barrier = threading.Barrier(3)
@@ -214,7 +214,7 @@ def test_write_skew_over_groups_is_refused(cluster: ClusterProcess) -> None:
             second.commit()
 
 
-def test_a_row_that_all_nodes_want_counts_them_all(cluster: ClusterProcess) -> None:
+def test_increments_of_one_row_from_all_nodes_are_not_lost(cluster: ClusterProcess) -> None:
     query(cluster.nodes[0], "CREATE TABLE counter (id int PRIMARY KEY, n int)")
     query(cluster.nodes[0], "INSERT INTO counter VALUES (1, 0)")
 

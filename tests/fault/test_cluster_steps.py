@@ -147,7 +147,7 @@ def test_vshard_move_finishes_despite_a_crash_at_each_step(cluster: ClusterProce
 
 @pytest.mark.parametrize("step", ["second_group/begin", "second_group/end"])
 def test_split_of_the_only_group_finishes_despite_crashes(tmp_path: Path, step: str) -> None:
-    """The node that bootstraps the second group repeats the request if a crash has lost it."""
+    """The test asks for the split again if a crash has lost the request."""
     with running_cluster(tmp_path, 3, "--fault-injection") as cluster:
         load = begin(cluster)
         began = time.monotonic()
@@ -164,7 +164,7 @@ def test_split_of_the_only_group_finishes_despite_crashes(tmp_path: Path, step: 
 
 
 def is_split(cluster: ClusterProcess) -> bool:
-    """Tell whether two groups have rows; else ask for it, of whoever is there."""
+    """Tell whether two groups have rows; else ask any live node for the split."""
     groups = "SELECT DISTINCT group_id FROM [SHOW ROUTING] ORDER BY 1"
     for node in cluster.nodes:
         if ask(node, groups) == [(1,), (2,)]:

@@ -200,7 +200,7 @@ def test_a_copy_that_is_called_off_is_swept() -> None:
     assert world.group_of(X) == 2
 
 
-def test_a_silent_process_holds_no_move_up() -> None:
+def test_silent_process_does_not_delay_a_move() -> None:
     world = MoveScene()
     world.isolate(world.remote)
     world.move(1, X)

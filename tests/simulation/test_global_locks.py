@@ -146,7 +146,9 @@ def test_lock_upgrade_goes_before_the_waiters_that_it_blocks() -> None:
     ("resource", "held", "tried"),
     [(ADVISORY, ADVISORY_EXCLUSIVE, ADVISORY_EXCLUSIVE), (1, ACCESS_EXCLUSIVE, ACCESS_SHARE)],
 )
-def test_a_try_finds_free_what_was_just_released(resource: Any, held: int, tried: int) -> None:
+def test_try_lock_succeeds_although_the_release_is_delayed(
+    resource: Any, held: int, tried: int
+) -> None:
     world = GlobalLockWorld(0)
     first, second = Locker(world, 2), Locker(world, 3)
     first.lock(held, resource)

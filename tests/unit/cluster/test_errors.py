@@ -30,6 +30,6 @@ def test_not_leader_error_names_the_leader() -> None:
     assert "no leader is known" in str(errors.NotLeader(0))
 
 
-def test_the_others_speak_in_sentences() -> None:
+def test_messages_of_unknown_outcome_and_transfer_errors() -> None:
     assert str(errors.OutcomeUnknown("no answer")) == "no answer"
     assert str(errors.TransferInProgress(2)) == "leadership is being transferred to node 2"

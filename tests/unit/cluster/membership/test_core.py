@@ -152,7 +152,7 @@ def test_two_nodes_on_copies_of_a_store_do_not_take_each_other_for_themselves() 
 # The schedule
 
 
-def test_the_schedule_is_the_references() -> None:
+def test_backoff_doubles_up_to_32_seconds() -> None:
     delays = [SETTINGS.delay_seconds(attempt) for attempt in range(11)]
     assert delays == [0, 0.25, 0.5, 1, 2, 4, 8, 16, 32, 32, 32]
 
@@ -554,7 +554,7 @@ def test_other_refusals_are_kept_and_the_next_is_asked() -> None:
         ),
     ],
 )
-def test_an_answer_that_cannot_be_used_is_not(answer: JoinResponse, fault: str) -> None:
+def test_invalid_join_response_is_rejected(answer: JoinResponse, fault: str) -> None:
     core = core_at()
     joining(core, A)
     core.on_join_response(A, answer, 100.1)
@@ -562,7 +562,7 @@ def test_an_answer_that_cannot_be_used_is_not(answer: JoinResponse, fault: str) 
     assert any(fault in line for line in core.sentences()), core.sentences()
 
 
-def test_two_groups_make_three_in_the_response() -> None:
+def test_response_lists_the_metadata_group_and_both_data_groups() -> None:
     assert [group.group_id for group in response().groups] == [0, 1, 2]
 
 

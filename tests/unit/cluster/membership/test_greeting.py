@@ -82,7 +82,7 @@ def test_seeds_are_greeted_until_each_is_a_member() -> None:
     assert core.foreign_sentence == ""
 
 
-def test_the_budget_ends_it() -> None:
+def test_greeting_ends_when_its_budget_is_spent() -> None:
     core = announcement()
     now = 0.0
     while not core.is_over:

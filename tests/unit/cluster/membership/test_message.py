@@ -171,7 +171,7 @@ def test_redirects() -> None:
         assert parse_leader_redirect(error) is None, error
 
 
-def test_state_codes_are_the_references() -> None:
+def test_state_codes_keep_their_numbers() -> None:
     assert STATE_NAMES == {
         0: "joining",
         1: "active",

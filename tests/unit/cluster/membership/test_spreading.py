@@ -107,7 +107,7 @@ def test_localities_count_more_than_evenness() -> None:
     assert all(group.voters[1:] == (4, 5) for group in settled(nodes, at_bootstrap_node(6), 3))
 
 
-def test_a_machine_of_role_replica_has_every_group_once_and_no_vote() -> None:
+def test_node_of_role_replica_has_every_group_once_and_no_vote() -> None:
     nodes = [n._replace(role="replica") if n.machine == 2 else n for n in machines(1, 2)]
     groups = settled(nodes, at_bootstrap_node(2), 3)
     assert [(group.voters, group.learners) for group in groups] == [((1,), (2,)), ((1,), (3,))]

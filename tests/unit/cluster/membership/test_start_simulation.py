@@ -262,7 +262,7 @@ def test_a_silent_network_keeps_the_budget() -> None:
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_waiting_together_is_quiet(seed: int) -> None:
+def test_nodes_that_wait_for_a_seed_send_few_greetings(seed: int) -> None:
     """Two that wait for a third greet each other by the schedule, not in a storm."""
     world = World(seed)
     nodes = nodes_of(world, 5)

@@ -36,7 +36,7 @@ NOW = 1_700_000_000
 TEXT = create_token(SECRET, for_node=3, expires_at_seconds=NOW + 60)
 
 
-def test_the_bytes_are_the_references() -> None:
+def test_token_bytes_are_the_claims_and_their_hmac() -> None:
     claims = struct.pack("<QQ", 3, NOW + 60)
     expected = claims + hmac.new(SECRET, claims, hashlib.sha256).digest()
     assert expected.hex() == TEXT
@@ -110,7 +110,7 @@ class Group:
         return check_use(record, self.token, node_id=node_id, now_ms=self.now_ms)
 
 
-def test_the_life_of_a_token() -> None:
+def test_token_is_registered_begun_and_consumed_once() -> None:
     group = Group()
     assert group.check() == "token: it is not one of this cluster's, or was removed"
     assert group.begin("a:1")

@@ -165,7 +165,7 @@ def test_proposals_to_followers_are_refused() -> None:
         nodes.rafts[2].propose(0, b"x")
 
 
-def test_a_group_by_itself_needs_neither_ticks_nor_beats() -> None:
+def test_single_replica_group_needs_neither_ticks_nor_beats() -> None:
     nodes = Nodes(3, 1)
     nodes.turn(1)
     assert not nodes.rafts[1].has_awake
@@ -185,7 +185,7 @@ def test_sleeping_groups_get_no_ticks_and_send_nothing() -> None:
     assert not any(raft.has_awake for raft in nodes.rafts.values())
 
 
-def test_two_hundred_sleepers_cost_what_one_costs() -> None:
+def test_two_hundred_quiescent_groups_cost_as_much_as_one() -> None:
     """Counted in calls and messages, not in time."""
     counts = []
     for group_count in (1, 200):
@@ -197,7 +197,7 @@ def test_two_hundred_sleepers_cost_what_one_costs() -> None:
     assert counts[1][1] <= 2 * 3 / CONFIG.heartbeat_seconds + 2
 
 
-def test_the_leaders_node_says_that_it_lives_in_their_place() -> None:
+def test_node_beats_replace_the_heartbeats_of_quiescent_groups() -> None:
     nodes = asleep()
     nodes.pass_time(1)
     assert {(sender, peer) for sender, peer, _ in nodes.beats} == {(1, 2), (1, 3)}

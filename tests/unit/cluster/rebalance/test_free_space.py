@@ -84,7 +84,7 @@ def test_a_disk_that_others_have_filled_gets_no_rows_however_few_it_has() -> Non
     assert not plan(filled(MIB), LEADERS, IDLE, 0, stores=stores).moves
 
 
-def test_a_round_for_space_leaves_the_load_alone() -> None:
+def test_round_for_free_space_does_not_balance_load() -> None:
     vshards = filled(MIB, dict.fromkeys(range(700, 800), 20.0))
     assert plan(vshards, LEADERS, IDLE, 0).moves
     assert not plan(vshards, LEADERS, IDLE, 0, is_for_space=True).moves

@@ -217,7 +217,7 @@ def test_every_member_once_per_time_around() -> None:
         assert sorted(targets) == [2, 3, 4, 5, 6]
 
 
-def test_suspects_are_probed_and_told_the_dead_are_only_told() -> None:
+def test_suspects_are_probed_and_notified_dead_members_only_notified() -> None:
     bench = Bench(2, 3)
     bench.receive(Ack(0, update_of(peer(3)), NodeId(3), (update_of(peer(2, SUSPECT), 3),)))
     sent = bench.advance(0.9)
@@ -329,13 +329,13 @@ def fail_a_probe(bench: Bench, nacks: int) -> None:
 
 
 @pytest.mark.parametrize(("nacks", "score"), [(0, 3), (1, 2), (3, 0)])
-def test_missing_nacks_make_us_doubt_ourselves(nacks: int, score: int) -> None:
+def test_missing_nacks_raise_the_awareness_score(nacks: int, score: int) -> None:
     bench = Bench(2, 3, 4, 5, 6)
     fail_a_probe(bench, nacks)
     assert bench.core.awareness.score == score
 
 
-def test_a_failed_probe_without_helpers_counts_one() -> None:
+def test_failed_probe_without_helpers_raises_the_awareness_score_by_one() -> None:
     bench = Bench(2)
     bench.advance(1.5)
     assert bench.core.awareness.score == 1
@@ -372,7 +372,7 @@ def test_a_message_to_a_suspect_carries_the_suspicion_first() -> None:
     assert answer.message.piggyback == (update_of(peer(9, SUSPECT), 3),)
 
 
-def test_telling_suspects_and_the_dead_uses_nothing_up() -> None:
+def test_pings_to_suspects_do_not_use_up_an_updates_retransmissions() -> None:
     """Else the news of a death would be spent on the dead."""
     bench = Bench(2, 3, 4)
     bench.receive(Ack(0, update_of(peer(3)), NodeId(3), (update_of(peer(2, SUSPECT), 3),)))
@@ -539,7 +539,7 @@ def test_leaving_alone_is_known_at_once() -> None:
     assert bench.core.is_leave_known
 
 
-def test_leaving_tells_a_bounded_number() -> None:
+def test_leaving_notifies_a_bounded_number_of_members() -> None:
     bench = Bench(*range(2, 60))
     bench.core.leave(0.0)
     assert len(bench.take()) == 16

@@ -99,7 +99,7 @@ def test_undecodable_messages_are_refused(body: bytes) -> None:
         decode_message(body)
 
 
-def test_raw_is_a_message_unless_changed() -> None:
+def test_unmodified_raw_sample_decodes() -> None:
     assert isinstance(decode_message(raw()), SwimPing)
 
 

@@ -126,7 +126,7 @@ def test_the_same_accuser_counts_once_and_three_are_enough() -> None:
     assert [u.suspected_by for u in queued(table) if u.node_id == 2] == [4], "passed on in vain"
 
 
-def test_a_rumour_about_us_is_refuted_and_worries_us() -> None:
+def test_rumour_about_the_local_node_is_refuted_and_raises_the_awareness_score() -> None:
     table = make()
     rumour = update_of(LOCAL._replace(state=DEAD, incarnation=6))
     assert table.merge(rumour, 0.0) is MergeOutcome.SELF_REFUTE

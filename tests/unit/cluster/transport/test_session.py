@@ -119,7 +119,7 @@ def test_a_call_with_a_short_deadline_does_not_condemn_the_peer() -> None:
     assert pair.silent_calls == 0
 
 
-def test_a_slow_handler_of_a_peer_that_lives_is_no_silent_call() -> None:
+def test_slow_handler_of_a_live_peer_does_not_count_as_silence() -> None:
     pair = Pair()
     pending: list[Completion[bytes]] = []
 
@@ -259,7 +259,7 @@ def test_a_peer_that_answers_pings_is_never_silent() -> None:
         ((f.PONG, 0, 1, 0, b""), "a frame of type 49 arrived on the wrong side"),
     ],
 )
-def test_the_dialler_may_not_say_this(frame: f.Frame, sentence: str) -> None:
+def test_invalid_frame_from_the_dialler_ends_the_connection(frame: f.Frame, sentence: str) -> None:
     pair = Pair()
     pair.dialler.session._write([frame])
     pair.settle()
@@ -268,7 +268,7 @@ def test_the_dialler_may_not_say_this(frame: f.Frame, sentence: str) -> None:
 
 
 @pytest.mark.parametrize("frame_type", [f.CALL, f.STREAM_OPEN, f.PING, f.PROOF])
-def test_the_accepter_may_not_ask(frame_type: int) -> None:
+def test_request_from_the_accepter_ends_the_connection(frame_type: int) -> None:
     pair = Pair()
     pair.accepter.session._write([(frame_type, 1, 1, 0, b"")])
     pair.settle()

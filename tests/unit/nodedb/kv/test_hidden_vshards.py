@@ -54,7 +54,7 @@ def test_late_or_repeated_copy_entries_change_nothing() -> None:
     assert shown(after(*COPY, *COPY[:2], *cut(20, is_leaving=False), *late), 99) == [b"b"]
 
 
-def test_a_copy_is_not_given_up_behind_its_fence() -> None:
+def test_repeated_copy_start_after_the_fence_keeps_the_copy() -> None:
     fence, *rest = cut(20, is_leaving=False)
     assert shown(after(*COPY, fence, e.CopyBegun(10), *rest), 20) == [b"b"]
 

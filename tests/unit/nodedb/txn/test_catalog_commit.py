@@ -143,7 +143,9 @@ def test_rows_and_catalog_are_committed_together() -> None:
 
 
 @pytest.mark.parametrize("long_bytes", [prepared_rows.LONG_BYTES, 10_000])
-def test_long_transactions_too(long_bytes: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_long_transaction_commits_rows_and_catalog_together(
+    long_bytes: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Also those that are too long for one entry."""
     monkeypatch.setattr(prepared_rows, "LONG_BYTES", long_bytes)
     cluster, leader = started()
@@ -308,7 +310,7 @@ def test_decision_of_a_deposed_leader_is_refused() -> None:
     assert facts(leader) == (False, False, 0)
 
 
-def test_a_catalog_change_without_rows_is_refused_too() -> None:
+def test_deposed_leaders_catalog_change_without_rows_is_refused() -> None:
     cluster, leader = started()
     fence = CatalogFence(leader.manager.leader_term + 1, 2)
     waiter = leader.replicator.propose(METADATA_GROUP, encode_command(fence), fence)
@@ -417,7 +419,7 @@ def test_a_serializable_reader_notices_rows_that_came_with_a_table() -> None:
 
 
 @pytest.mark.parametrize("steps", range(0, 40, 2))
-def test_a_serializable_commit_at_any_moment_of_the_other_is_one_or_the_other(steps: int) -> None:
+def test_write_skew_with_a_concurrent_catalog_commit_is_refused(steps: int) -> None:
     """Each has read what the other writes: at most one of them commits on the old state."""
     cluster, leader = started()
     cluster.pass_time(1)
@@ -434,7 +436,7 @@ def test_a_serializable_commit_at_any_moment_of_the_other_is_one_or_the_other(st
 
 
 @pytest.mark.parametrize("is_lost", [False, True])
-def test_a_table_counts_from_when_its_rows_do(
+def test_definition_counts_from_the_commit_timestamp_of_its_rows(
     monkeypatch: pytest.MonkeyPatch, *, is_lost: bool
 ) -> None:
     """Also if the leader dies before it has told when that was, and replicas start again."""

@@ -101,7 +101,7 @@ def test_a_commit_is_above_every_prepare() -> None:
     assert {request.commit_timestamp for request in groups.told} == {timestamp}  # type: ignore[union-attr]
 
 
-def test_a_commit_that_cannot_be_is_taken_back() -> None:
+def test_commit_is_aborted_when_no_timestamp_gets_above_its_prepares() -> None:
     groups = Groups(1 << 40)
     outcome = groups.commit()
     groups.pass_time(COMMIT_SECONDS + 1)

@@ -80,7 +80,7 @@ def test_large_buffer_behaves_like_a_dict(seed: int, monkeypatch: pytest.MonkeyP
     assert (len(large.writes), list(large.writes)) == (0, [])
 
 
-def test_no_dictionary_holds_much_of_it() -> None:
+def test_large_buffer_keeps_each_dictionary_small() -> None:
     keys = [b"%06d" % number for number in range(50_000, 0, -1)]
     writer = SimulatedNode().begin()
     writer.put_all(keys, [b"x"] * len(keys), [0] * len(keys))

@@ -162,7 +162,7 @@ def test_a_lead_that_is_lost_and_won_again_leaves_no_chunks(steps: int) -> None:
     check(cluster, task)
 
 
-def test_a_full_disk_refuses_it_and_the_chunks_go() -> None:
+def test_full_disk_amid_a_long_commit_leaves_all_or_nothing() -> None:
     cluster, leader = started()
     count = [0]
 
@@ -182,7 +182,7 @@ def test_a_full_disk_refuses_it_and_the_chunks_go() -> None:
 
 
 @pytest.mark.parametrize("steps", range(0, 40, 4))
-def test_a_serializable_one_notices_what_was_committed_between_its_chunks(steps: int) -> None:
+def test_serializable_long_commit_conflicts_with_commits_between_its_chunks(steps: int) -> None:
     """Each has read what the other writes: at most one of them commits on the old state."""
     cluster, leader = started()
     task = begin(leader, reads=ROWS + 1)

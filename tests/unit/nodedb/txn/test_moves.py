@@ -37,7 +37,7 @@ def test_key_changes_of_one_transaction_count_as_one_move() -> None:
     assert moves.follow(b"3", 9) == b"3", "there and back again"
 
 
-def test_a_row_born_in_the_transaction_is_not_the_one_that_left() -> None:
+def test_row_inserted_at_a_vacated_key_is_not_taken_for_the_moved_one() -> None:
     moves = Moves()
     moves.record(moved((b"1", b"5"), (b"1", None), (b"1", b"7")), 10, 0)
     assert moves.follow(b"1", 9) == b"5"

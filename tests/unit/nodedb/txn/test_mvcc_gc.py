@@ -85,7 +85,7 @@ def test_running_snapshots_hold_the_watermark_back() -> None:
     assert versions(leader) == 0
 
 
-def test_collecting_now_ends_by_itself() -> None:
+def test_collect_now_finishes_and_removes_old_versions() -> None:
     cluster, leader = collected()
     for number in range(4):
         put(cluster, leader, b"%d" % number)

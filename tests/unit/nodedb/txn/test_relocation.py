@@ -70,7 +70,7 @@ def test_a_timestamp_is_read_where_the_rows_were() -> None:
     assert routing.group_at(7, 1) == 3
 
 
-def test_a_group_that_may_have_rows_is_asked_for_good() -> None:
+def test_routing_keeps_every_group_that_may_have_rows() -> None:
     """Also when nothing is wanted there any more: the cutover may be on its way."""
     cluster = SimpleNamespace(
         routing_version=1, vshard_groups=lambda: [3] * 1024, moved=(), wanted={}

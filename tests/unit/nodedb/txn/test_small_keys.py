@@ -32,7 +32,7 @@ def shares(owners: list[int], keys: range) -> list[int]:
 
 @pytest.mark.parametrize("copies", [1, 3])
 @pytest.mark.parametrize("size", [2, 3, 4, 6, 8])
-def test_groups_that_come_at_once_or_one_by_one(size: int, copies: int) -> None:
+def test_small_keys_spread_evenly_however_the_groups_were_added(size: int, copies: int) -> None:
     for sizes, gap in (((size,), 1), (tuple(range(2, size + 1)), 2)):
         owners = grown(sizes, copies)
         for last in (8, 10, 40, 50, 100, 250):

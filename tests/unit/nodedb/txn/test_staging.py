@@ -154,7 +154,7 @@ def test_the_decision_applies_no_row(monkeypatch: pytest.MonkeyPatch) -> None:
     assert seen(node) == changed(BEFORE, CHANGES)
 
 
-def test_a_cancel_ends_it_at_once_and_its_rows_are_free() -> None:
+def test_cancel_ends_staging_at_once_and_frees_the_rows() -> None:
     node, transaction, task = amid_staging()
     transaction.interrupts.interrupt(QueryCanceled("canceling statement due to user request"))
     assert until(node, lambda: task.done) == 1
@@ -198,7 +198,7 @@ def test_reader_of_rows_being_staged_cannot_commit_afterwards() -> None:
     assert isinstance(other.error, SerializationFailure)
 
 
-def test_a_journal_that_begins_meanwhile_gets_all_of_it() -> None:
+def test_journal_started_during_staging_gets_the_whole_commit() -> None:
     node, _, task = amid_staging()
     keep_changes(node)
     until(node, lambda: task.done)

@@ -36,7 +36,7 @@ def test_gateway_commit_gets_its_timestamp_after_its_pending_writes() -> None:
     assert leader.ask(r.Look((KEY,))).versions == [(name + 1, b"gateway")]
 
 
-def test_a_name_that_others_have_read_above_is_no_timestamp_to_commit_at() -> None:
+def test_gateway_commit_timestamp_is_above_earlier_reads() -> None:
     leader = Leader()
     name = begin(leader)
     locked = leader.ask(lock(name), coordinator=0)

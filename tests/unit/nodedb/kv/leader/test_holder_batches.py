@@ -57,7 +57,9 @@ def random_history(seed: int, *, in_batches: bool) -> list[Any]:
 
 @pytest.mark.sample(8)
 @pytest.mark.parametrize("seed", range(30))
-def test_batches_are_as_single_rows(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_batched_locking_behaves_like_locking_single_rows(
+    seed: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(holders_module, "BULK_KEYS", 2)
     monkeypatch.setattr(table, "BULK_KEYS", 2)
     assert random_history(seed, in_batches=True) == random_history(seed, in_batches=False), seed

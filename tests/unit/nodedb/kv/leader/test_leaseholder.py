@@ -22,7 +22,7 @@ def test_a_repeated_commit_is_answered_from_its_record() -> None:
     assert leader.ask(request) == first
 
 
-def test_locks_that_a_late_request_took_again_are_not_those_that_were_lost() -> None:
+def test_locks_retaken_by_a_late_request_do_not_revive_the_lock_lease() -> None:
     leader = Leader()
     name, other = leader.begin(), leader.begin()
     lock_lease = leader.lock(name).lock_lease

@@ -116,7 +116,7 @@ def filled(**options: Any) -> SimulatedNode:
     return node
 
 
-def test_readers_see_all_of_it_or_nothing() -> None:
+def test_readers_see_all_of_a_long_entry_or_nothing() -> None:
     node = filled()
     waiter = propose(node, changes())
     turns = 0

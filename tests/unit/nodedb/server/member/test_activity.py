@@ -44,7 +44,7 @@ class Asker:
         return third
 
 
-def test_silence_is_waited_for_once_and_forgotten_with_an_answer() -> None:
+def test_silent_peer_is_waited_for_only_once_until_it_answers_again() -> None:
     asker = Asker()
     asker.delay = 60
     assert asker.ask(DEADLINE_SECONDS).reason == "silent"

@@ -44,7 +44,7 @@ def done(cluster: SmallCluster, task: Task) -> str:
 # Taking over
 
 
-def test_a_bootstrap_node_by_itself_takes_over() -> None:
+def test_single_bootstrap_node_takes_over() -> None:
     cluster = SmallCluster(1)
     node = cluster.server()
     assert node.leadership.leader_term == node.core(FIRST_DATA_GROUP).term

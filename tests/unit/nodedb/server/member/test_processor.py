@@ -69,6 +69,6 @@ def test_watch_distinguishes_waiting_for_the_processor_from_working(
     assert caplog.messages[-1] == "this node has enough processor time again"
 
 
-def test_the_kernel_counts() -> None:
+def test_run_queue_time_is_absent_or_non_negative() -> None:
     before = run_queue_seconds()
     assert before is None or before >= 0
