@@ -1,6 +1,7 @@
 """Writes ``docs/settings.md`` and ``docs/commands.md`` from the settings' tables and the parsers.
 
-Run ``python tools/make_reference.py`` after changing a setting, a flag or a help text. A test
+It also writes the table of checks at the end of ``docs/doctor.md``. Run
+``python tools/make_reference.py`` after changing a setting, a flag, a help text or a check. A test
 compares the pages with what this makes.
 """
 
@@ -12,6 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from cluster.metadata.settings import SETTINGS, ClusterSetting, duration_text
+from nodedb.cli.doctor.diagnosis import described_checks
 from nodedb.cli.main import _parser
 from nodedb.runtime.config.node_config import RELOADED_SETTINGS, described_settings
 from nodedb.session.variables.settings import BY_NAME
@@ -214,7 +216,18 @@ def commands_page() -> str:
     return "\n\n".join(parts) + "\n"
 
 
-PAGES: Final = {"docs/settings.md": settings_page, "docs/commands.md": commands_page}
+def doctor_page() -> str:
+    """Return ``docs/doctor.md``: its text up to the notice, and then the table of checks."""
+    written, _ = (ROOT / "docs/doctor.md").read_text(encoding="utf-8").split(NOTICE)
+    checks = ((_code(name), finds) for name, finds in described_checks().items())
+    return f"{written}{NOTICE}\n\n{_table(('check', 'finds'), checks)}\n"
+
+
+PAGES: Final = {
+    "docs/settings.md": settings_page,
+    "docs/commands.md": commands_page,
+    "docs/doctor.md": doctor_page,
+}
 
 if __name__ == "__main__":
     for page, make in PAGES.items():

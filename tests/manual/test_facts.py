@@ -115,8 +115,11 @@ def test_the_limits_are_those_of_the_code() -> None:
 def test_each_figure_has_its_benchmark() -> None:
     figures = rows("docs/performance.md")
     assert figures
-    programs = python_files("bench")
-    assert not [row for row in figures if f"bench/{row[-1].strip('`')}.py" not in programs]
+    programs = python_files("bench", "tests")
+    for row in figures:
+        command = re.match(r"`(?:python -m ([\w.]+)|pytest -m slow -s ([\w/]+)\.py)", row[-1])
+        assert command, row
+        assert f"{(command[1] or command[2]).replace('.', '/')}.py" in programs, row
 
 
 def test_the_operators_statements_are_understood(tmp_path_factory: pytest.TempPathFactory) -> None:
