@@ -95,13 +95,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} runs out of disk"
           action: >-
-            Free disk space there, or delete rows. When no room is left, statements that add rows
+            Free disk space there, or delete rows. When none is left, statements that add rows
             fail with 53100.
       - alert: NodedbRoomFull
         expr: nodedb_store_room_level{level="full"} == 1
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} has no room for more rows"
+          summary: "{{ $labels.instance }} has no disk space for more rows"
           action: >-
             Free disk space there. DELETE, TRUNCATE and DROP still work; nothing needs a restart.
       - alert: NodedbCertificateExpires

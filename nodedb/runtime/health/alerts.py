@@ -40,7 +40,7 @@ ALERTS: Final[dict[str, tuple[AlertSeverity, str]]] = {
     ),
     "NodedbRoomLow": (
         "page",
-        "Free disk space there, or delete rows. When no room is left, statements that add rows "
+        "Free disk space there, or delete rows. When none is left, statements that add rows "
         "fail with 53100.",
     ),
     "NodedbRoomFull": (
