@@ -35,7 +35,7 @@ groups:
           summary: "{{ $labels.instance }} reaches no leader of a group"
           action: >-
             Statements that need rows fail with 57P03 there. Start the nodes that are down, or
-            mend the network between them.
+            fix the network between them.
       - alert: NodedbGroupWithoutLeader
         expr: max by (job, group) (nodedb_raft_has_leader) == 0
         for: 30s

@@ -1,4 +1,4 @@
-"""The backups in a repository: which there are, and one of them read."""
+"""Lists the backups in a repository, and reads one of them."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _ID: Final = re.compile(r"[0-9]{8}-[0-9]{6}\.[0-9]{3}-[0-9a-f]+")
 class BackupSummary(msgspec.Struct, frozen=True):
     """A backup in a line. Ids sort by time; ``timestamp`` is the packed one of its state.
 
-    A full backup begins a ``series``, whose pieces the incremental ones after it share.
+    A full backup begins a ``series``, whose chunks the incremental ones after it share.
     ``byte_count`` is what a restore loads, ``stored_bytes`` what it fetches, ``uploaded_bytes``
     what this backup has added to the repository.
     """
@@ -63,13 +63,13 @@ class RepositoryManifest(msgspec.Struct, frozen=True):
     """What ALTER CLUSTER and ALTER SYSTEM had set, for people: no restore sets it."""
 
     def all_chunks(self, table_ids: Iterable[int] | None = None) -> Iterator[StoredChunk]:
-        """Yield the catalog's piece and those of the tables, or of all tables."""
+        """Yield the catalog's chunk and those of the tables, or of all tables."""
         yield self.catalog
         for table_id in self.tables if table_ids is None else table_ids:
             yield from self.tables.get(table_id, ())
 
     def objects(self, table_ids: Iterable[int] | None = None) -> dict[str, int]:
-        """Return the names and sizes of the objects that those pieces are read from."""
+        """Return the names and sizes of the objects that those chunks are read from."""
         chunks = self.all_chunks(table_ids)
         return {each.name: each.stored_bytes for chunk in chunks for each in chunk.objects}
 
@@ -165,7 +165,7 @@ class StoredBackup:
     def parts(
         self, table_ids: Iterable[int] | None = None
     ) -> Iterator[tuple[str, list[StoredChunk]]]:
-        """Yield the catalog and the tables, or all tables: what messages call each, its pieces."""
+        """Yield the catalog and the tables, or all tables: what messages call each, its chunks."""
         wanted = None if table_ids is None else set(table_ids)
         yield "the catalog", [self.stored.catalog]
         for table in self.manifest.tables:
@@ -177,6 +177,6 @@ class StoredBackup:
         return read_chunk(self.repository, self.stored.catalog)
 
     def chunks(self, table_id: int) -> Iterator[bytes]:
-        """Yield a table's rows; the next pieces are fetched meanwhile."""
+        """Yield a table's rows; the next chunks are fetched meanwhile."""
         chunks = self.stored.tables.get(table_id, ())
         return map_ahead(partial(read_chunk, self.repository), chunks)

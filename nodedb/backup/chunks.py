@@ -1,9 +1,9 @@
-"""A table's rows as pieces, cut so that the next backup cuts at the same rows.
+"""Splits a table's rows into chunks by content, so that the next backup splits at the same rows.
 
-Whether a piece ends behind a row depends on that row's bytes, not on its position, so what is
-inserted or deleted changes its own piece and leaves the others as they were. A piece that has
-changed is stored as a *patch*: compressed against the whole pieces that most of its rows were in,
-its *bases*. A base is never a patch, so a piece is read from three objects at most.
+Whether a chunk ends behind a row depends on that row's bytes, not on its position, so what is
+inserted or deleted changes its own chunk and leaves the others as they were. A chunk that has
+changed is stored as a *patch*: compressed against the whole chunks that most of its rows were in,
+its *bases*. A base is never a patch, so a chunk is read from three objects at most.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ CHUNKS: Final = "pieces/"
 CHUNK_BYTES_MIN: Final = 256 << 10
 CHUNK_BYTES_MEAN: Final = 1 << 20
 CHUNK_BYTES_MAX: Final = 4 << 20
-"""A piece ends with the row that reaches this."""
+"""A chunk ends with the row that reaches this."""
 HASH_BYTES: Final = 20
 _MASK: Final = (1 << 64) - 1
 
@@ -33,7 +33,7 @@ _MASK: Final = (1 << 64) - 1
 class StoredChunk(msgspec.Struct, frozen=True, omit_defaults=True):
     """Some rows, or a catalog. ``digest`` is the keyed hash of those ``size`` bytes.
 
-    ``marks`` are the CRCs of a few rows of a whole piece, by which it is found as a base.
+    ``marks`` are the CRCs of a few rows of a whole chunk, by which it is found as a base.
     """
 
     name: str
@@ -50,7 +50,7 @@ class StoredChunk(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class ChunkedRows(NamedTuple):
-    """The bytes of a piece, and the CRC of each of its rows."""
+    """The bytes of a chunk, and the CRC of each of its rows."""
 
     data: bytes
     checksums: list[int]
@@ -67,9 +67,9 @@ class RowChunker:
         self._size = 0
 
     def add(self, rows: bytes) -> Iterator[ChunkedRows]:
-        """Take whole rows; yields the pieces that end among them."""
+        """Take whole rows; yields the chunks that end among them."""
         factor, size, checksums = self._factor, self._size, self._checksums
-        # A row's chance to end a piece is by its length: pieces of any rows are equally large.
+        # A row's chance to end a chunk is by its length: chunks of any rows are equally large.
         chance = _MASK // (CHUNK_BYTES_MEAN - CHUNK_BYTES_MIN)
         first = start = 0
         for end in row_ends(rows):
@@ -96,12 +96,12 @@ class RowChunker:
 
 
 def digest_of(repository: Repository, data: bytes) -> bytes:
-    """Return what a piece is known by."""
+    """Return the name that identifies a chunk."""
     return repository.keyed_hash(data)[:HASH_BYTES]
 
 
 def read_chunk(repository: Repository, chunk: StoredChunk) -> bytes:
-    """Return a piece's bytes, proven. Raises ObjectMissing, ObjectDamaged, StoreFailed."""
+    """Return a chunk's bytes, proven. Raises ObjectMissing, ObjectDamaged, StoreFailed."""
     base = b"".join(read_chunk(repository, each) for each in chunk.bases)
     data = repository.get(chunk.name, base)
     if digest_of(repository, data) != chunk.digest:

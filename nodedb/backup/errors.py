@@ -1,4 +1,4 @@
-"""How work on a repository fails. Each message is a sentence for the operator, without secrets."""
+"""Errors of work on a repository. Each message is a sentence for the operator, without secrets."""
 
 
 class BackupFailed(Exception):
@@ -14,7 +14,7 @@ class StoreRefused(StoreFailed):
 
 
 class StoreFull(StoreFailed):
-    """It has no room: the disk is full, or a quota is reached."""
+    """The store has no space: the disk is full, or a quota is reached."""
 
 
 class NoRepository(BackupFailed):

@@ -1,4 +1,4 @@
-"""What opens a repository: a key from a file, or a passphrase.
+"""The secret that opens a repository: a key from a file, or a passphrase.
 
 Neither encrypts data. They wrap the repository's own random key, so they can be changed without
 writing anything else anew. A key file is one line: ``nodedb-backup-key-1:`` and 32 bytes in hex.

@@ -1,15 +1,15 @@
-"""Who is at work in a repository, so that pruning takes nothing from under them.
+"""Leases on a repository, which keep pruning from removing objects that are in use.
 
-Everybody first writes a lease, then lists the others'. So of two who overlap, one at least sees the
-other: a pruner spares what the leases that it sees hold, and who sees a pruner's lease waits until
-it is gone before relying on anything. Who only reads waits until the pruner has removed the
-summaries of the backups that go: those that still have one are safe. A pruner never waits.
+Each client first writes a lease, then lists the others'. So of two that overlap, at least one sees
+the other: a pruner spares what the leases that it sees hold, and a client that sees a pruner's
+lease waits until it is gone before relying on anything. A reader waits until the pruner has removed
+the summaries of the backups that go: those that still have one are safe. A pruner never waits.
 
 A lease is written anew every ``RENEW_SECONDS`` and counts for ``EXPIRY_SECONDS``, both ends read
 from the store's clock. Its holder trusts it for two thirds of that, by its own.
 
-A store without room takes no lease. A reader then goes on without one. So does a pruner, which is
-there to make room: it asks for its lease again before each object that it removes.
+A store without space takes no lease. A reader then goes on without one. So does a pruner, which is
+there to free space: it asks for its lease again before each object that it removes.
 """
 
 from __future__ import annotations
@@ -45,7 +45,7 @@ TRIAL: Final = "dry run"
 
 
 class RepositoryUse(msgspec.Struct, frozen=True):
-    """What somebody does, and holds: all pieces of a series, or a backup and the log after it."""
+    """The work that a lease covers: all chunks of a series, or a backup and the log after it."""
 
     purpose: str
     series: str = ""
@@ -80,7 +80,7 @@ class RepositoryLease:
         except StoreFull as error:
             if self._record.purpose not in (PRUNE, TRIAL):
                 raise
-            self._progress.note(f"{error}; going on without a lease until there is room for one")
+            self._progress.note(f"{error}; going on without a lease until there is space for one")
         try:
             if self._record.purpose != PRUNE:
                 self._wait_for_pruners()
@@ -96,7 +96,7 @@ class RepositoryLease:
             in_background(self._remove).result(_RELEASE_SECONDS)
 
     def try_again(self) -> bool:
-        """Write a lease for which there was no room; tells whether there is now."""
+        """Write a lease for which there was no space; tells whether there is now."""
         with contextlib.suppress(StoreFull):
             self._write()
         return self.is_written
@@ -112,7 +112,7 @@ class RepositoryLease:
     def let_readers_in(self) -> None:
         """Tell, as a pruner, that no more summaries are removed."""
         if self.is_written:
-            # Without room they wait until the next renewal.
+            # Without space they wait until the next renewal.
             with self._writing, contextlib.suppress(StoreFull):
                 self._record = msgspec.structs.replace(self._record, has_chosen=True)
                 self._repository.put_record(self._name, self._record)
@@ -179,7 +179,8 @@ def reading(
 ) -> Iterator[None]:
     """Keep a backup, and the log after it, from being pruned.
 
-    Who may only read, or finds no room, goes on without a lease: a restore must not fail for that.
+    A reader that may not write, or finds no free space, goes on without a lease: a restore must not
+    fail for that.
     """
     with contextlib.ExitStack() as stack:
         record = RepositoryUse(purpose, backup_id=backup_id)

@@ -1,4 +1,4 @@
-"""What a server sends for ``COPY nodedb_internal.log TO STDOUT (slot 'NAME', ...)`` (ADR 0086).
+"""The messages of ``COPY nodedb_internal.log TO STDOUT (slot 'NAME', ...)`` (ADR 0086).
 
 The options ``line``, ``start`` and ``until`` name the newest segment that the archive has made
 durable; the slot is moved to its end, or made. The answer is the next segment, one value in each
@@ -31,7 +31,7 @@ class LogBegin(_LogMessage, frozen=True, tag=1):
 class LogRows(_LogMessage, frozen=True, tag=2):
     """Rows of some storages: ``commit timestamp:8 | section:1 | key``, and the new row or b"".
 
-    A long value that a row refers to has come before it in pieces, or else the row had it already.
+    A long value that a row refers to has come before it in chunks, or else the row had it already.
     """
 
     storage_ids: list[int]

@@ -1,4 +1,4 @@
-"""What is in a backup, and how a restore reads one, wherever it is kept."""
+"""A backup's manifest, and the interface through which a restore reads any backup."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a repository needs of the place where it is: named objects that appear whole or not at all.
+"""The interface to a repository's storage: named objects that appear whole or not at all.
 
 Names are relative, with slashes. What was put is seen by the next ``get`` and ``list`` of anybody,
 as in S3 and any POSIX file system; leases rely on that. All methods may be called by several
@@ -37,7 +37,7 @@ class RepositoryStore(Protocol):
         """Remove an object, if it is there."""
 
     def now(self) -> float:
-        """Return the time by the store's clock, without needing room there."""
+        """Return the time by the store's clock, without needing space there."""
 
     def sweep(self, before: float) -> None:
         """Remove what writers that were killed before that time have left of unfinished objects."""

@@ -1,4 +1,4 @@
-"""Transfers side by side, with a bound on how many are under way.
+"""Runs transfers in parallel, with a bound on how many are under way.
 
 The threads are daemons, which those of a ThreadPoolExecutor are not: a command that has failed or
 was interrupted must not wait for requests to a store that does not answer.

@@ -1,4 +1,4 @@
-"""How long work tells how far it is. Who shows it is the caller's business."""
+"""The interface through which long work reports its progress. The caller displays it."""
 
 from typing import Final
 

@@ -1,10 +1,11 @@
-"""Removing old backups, what only they need, and the log before the oldest that stays.
+"""Prunes old backups, the chunks that only they need, and the log before the oldest that stays.
 
 Summaries go first, so a backup is never listed while it lacks something, and a pruning that is cut
 short leaves only garbage, which the next one takes. What others hold by a lease stays.
 
-Where there is no room for its own lease, nobody else can begin either. It then removes one object
-at a time, and looks at everything anew as soon as it has its lease or somebody else has got one.
+Where there is no space for its own lease, no other client can begin either. It then removes one
+object at a time, and looks at everything anew as soon as it has its lease or another client has got
+one.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class Retention:
-    """What stays: all that one of the rules keeps, and the newest backup in any case.
+    """The retention policy: it keeps whatever one of its rules keeps, and the newest backup.
 
     ``keep_seconds``: what it takes to restore any moment of that span, so also the last backup
     before it. ``keep_count``: so many of the newest. One that lacks an object counts for neither.
@@ -183,9 +184,9 @@ class _Pruning:
         try:
             manifest = self._repository.get_record(MANIFESTS + backup_id, RepositoryManifest)
         except (ObjectMissing, ObjectDamaged) as error:
-            # Somebody may have a copy of the manifest; nobody can bring back the pieces.
+            # An operator may have a copy of the manifest, but removed chunks are gone for good.
             self._spared_folders.add(CHUNKS if summary is None else f"{CHUNKS}{summary.series}/")
-            self._progress.note(f"{error}: all pieces stay that backup {backup_id} may need")
+            self._progress.note(f"{error}: all chunks stay that backup {backup_id} may need")
             return False
         objects = manifest.objects()
         self._needed.update(objects)

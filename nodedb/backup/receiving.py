@@ -1,4 +1,4 @@
-"""What a server sends for a backup, checked for order and digests on its way."""
+"""Receives a backup stream from a server, and checks its order and its digests."""
 
 from __future__ import annotations
 

@@ -4,7 +4,7 @@
   format, id and cluster are authenticated with the key. Nothing can be read without it, so
   ``repository.copy.json`` is a spare.
 * ``backups/ID``: a ``BackupSummary``. Written last and removed first: a backup exists when it does.
-* ``manifests/ID``: its ``RepositoryManifest``, which names all its pieces.
+* ``manifests/ID``: its ``RepositoryManifest``, which names all its chunks.
 * ``pieces/SERIES/HASH``: rows and catalogs (``nodedb.backup.chunks``).
 * ``leases/ID``: who is at work (``nodedb.backup.lease``).
 * ``log/``: the archived log.
@@ -264,7 +264,7 @@ def _wrap(key: bytes, secret: BackupSecret, identity: str) -> _WrappedKey:
 def _unwrap(description: _RepositoryDescription, secret: BackupSecret | None, where: str) -> bytes:
     wrapped = description.key
     if wrapped is None:
-        # Else whoever can write to the store could have the next backup sent in the clear.
+        # Otherwise anyone who can write to the store could have the next backup sent in the clear.
         if secret is not None:
             raise BackupFailed(
                 f"{where} is not encrypted, but a {secret.kind} was given: leave it out, "

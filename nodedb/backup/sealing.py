@@ -1,4 +1,4 @@
-"""What becomes of an object's bytes: compressed, then encrypted or given a checksum.
+"""Seals an object's bytes: compresses them, then encrypts them or adds a checksum.
 
 * encrypted: ``salt:32 | AES-256-GCM of a Zstandard frame``. The salt makes a key for this object
   alone, so no nonce can repeat under one; the name is authenticated with it.
@@ -31,7 +31,7 @@ class ObjectSealer:
         self._naming_key = hmac.digest(key, b"naming", "sha256")
 
     def keyed_hash(self, data: bytes) -> bytes:
-        """Return a hash that tells nothing of the data to who lacks the key."""
+        """Return a hash that reveals nothing about the data without the key."""
         return hmac.digest(self._naming_key, data, "sha256")
 
     def seal(self, name: str, data: bytes) -> bytes:
@@ -61,7 +61,7 @@ class ObjectSealer:
 
 
 def compress(data: bytes, base: bytes = b"") -> bytes:
-    """Return a Zstandard frame. With a base, what the data shares with it takes next to no room."""
+    """Return a Zstandard frame. Data that it shares with a base takes next to no space."""
     if not base:
         return zstandard.ZstdCompressor(level=_LEVEL).compress(data)
     # The level's own tables are too small to remember a base of megabytes.

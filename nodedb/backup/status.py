@@ -1,4 +1,4 @@
-"""What a process knows of backups and restores, for SHOW BACKUPS and SHOW BACKUP JOBS.
+"""A process's status of backups and restores, for SHOW BACKUPS and SHOW BACKUP JOBS.
 
 Nothing of it is stored: the repository is the record of backups, the staging database that of a
 restore. Times are microseconds since 1970, 0 for none.

@@ -1,4 +1,4 @@
-"""What ``nodedb backup`` and ``nodedb restore`` and their server say to each other, inside COPY.
+"""The messages that ``nodedb backup`` and ``nodedb restore`` exchange with a server in COPY.
 
 * ``COPY nodedb_internal.backup TO STDOUT``: a ``Header``; for each table ``TableRows`` in the order
   of its key and one ``TableEnd``; an ``End``.

@@ -1,4 +1,4 @@
-"""One backup, from a connection to a cluster into its repository.
+"""Takes one backup over a connection to a cluster, and stores it in the repository.
 
 Limits and differences: Backups
 
@@ -6,14 +6,14 @@ Limits and differences: Backups
 * Until a table's rows have been sent, DDL that needs it for itself waits, and versions that are
   replaced are kept; a slow store prolongs both. When the leader changes a backup begins again,
   twice at most; a lost connection ends it.
-* An incremental backup reads all rows from the cluster, and from the repository the pieces that
-  have changed. Unchanged pieces it checks by name and size only: a flipped bit in one is for
+* An incremental backup reads all rows from the cluster, and from the repository the chunks that
+  have changed. Unchanged chunks it checks by name and size only: a flipped bit in one is for
   ``nodedb backup verify`` to find, and harms its whole series.
 * The store sees the times of backups, the cluster's identifier, and the number and sizes of
-  objects. Who can write there can remove backups, but not forge or swap them.
+  objects. Anyone who can write there can remove backups, but not forge or swap them.
 * ``nodedb backup rekey`` changes what opens the repository, not the key of its data: after a leak,
   begin a new repository.
-* A restore needs only the right to read, and no room in the store, but nothing keeps its backup
+* A restore needs only the right to read, and no space in the store, but nothing keeps its backup
   from being pruned then.
 * Restored objects have new OIDs. Values of ``regclass`` and the other ``reg`` types follow, for
   which the restore's last transaction writes their tables again; those of ``oid`` do not. If a
@@ -79,7 +79,7 @@ def take_backup(
     """Take a backup: an incremental one, unless it is the first or ``is_full``.
 
     Raises BackupFailed, and what the connection raises, which can only be closed then. One that
-    has failed is in no list, and its pieces go with the next pruning.
+    has failed is in no list, and its chunks go with the next pruning.
     """
     began = boot_seconds()
     repository.require_cluster(cluster_of(connection))

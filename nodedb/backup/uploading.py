@@ -1,6 +1,6 @@
-"""The pieces of a backup on their way into a repository: only those that are not there.
+"""Uploads those chunks of a backup that the repository does not have yet.
 
-Memory: the pieces under way, ``TRANSFERS_MAX`` at most, with their bases; and a name for each piece
+Memory: the chunks under way, ``TRANSFERS_MAX`` at most, with their bases; and a name for each chunk
 of this backup and of its series.
 """
 
@@ -33,9 +33,9 @@ if TYPE_CHECKING:
     from nodedb.backup.repository import Repository
 
 BASES_MAX: Final = 2
-"""A row that ended a piece has changed: two pieces have become one."""
+"""A row that ended a chunk has changed: two chunks have become one."""
 PATCH_SHARE_MAX: Final = 1 / 3
-"""Patches grow as their bases age. Beyond this share of the whole piece, that is stored."""
+"""Patches grow as their bases age. Beyond this share of the whole chunk, that is stored."""
 _MARK_COUNT: Final = 8
 _PENDING_BYTES_MAX: Final = TRANSFERS_MAX * CHUNK_BYTES_MAX
 _CATALOG: Final = -1
@@ -79,7 +79,7 @@ class ChunkUploader:
         self._store(ChunkedRows(catalog, []), tuple(filter(self._is_there, bases)))
 
     def write_rows(self, table_id: int, rows: bytes) -> None:
-        """Store the pieces that these rows complete."""
+        """Store the chunks that these rows complete."""
         if table_id != self._table_id:
             self._table_id = table_id
             before = self._previous.tables.get(table_id, ()) if self._previous else ()
@@ -88,11 +88,11 @@ class ChunkUploader:
         self._store_rows(self._cutter.add(rows))
 
     def end_table(self) -> None:
-        """Store the last piece of a table."""
+        """Store the last chunk of a table."""
         self._store_rows(self._cutter.flush())
 
     def finish(self, contents: BackupManifest, settings: tuple[str, ...]) -> RepositoryManifest:
-        """Wait until all pieces are stored."""
+        """Wait until all chunks are stored."""
         while self._pending:
             self._settle()
         for sentence in self._damaged.values():
@@ -136,7 +136,7 @@ class ChunkUploader:
     def _upload(
         self, cut: ChunkedRows, digest: bytes, bases: tuple[StoredChunk, ...]
     ) -> StoredChunk:
-        """Store a piece, whole or as a patch. Runs in a thread of its own."""
+        """Store a chunk, whole or as a patch. Runs in a thread of its own."""
         frame = compress(cut.data)
         base = self._read(bases)
         patch = compress(cut.data, base) if base else frame
@@ -145,8 +145,8 @@ class ChunkUploader:
         else:
             bases = ()
             marks = cut.checksums[:: max(1, -(-len(cut.checksums) // _MARK_COUNT))]
-        # The name follows from all that decides the bytes: whoever writes it again, as a backup
-        # beside this one may, writes what every manifest that names it expects.
+        # The name follows from all that decides the bytes: a client that writes it again, as a
+        # backup beside this one may, writes what every manifest that names it expects.
         origin = digest + "".join([self._folder, *(each.name for each in bases)]).encode()
         name = self._folder + digest_of(self._repository, origin + b"%d" % len(frame)).hex()
         stored_bytes = self._repository.put_frame(name, frame)

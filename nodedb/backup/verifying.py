@@ -1,8 +1,8 @@
 """Reading backups back, to prove that they can be restored. No server is needed.
 
-Every piece is fetched, authenticated and compared with the hash that its manifest has. The newest
+Every chunk is fetched, authenticated and compared with the hash that its manifest has. The newest
 of the backups is also put together, table by table, and compared with the count and SHA-256 that
-the server gave; of older ones only the pieces are read that were not yet.
+the server gave; of older ones only the chunks are read that were not yet.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ class _BackupVerifier:
         self._repository = repository
         self._progress = progress
         self._read: dict[str, str] = {}
-        """For each piece that was read what is wrong with it, or ""."""
+        """For each chunk that was read, its fault, or "" if it is sound."""
 
     def faults(self, backup: StoredBackup, *, is_put_together: bool) -> list[str]:
         stored = backup.stored

@@ -1,8 +1,8 @@
-"""``nodedb debug zip FILE``: what the nodes of a running cluster say of themselves, in one archive.
+"""``nodedb debug zip FILE``: collects diagnostics from all nodes of a cluster into one archive.
 
-For whoever looks into a fault later, or elsewhere. No rows of the user's tables are in it; texts of
-running statements are, unless they are left out. A node that does not answer costs its own files
-only, and ``errors.txt`` says so.
+The archive serves to investigate a fault later, or elsewhere. No rows of the user's tables are in
+it; texts of running statements are, unless they are left out. A node that does not answer costs its
+own files only, and ``errors.txt`` says so.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ def add_parser(actions: Any) -> None:
 
 
 def run(arguments: argparse.Namespace) -> int:
-    """Ask everybody and write the archive; status 0 also where somebody has not answered."""
+    """Ask all nodes and write the archive; the status is 0 even if some did not answer."""
     from nodedb.cli.sql_client import SqlClient  # noqa: PLC0415  needs pg8000
 
     client = SqlClient(parse_sql_url(url_of(arguments, SQL_URL_DEFAULT)), may_ask=True)

@@ -125,7 +125,7 @@ def ports_for(directory: Path, count: int) -> list[Ports]:
 
 
 def node_command(store: Path, ports: Ports, join: list[int]) -> list[str]:
-    """Return the command line of one node; ``join``: rpc ports of all, empty for one by itself."""
+    """Return the command line of one node; ``join``: rpc ports of all, empty if standalone."""
     command = [sys.executable, "-m", "nodedb", "start", "--store", str(store), "--insecure"]
     for name, port in ports._asdict().items():
         command += [f"--{name}-addr", f"{_HOST}:{port}"]

@@ -1,4 +1,4 @@
-"""How a command fails: one sentence, and exit status 1."""
+"""The error with which a command fails: one sentence, and exit status 1."""
 
 
 class CommandFailed(Exception):

@@ -1,4 +1,4 @@
-"""Ports for a process that is yet to be started."""
+"""Finds free ports for a process that is about to be started."""
 
 import random
 import socket

@@ -1,6 +1,6 @@
 """Asks a node's HTTP port.
 
-No secret is ever sent to whoever answers there. A node that wants to know who asks says so, and how
+No secret is ever sent to the server. A node that requires authentication says so, and how
 that can be shown: by its admin socket, which the file system guards, or by a proof that one knows
 the admin token or a superuser's password (``nodedb.server.http.proofs``).
 """
@@ -55,7 +55,7 @@ class _SocketConnection(http.client.HTTPConnection):
 
 
 class HttpCredentials(NamedTuple):
-    """Who asks, for nodes that want to know: the admin token, or a superuser."""
+    """Credentials for nodes that require them: the admin token, or a superuser's."""
 
     token: str = ""
     user: str = ""
@@ -119,7 +119,7 @@ def _role_proof(user: str, refusal: dict[str, Any], proven: bytes) -> str:
     if not isinstance(salt, str) or not isinstance(iterations, int):
         raise CommandFailed(f"no role can log in there: {refusal.get('error')}")
     if iterations < proofs.ITERATIONS_MIN:
-        raise CommandFailed("whoever answers there asks for too weak a proof of the password")
+        raise CommandFailed("the server asks for too weak a proof of the password")
     return proofs.role_proof(saslprep(_password(user)), bytes.fromhex(salt), iterations, proven)
 
 
@@ -165,7 +165,7 @@ def _operators_channel(parts: urllib.parse.SplitResult, path: object) -> socket.
 
     Any account may listen at a port and name any path. So the account at the other end must be the
     one that listens at the port, as the kernel knows both, and one that we take orders' answers
-    from: our own, or whoever's for root.
+    from: our own, or any account's if we are root.
     """
     if not isinstance(path, str):
         return None
@@ -182,7 +182,7 @@ def _operators_channel(parts: urllib.parse.SplitResult, path: object) -> socket.
 
 
 def listening_accounts(port: int) -> set[int]:
-    """Return the user ids of those who listen at a TCP port of this machine."""
+    """Return the user ids of the processes that listen at a TCP port of this machine."""
     found = set()
     for name in ("tcp", "tcp6"):
         try:

@@ -177,7 +177,7 @@ def _run_process(
 
     async def serve() -> int:
         # The loop would keep a set of all asynchronous generators. Operators are such, several for
-        # each statement, and closed by who opens them (``sql.executor.node``).
+        # each statement, and closed by the code that opens them (``sql.executor.node``).
         sys.set_asyncgen_hooks(firstiter=None, finalizer=None)
         if slot is not None:
             from nodedb.server.multiprocess.process import SupervisedProcess  # noqa: PLC0415
@@ -250,7 +250,7 @@ def _run_command(parsed: argparse.Namespace) -> int:
         print(f"nodedb: {error}", file=sys.stderr)
         return 2
     except BrokenPipeError:
-        # Whoever read our output has seen enough (``| head``); nothing more may be written.
+        # The reader of our output has seen enough (``| head``); nothing more may be written.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         return 1
     except KeyboardInterrupt:

@@ -139,7 +139,7 @@ def admin_token(arguments: argparse.Namespace) -> str:
 
 
 def identity(arguments: argparse.Namespace) -> HttpCredentials:
-    """Return who asks a node's HTTP port. Raises OSError."""
+    """Return the credentials for a node's HTTP port. Raises OSError."""
     from nodedb.cli.http_client import HttpCredentials  # noqa: PLC0415  only commands over HTTP
 
     return HttpCredentials(admin_token(arguments), arguments.user or "")
@@ -445,8 +445,8 @@ def _recommission(arguments: argparse.Namespace) -> int:
 def _restart_order(arguments: argparse.Namespace) -> int:
     """Print the nodes, those that lead least first; status 1 while one is missing.
 
-    Each restart of a leader is a hand-over, and whoever leads last should be last: so each lead
-    moves once or twice, not with every node.
+    Each restart of a leader is a hand-over, and the node that leads last should be last: so each
+    lead moves once or twice, not with every node.
     """
     status = _sql_status(url_of(arguments, SQL_URL_DEFAULT))
     members = {

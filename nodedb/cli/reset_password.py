@@ -1,4 +1,4 @@
-"""``nodedb reset-password``: a new password for who has lost it, on a node that goes on running.
+"""``nodedb reset-password``: replaces a lost password while the node keeps running.
 
 It asks the node through the socket in its store, which only the store's owner can open. The role is
 in the catalog, so the new password counts on all nodes of a cluster.

@@ -1,4 +1,4 @@
-"""The SQL shell's work: runs what it is given and prints as psql does. No terminal in here."""
+"""The core of the SQL shell: runs its input and prints as psql does. It needs no terminal."""
 
 from __future__ import annotations
 

@@ -111,7 +111,7 @@ class SqlClient:
         return self._run(lambda: self._connection.execute_unnamed(statement, stream=stream))
 
     def send(self, statement: str, pieces: Iterable[bytes]) -> ResultSet:
-        """Run ``COPY ... FROM STDIN`` with bytes, a message for each piece."""
+        """Run ``COPY ... FROM STDIN`` with bytes, a message for each chunk."""
         return self._run(lambda: self._connection.execute_unnamed(statement, stream=pieces))
 
     def receive(self, statement: str, take: Callable[[bytes], object]) -> ResultSet:

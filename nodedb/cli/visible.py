@@ -1,4 +1,4 @@
-"""Users' text for a terminal: shown, and never obeyed.
+"""Escapes users' text, so that a terminal displays control characters instead of obeying them.
 
 Control characters could rewrite what stands on the screen, and those for the direction of writing
 could reorder it. They are shown as psql shows control characters; psql passes the others on.

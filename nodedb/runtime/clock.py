@@ -1,4 +1,4 @@
-"""The node's clocks, passed to whoever needs time; simulation passes its own."""
+"""The node's clocks. Code that needs the time is given one, so simulation can pass its own."""
 
 import time
 from collections.abc import Callable

@@ -2,9 +2,9 @@
 
 And one that is the retry loop's: ``LeaderChanged``.
 
-They never leave ``state_machine.apply`` as an answer: whoever meets one stops the replica (or, for
-``StorageFull`` and ``MapFull`` met before anything was proposed, refuses the statement). Which
-SQLSTATE a client sees (58030, XX001, 53100) is decided where errors are turned into messages.
+They never leave ``state_machine.apply`` as an answer: the code that meets one stops the replica
+(or, for ``StorageFull`` and ``MapFull`` met before anything was proposed, refuses the statement).
+Which SQLSTATE a client sees (58030, XX001, 53100) is decided where errors are turned into messages.
 """
 
 from sql.errors import SerializationFailure
@@ -64,7 +64,7 @@ class StoreMismatch(StorageError):
 
 
 class StorageFull(StorageError):
-    """No room on the disk for what must be written; nothing of it was acknowledged.
+    """No space on the disk for what must be written; nothing of it was acknowledged.
 
     Raised by the log before anything was written: the same flush may be tried again.
     """

@@ -1,4 +1,4 @@
-"""Coroutines whose plain functions can be suspended too.
+"""Fibers, which let a coroutine be suspended in the middle of an ordinary function.
 
 A coroutine can only stand still at an ``await``. What a ``FiberRunner`` drives runs on a stack of
 its own (a greenlet), so that a function deep below, which knows nothing of all this, can be left
@@ -48,7 +48,7 @@ class BackgroundRoutines(Protocol):
     """Runs users' functions for work without a session (``nodedb.session.programs.background``)."""
 
     def for_table(self, table: Table) -> RoutineCaller:
-        """Return who calls those in a table's indexes and statistics."""
+        """Return the caller of the functions in a table's indexes and statistics."""
 
     def close(self) -> None:
         """Note that the work is over."""
@@ -73,7 +73,7 @@ class Fiber(greenlet):
             error: BaseException | None = None
             try:
                 self.runner.step_here()
-            except BaseException as caught:  # noqa: BLE001  it is for who has asked for the step
+            except BaseException as caught:  # noqa: BLE001  raised in the step's caller
                 error = caught
             self.runner = None
             _idle.append(self)
@@ -119,7 +119,7 @@ class Fiber(greenlet):
 
     @property
     def client(self) -> WaitingClient | None:
-        """Who waits for what runs here, if that is a connection."""
+        """The client connection that waits for the running code, if there is one."""
         return None if self.runner is None else self.runner.client
 
     def _check_memory(self, byte_count: int) -> None:
@@ -127,9 +127,9 @@ class Fiber(greenlet):
             self.runner.check_memory(byte_count)
 
     def _index_caller(self, table: Table) -> RoutineCaller:
-        """Return who runs the functions of an index for the coroutine that makes its entry.
+        """Return the caller of an index's functions for the coroutine that makes its entry.
 
-        The fast path has none, and may be running on another session's fiber: it declines.
+        The fast path has none, and may be running on another session's fiber: it falls back.
         """
         frame: FrameType | None = sys._getframe()  # noqa: SLF001  no other way is quick
         while frame is not None and not frame.f_code.co_flags & CO_COROUTINE:

@@ -1,4 +1,4 @@
-"""Who may have how many of the process's file descriptors.
+"""Divides the process's file descriptors among their users.
 
 A node that runs out of them cannot begin a log segment, which nobody can tell from a broken disk.
 So the limit is raised as far as the system allows at the start, and then divided::
@@ -98,7 +98,7 @@ class _Spares:
 
     def fill(self) -> None:
         """Open what is missing, if there are descriptors for it."""
-        # Without any left, whoever opens a file next tries again.
+        # If none is left, the next attempt to open a file tries again.
         with contextlib.suppress(OSError):
             while len(self._descriptors) < self.count_wanted:
                 self._descriptors.append(os.open(os.devnull, os.O_RDONLY | os.O_CLOEXEC))

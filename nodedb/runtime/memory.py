@@ -1,15 +1,15 @@
-"""The node's memory: how much it may have, how much it has, and giving back what nobody uses.
+"""The node's memory: its limit, its usage, and the return of unused memory to the system.
 
 What the process may take is the least of its resource limits (``setrlimit(2)``: RLIMIT_AS,
 RLIMIT_DATA), of its control groups' and of the machine's memory. Beyond that the system ends it, or
-some C library does that takes no refusal. So whoever is about to hold much asks first
+some C library does that takes no refusal. So code that is about to hold much asks first
 (``NodeMemory.ensure``), and a statement is refused with 53200 while the node still has a reserve:
 for commits under way, and for the others.
 
 Asking measures the process, a few microseconds. So transactions and queries ask for a step at a
 time and count in between; the first step, ``free_bytes``, is theirs without asking, unless the last
-look (``PERIOD_SECONDS``) found half of the reserve gone. So whoever has filled the node is refused
-before the small statements of others are.
+look (``PERIOD_SECONDS``) found half of the reserve gone. So the statement that has filled the node
+is refused before the small statements of others are.
 
 Memory that statements have used goes back to the operating system (``MemoryReturn``). Connections
 that were lost amid an answer leave cycles of objects, which Python's collector finds when many new
@@ -93,7 +93,7 @@ def process_limits(
 ) -> Usage:
     """Return what this process may have; ``configured_bytes`` is an operator's limit, 0 for none.
 
-    Several nodes on one machine need one each: nobody else tells them of each other.
+    Several nodes on one machine need one each: nothing else tells them of each other.
     """
     physical = os.sysconf("SC_PHYS_PAGES") * _PAGE_BYTES
     bounds = [physical, *cgroup_limits(cgroups, own)]
@@ -183,11 +183,11 @@ class NodeMemory:
         """How large the process was after the last release."""
         self._heap_free_bytes = heap_free_bytes
         self.give_up: Callable[[], None] = lambda: None
-        """Drops what the node can do without; called when there is no room."""
+        """Drops what the node can do without; called when memory is short."""
         self.limit_bytes = min(limits)
         """The least of the limits."""
         self.transaction_bytes = min(self.limit_bytes // TRANSACTION_SHARE, TRANSACTION_BYTES_MAX)
-        """What one transaction may write, unless somebody says otherwise."""
+        """What one transaction may write, unless a setting overrides it."""
         self._reserves = Usage(*(min(n // RESERVE_SHARE, RESERVE_BYTES_MAX) for n in limits))
 
     def used_bytes(self) -> int:
@@ -227,7 +227,7 @@ class NodeMemory:
     def ensure(self, byte_count: int) -> None:
         """Raise OutOfMemory (53200) unless the node may come to hold so many more bytes.
 
-        For whoever is about to allocate them, in one step or in many; nothing is kept for him.
+        Call it before allocating them, in one step or in many; nothing is reserved.
         """
         if not self.has_room(byte_count):
             self.refused_count += 1
@@ -235,7 +235,7 @@ class NodeMemory:
                 "out of memory",
                 detail=f"Failed on request of size {byte_count}:"
                 f" the node has {self.limit_bytes} bytes of memory for all sessions.",
-                hint="Work in smaller pieces, or try again when other statements have ended.",
+                hint="Work in smaller batches, or try again when other statements have ended.",
             )
 
     def watch(self, timers: Timers) -> None:
@@ -251,14 +251,14 @@ class NodeMemory:
 
 
 UNLIMITED: Final = NodeMemory()
-"""Of who stands in no node."""
+"""For code that runs outside a node."""
 
 
 def bound_process(limits: Usage) -> Usage:
     """Have the system refuse this process what is beyond its limits; returns them.
 
-    Whoever allocates without asking then gets a ``MemoryError``, which is one statement's, where a
-    control group or a machine that is out of memory ends the process.
+    Code that allocates without asking then gets a ``MemoryError``, which is one statement's, where
+    a control group or a machine that is out of memory ends the process.
     """
     if limits.resident < limits.data:
         _, hard = resource.getrlimit(resource.RLIMIT_DATA)

@@ -1,4 +1,4 @@
-"""Nobody waits for a call that takes long: a timer looks at what is running, and suspends it.
+"""Preemption: a timer inspects the running code and suspends a long call, so that others run.
 
 ``Session.checkpoint`` lets others run between batches of rows. One call can take minutes, though: a
 regular expression that goes back and forth, a function over a value of many megabytes. So a signal
@@ -177,7 +177,7 @@ class Watch:
     def _suspend(
         self, frame: FrameType, wait: Callable[[Fiber], bytes | None], *, is_patient: bool
     ) -> bytes | None:
-        """Have the running fiber wait if it may. Without patience, who gives up does so at once."""
+        """Suspend the running fiber if it may wait. Without patience, a fallback is immediate."""
         call = self._self_contained_call(frame)
         if call is None:
             fiber = self._suspendable(frame, is_value=False, is_patient=is_patient)

@@ -1,4 +1,4 @@
-"""Room for statements that nest deeply: Python's recursion limit, and the stack it stands for.
+"""Sizes Python's recursion limit, and the stack behind it, for deeply nested statements.
 
 Parser, binder and planner follow a statement's tree by recursion. Calls between Python functions
 take no C stack, but those that go through C (``map``, generators, coroutines) do, and beyond its
@@ -31,7 +31,7 @@ def import_in_one_block(module: str) -> None:
 
     CPython keeps frames in blocks of 16 KiB, and a loop that happens to call across the end of one
     maps and unmaps the next for each call: that took a tenth of a node's start. A frame that is
-    just too large for a power of two gets a block with as much room again behind it.
+    just too large for a power of two gets a block with as much space again behind it.
     """
 
     def load(name: str) -> None:

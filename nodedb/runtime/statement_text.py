@@ -1,4 +1,4 @@
-"""Statements' texts for others than their client: without passwords, without values.
+"""Redacts passwords and values from statement texts that are shown to other users.
 
 ``without_passwords`` is for whatever keeps or shows a text: statistics, pg_stat_activity, logs. It
 reads words and strings, not statements: one with a syntax error holds a password too, and so does

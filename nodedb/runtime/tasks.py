@@ -1,4 +1,4 @@
-"""Owner of asyncio tasks: none is lost, none fails in silence, all end when their owner does."""
+"""Owns background asyncio tasks: none is lost, none fails silently, all end with their owner."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class LoopTimers:
         self._first: list[Callable[[], None]] = []
 
     def soon(self, callback: Callable[[], None]) -> None:
-        """Call at the end of this turn."""
+        """Call at the end of this iteration."""
         self._loop.call_soon(self._call, callback)
 
     def post(self, callback: Callable[[], None]) -> None:
@@ -33,7 +33,7 @@ class LoopTimers:
         self._loop.call_soon_threadsafe(self._call, callback)
 
     def first(self, callback: Callable[[], None]) -> None:
-        """Call at the end of this turn, but before the next of those that ``soon`` was given."""
+        """Call at the end of this iteration, but before the next call that ``soon`` scheduled."""
         self._first.append(callback)
         self._loop.call_soon(self._call_first)
 

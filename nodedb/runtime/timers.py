@@ -1,4 +1,4 @@
-"""Calls for later: what the node asks of its event loop; simulation passes its own."""
+"""The interface for scheduling calls on the event loop. Simulation passes its own."""
 
 from collections.abc import Callable
 from typing import Protocol
@@ -15,7 +15,7 @@ class Timers(Protocol):
     """The two services of an event loop that need no socket."""
 
     def soon(self, callback: Callable[[], None]) -> None:
-        """Call at the end of this turn."""
+        """Call at the end of this iteration."""
 
     def later(self, seconds: float, callback: Callable[[], None]) -> Timer:
         """Call after a delay, unless cancelled."""

@@ -2,10 +2,11 @@
 
 Off unless ``--otlp-endpoint`` says where to send them; then the packages of the extra ``otel`` must
 be there. A client's request is a span at the node it is connected to; where another node runs it,
-that one's span is its child, and so is each request to a data group's leader. Sampling, headers and
-TLS are set by the standard variables (``OTEL_TRACES_SAMPLER``, ``OTEL_EXPORTER_OTLP_HEADERS`` ...).
+that node's span is its child, and so is each request to a data group's leader. Sampling, headers
+and TLS are set by the standard variables (``OTEL_TRACES_SAMPLER``, ``OTEL_EXPORTER_OTLP_HEADERS``
+...).
 
-Whoever may be traced holds a ``TraceSpan`` or None, so that nothing is paid without traces but a
+Work that may be traced holds a ``TraceSpan`` or None, so that nothing is paid without traces but a
 look at that. Spans leave by a thread of the SDK. Statements leave without their literals.
 
 Source: OpenTelemetry specification, "Semantic conventions for database client spans"; W3C Trace
@@ -143,7 +144,7 @@ class Tracer:
         return self._api.Status(self._api.StatusCode.ERROR, message)
 
     def close(self) -> None:
-        """Send what is left, if somebody takes it soon.
+        """Send what is left, if the collector takes it soon.
 
         The SDK goes on trying for longer than it is told to. So a thread waits for it, which does
         not keep the process from ending.

@@ -1,4 +1,4 @@
-"""What runs: on which interpreter, and compiled or from its source (ADR 0063)."""
+"""Describes the running build: its interpreter, and whether it is compiled (ADR 0063)."""
 
 import platform
 

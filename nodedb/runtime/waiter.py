@@ -1,13 +1,13 @@
-"""The one thing a statement's coroutine may wait for.
+"""Waiters, the only thing that a statement's coroutine may await.
 
-A ``Waiter`` is a single-shot future without an event loop: whoever completes it resumes the waiting
-coroutine in the same turn. So no Task is made for a statement, group commit resumes all its
-sessions in the turn of the flush, and simulation needs no asyncio at all.
+A ``Waiter`` is a single-shot future without an event loop: the code that completes it resumes the
+waiting coroutine in the same event-loop iteration. So no Task is made for a statement, group commit
+resumes all its sessions in the iteration of the flush, and simulation needs no asyncio at all.
 
 A coroutine that is resumed may complete waiters of others, and those again. Such chains (a thousand
 sessions queued for one row, each failing and letting the next one in) run one after the other, in
-order of completion, never on each other's stack: whoever completes a waiter while another is being
-resumed only puts it in line.
+order of completion, never on each other's stack: code that completes a waiter while another is
+being resumed only puts it in line.
 """
 
 from collections import deque
@@ -42,7 +42,7 @@ class Waiter(Generic[T]):
     """A value that arrives once. At most one coroutine awaits it; completing it twice is ignored.
 
     Ignoring the second completion is what makes races harmless: a lock that is granted in the
-    same turn as the statement's timeout fires goes to whichever came first, and the
+    same iteration as the statement's timeout fires goes to whichever came first, and the
     loser sees ``done``.
 
     It lets go of whom it resumes, who mostly knows it in turn: such a cycle would keep a whole

@@ -1,7 +1,7 @@
-"""Watches how much room the store has, says so in time, and has the node live with little of it.
+"""Monitors the store's free space, warns in time, and keeps the node running when it is low.
 
 ====== ============================== =========================================================
-level  room that statements may use   what happens
+level  space that statements may use  what happens
 ====== ============================== =========================================================
 ample  more than the reserve          the log keeps no more for peers than that
 low    less                           it is logged; others get to lead this node's groups; the log
@@ -59,7 +59,7 @@ pages that are not quite full.
 
 
 class FreeSpaceLevel(enum.Enum):
-    """How much room there is; the value is the word shown to operators."""
+    """How much free space there is; the value is the word shown to operators."""
 
     AMPLE = "ample"
     LOW = "low"
@@ -147,7 +147,7 @@ class DiskSpaceMonitor:
     def begin_rewrite(self) -> Waiter[None]:
         """Write the engine's file without its free pages, while all goes on; done when it is over.
 
-        At once when the disk has no room for a copy.
+        At once when the disk has no space for a copy.
         """
         waiter: Waiter[None] = Waiter()
         self._rewritten.append(waiter)
@@ -155,7 +155,7 @@ class DiskSpaceMonitor:
             if self._engine.begin_rewrite():
                 self._step_rewrite(self._engine.free_space().file_bytes)
             else:
-                _LOGGER.info("the engine's file cannot be written anew: no room for a copy")
+                _LOGGER.info("the engine's file cannot be written anew: no space for a copy")
                 self._end_rewrite()
         return waiter
 
@@ -185,14 +185,14 @@ class DiskSpaceMonitor:
         if not free_space.is_scarce:
             return uncommitted_bytes >= COMMIT_BYTES
         if self._level_of(free_space.left_bytes) is FreeSpaceLevel.FULL:
-            return True  # After each turn that applies anything.
+            return True  # After each cycle that applies anything.
         free = free_space.disk_free_bytes + free_space.reusable_bytes
         if free > 2 * free_space.file_bytes:
             return uncommitted_bytes >= COMMIT_BYTES
         return uncommitted_bytes >= max(min(free // PAGES_FACTOR, COMMIT_BYTES), COMMIT_BYTES_MIN)
 
     def _level_of(self, left: int) -> FreeSpaceLevel:
-        """Return the level; a little more room is needed to leave one than to enter it."""
+        """Return the level; a little more space is needed to leave one than to enter it."""
         slack = self._low_bytes // 8
         if left < (slack if self.level is FreeSpaceLevel.FULL else 0):
             return FreeSpaceLevel.FULL
@@ -207,14 +207,15 @@ class DiskSpaceMonitor:
         path, left = self._engine.path, max(self.free_space.left_bytes, 0) >> 20
         if level is FreeSpaceLevel.FULL:
             _LOGGER.error(
-                'no room is left in "%s": statements that add rows get 53100 until space is freed; '
+                'no free space is left in "%s": statements that add rows get 53100 '
+                "until space is freed; "
                 "DELETE, TRUNCATE and DROP work",
                 path,
             )
         elif level is FreeSpaceLevel.LOW and before is FreeSpaceLevel.AMPLE:
             _LOGGER.warning('room is getting short in "%s": %d MiB are left', path, left)
         else:
-            _LOGGER.info('there is room again in "%s": %d MiB', path, left)
+            _LOGGER.info('there is free space again in "%s": %d MiB', path, left)
         if self._member is not None:
             self._member.let_others_lead("" if is_ample else "its disk is nearly full")
 
@@ -240,7 +241,7 @@ class DiskSpaceMonitor:
         }
 
     def check(self, payload: bytes) -> None:
-        """Refuse a long entry that the disk has no room to apply (53100).
+        """Refuse a long entry that the disk has no space to apply (53100).
 
         Asked before anything of its transaction is proposed.
         """

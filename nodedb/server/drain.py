@@ -6,8 +6,8 @@
 
 * ``unready``: health says 503, everything else goes on, so that load balancers notice.
 * ``connections``: no new connections; clients may leave by themselves.
-* ``transactions``: idle sessions end with 57P01, others at the end of their transaction; whoever
-  is still there when the time is over is ended amid the statement.
+* ``transactions``: idle sessions end with 57P01, others at the end of their transaction; a session
+  that is still there when the time is over is ended amid the statement.
 * ``leases``: leadership of the groups led here is handed to other voters.
 * ``drained``: nothing is left to do but to stop.
 

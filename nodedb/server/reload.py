@@ -1,4 +1,4 @@
-"""What SIGHUP reads again: certificates, and the settings that may change in a running node.
+"""Reloads at SIGHUP the certificates, and the settings that may change in a running node.
 
 Each subsystem registers a function; a reload calls all of them, in order. One that fails keeps what
 it had, is logged, and does not keep the others from reloading: a typing error in a certificate's

@@ -1,4 +1,4 @@
-"""A session's halves of foreign-data wrappers, imported and made when they are first needed."""
+"""The session's sides of foreign-data wrappers, imported and created on first use."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Making the sessions of a node: the door for front ends (``SessionFactory``)."""
+"""Creates the sessions of a node. Front ends use it as their ``SessionFactory``."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ if TYPE_CHECKING:
 
 _NOT_SETTINGS: Final = ("user", "database", "replication")
 SUPERUSER_SESSIONS: Final = 8
-"""Room for the console, whose sessions have no connection, when the SQL port is full."""
+"""Extra sessions for the console, which needs no connection, when the SQL port is full."""
 MONITOR_SESSIONS: Final = 4
 """So many of them are for members of pg_monitor too."""
 
@@ -112,7 +112,7 @@ class SessionManager(NodeServices[SessionContext]):
         self.slots.setting = lambda name: int(node_setting_text(self.defaults.values, name))
         self.shared_counts = SharedSessionCounts()
         self._connections_max = connections_max
-        # Somebody else has to get in too, however few may.
+        # Another client must be able to get in too, however low the limit is.
         self._connections_reserved = min(connections_reserved, connections_max - 1)
         self.auto_analyze = AutoAnalyze(
             self, lambda name: node_setting_text(self.defaults.values, name)
@@ -303,7 +303,7 @@ class SessionManager(NodeServices[SessionContext]):
     def _open_as_owner(
         self, process_id: int, interrupts: Interrupts, table: Table
     ) -> SessionContext:
-        """Make an unlisted session of a table's owner, with the search path of who waits for it."""
+        """Make an unlisted session of a table's owner, with the waiting session's search path."""
         owner = self.metadata.catalog.role_by_id(table.owner)
         assert owner is not None, table.owner
         client = self._without_connection(

@@ -1,4 +1,4 @@
-"""How a session reads a statement's text: by its compatibility settings (``sql.parser.rules``).
+"""Parses a statement's text under the session's compatibility settings (``sql.parser.rules``).
 
 Source: PostgreSQL docs, "Version and Platform Compatibility".
 """

@@ -1,4 +1,4 @@
-"""What the client has asked for and waits for: its clock and its time limits, and what is counted.
+"""The client's current request: its clock, its time limits, and its statistics.
 
 A request is a simple query, or an extended one up to its Sync. Each statement in it has a time and
 a time limit of its own. Between two requests the client's silence is what is timed.
@@ -82,7 +82,7 @@ class Request:
             session.timeouts.start_statement(session.settings.statement_timeout_ms)
 
     def end(self, *, has_failed: bool = False) -> None:
-        """Give the client the turn again."""
+        """Mark the request as finished: the session waits for its client again."""
         session = self._session
         if session.on_request_end:
             session.finish_request()
@@ -111,7 +111,7 @@ class Request:
             self._begin_trace(text)
 
     def end_elsewhere(self) -> None:
-        """Give the client the turn again after a request that ran on another node."""
+        """Do the same as at a request's end, after a request that ran on another node."""
         session = self._session
         session.is_running = False
         self._end_trace()

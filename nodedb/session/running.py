@@ -1,4 +1,4 @@
-"""Running a portal's statement, of whatever kind it is: one place that tells them apart."""
+"""Runs a portal's statement. This is the one place that dispatches on the kind of statement."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What SQL functions reach of their session.
+"""The services that a session offers to SQL functions.
 
 Variables, sequences, advisory locks, other sessions, timers.
 """
@@ -246,7 +246,7 @@ class Services:
         self._session.node.notifications.notify(self._session, channel, payload)
 
     def notification_usage(self) -> float:
-        """Return the share of the room for undelivered notifications that is in use."""
+        """Return the share of the space for undelivered notifications that is in use."""
         return self._session.node.notifications.usage
 
     # Facts

@@ -284,7 +284,7 @@ class Session:
     # Fast paths
 
     def fast_path(self, name: str) -> FastStatement | None:
-        """Return what runs a prepared statement in one plain call, None if it takes more."""
+        """Return what runs a prepared statement in one synchronous call, None if it takes more."""
         session = self.context
         prepared = session.prepared.get(name)
         if prepared is None or (
@@ -539,7 +539,7 @@ class Session:
         if session.node.transactions.is_distributed:
             await try_to_drop_temporary(session)
         elif session.leadership.may_serve:
-            # What it made elsewhere is dropped by its executor there.
+            # What it made elsewhere is dropped by its forwarded session there.
             await drop_temporary(session)
             await session.block.commit()
         # Session and parts refer to each other, so what is left waits for the collector, which

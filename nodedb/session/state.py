@@ -1,14 +1,14 @@
-"""What of a session moves between nodes, and what keeps it where it is.
+"""The session state that moves between nodes, and the state that pins a session to one.
 
-A session's state belongs to its gateway, the node that the client is connected to. An executor
-works on a copy: it is primed with the state, and gives back what a batch has changed. Each side
-remembers what the other has seen (``StateSync``), so that little travels when little changes.
+A session's state belongs to its gateway, the node that the client is connected to. A forwarded
+session works on a copy: it is primed with the state, and gives back what a batch has changed. Each
+side remembers what the other has seen (``StateSync``), so that little travels when little changes.
 
 Moves: variables with role and session authorization, prepared statements, channels listened to,
 what currval returns, a transaction block that has touched no rows.
 
-Does not move, and pins the session to its executor: session-level advisory locks, cursors WITH
-HOLD, temporary tables.
+Does not move, and pins the session to the node of its forwarded session: session-level advisory
+locks, cursors WITH HOLD, temporary tables.
 
 Not done here, and what that costs: the seed of random() stays where setseed was run.
 """
@@ -60,7 +60,7 @@ class StateSync:
         self._sequences_version = -1
 
     def export_all(self) -> SessionState:
-        """Return the whole state, for an executor that knows nothing."""
+        """Return the whole state, for a new forwarded session."""
         session = self._session
         prepared = tuple(_prepared_state(each) for each in session.prepared.values())
         settings = session.settings.export()

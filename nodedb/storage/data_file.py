@@ -1,7 +1,7 @@
-"""The engine's file as the operating system sees it: what is durable, and whose blocks are whose.
+"""The engine's file at the operating system's level: durable commits, and block allocation.
 
 LMDB reads the file through its map and writes it with ``pwrite``; what lies behind its last page is
-nobody's. Blocks that are allocated there are room that no other program can take.
+nobody's. Blocks that are allocated there are space that no other program can take.
 
 LMDB's commits do not wait for the disk, so a power loss may keep a meta page without the pages that
 it leads to. Each commit is therefore *confirmed* before the next begins: the file is synced, the
@@ -159,7 +159,7 @@ class DataFile:
         return os.fstat(self._fd).st_blocks * _BLOCK_BYTES
 
     def allocate(self, start: int, end: int) -> bool:
-        """Allocate every block of a range, or as much of its beginning as there is room for.
+        """Allocate every block of a range, or as much of its beginning as there is space for.
 
         Returns whether all of it is allocated. What is there already stays as it is.
         """

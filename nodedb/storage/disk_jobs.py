@@ -1,9 +1,9 @@
-"""Work on files that may take long, while the loop goes on: a thread makes its system calls.
+"""Disk jobs: slow file work whose system calls a thread makes while the event loop goes on.
 
 A *job* is ordinary code, and runs on the loop's thread like all other. At each ``blocking`` call it
 is suspended, on a greenlet, until the call is over. So others see its owner's state at these points
-only, and may read it there; whoever would change it calls ``finish`` first. Outside a job
-``blocking`` is a plain call.
+only, and may read it there; code that would change it calls ``finish`` first. Outside a job
+``blocking`` is a synchronous call.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ class Errands(Protocol):
     """Makes calls beside the loop; a simulation makes them when it likes."""
 
     def submit(self, call: Callable[[], None], on_done: Callable[[], None]) -> Callable[[], object]:
-        """Begin a call, and return what waits for it. ``on_done`` follows in a turn of its own."""
+        """Begin a call, and return what waits for it. ``on_done`` follows in its own iteration."""
 
 
 class DiskThread:
@@ -57,7 +57,7 @@ class _DiskJob(greenlet):
     def run(self) -> None:
         try:
             self._work()
-        except Exception as error:  # noqa: BLE001  for who began it
+        except Exception as error:  # noqa: BLE001  raised in the job's caller
             self.failure = error
 
 
@@ -92,7 +92,7 @@ class DiskJobs:
     def __init__(self) -> None:
         self.errands: Errands | None = None
         self.on_end: Callable[[Exception | None], None] = _ignore
-        """Called in a turn of its own, with what it has raised, for each job that has waited."""
+        """Called in its own iteration, with what it has raised, for each job that has waited."""
         self.is_waiting = False
         self._job: _DiskJob | None = None
         self._wait: Callable[[], object] = _ignore

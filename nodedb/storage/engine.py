@@ -1,4 +1,4 @@
-"""What the key-value layer needs of a storage engine, and what every engine guarantees.
+"""The interface between the key-value layer and a storage engine, and its guarantees.
 
 An engine keeps named ordered maps of bytes, the *spaces*, and for every Raft group the index and
 term up to which the log is applied to them. Reads see the newest writes at once. ``commit`` closes
@@ -10,7 +10,8 @@ rule 57).
 A snapshot of a group is loaded into *staged* spaces, which nobody sees: fresh generations beside
 the live ones, filled over many commits and put in their place by one (PROTOCOL rule 63). ``Space``
 objects of the live ones go on in the new generation. What is staged when the process ends is gone
-at the next start. What was replaced is removed in pieces, because freeing many pages takes time.
+at the next start. What was replaced is removed incrementally, because freeing many pages takes
+time.
 
 Keys are compared as bytes, are never empty and have any length. Ranges are half-open; ``end`` None
 is no bound. Everything runs on one thread; nothing that a method returns refers to the engine.
@@ -147,7 +148,7 @@ class Engine(Protocol):
         """Return the applied index that no crash can undo; log entries up to it may go."""
 
     def before_commit(self, callback: Callable[[], None]) -> None:
-        """Have it called before each commit, whoever makes it: to put what is kept in memory."""
+        """Have it called before each commit, from any caller: to put what is kept in memory."""
 
     def commit(self) -> None:
         """Close what was written. Asserts that no applied index is beyond the fsynced log (61)."""
@@ -187,7 +188,7 @@ class Engine(Protocol):
         One commit, synced in full: any crash leaves all of it or nothing, and afterwards
         ``recyclable_applied`` is ``index``. Only here an applied index may be beyond the log, which
         the caller resets next. ``before_commit`` callbacks run before the switch, so what they put
-        goes with the old generation: the caller has its machine read the new state before the
+        goes with the old generation: the caller has its state machine read the new state before the
         next commit. An empty generation takes the place of a space that must become empty.
         """
 

@@ -1,13 +1,13 @@
-"""How much the engine may still write, and the reserve that it keeps for deleting.
+"""Accounts for the engine's free space, and for the reserve that it keeps for deleting.
 
 Deleting needs space before it frees any: pages are copied before they are changed, and replaced
 versions are kept for a while. So a part of the disk is kept for it (``reserve_bytes``), and
 statements that add something are refused when that would be touched.
 
-Three things are room: free disk, pages of the file that are free, and blocks allocated behind its
-last page, the *tail*. On a disk that gets full the reserve is really allocated, as the tail, where
-no other program can take it; the log borrows of it when it has to grow. Once there is plenty of
-free disk again, all but a megabyte of the tail is given back.
+Three things count as free space: free disk, pages of the file that are free, and blocks allocated
+behind its last page, the *tail*. On a disk that gets full the reserve is really allocated, as the
+tail, where no other program can take it; the log borrows of it when it has to grow. Once there is
+plenty of free disk again, all but a megabyte of the tail is given back.
 """
 
 from collections.abc import Callable
@@ -173,9 +173,9 @@ class SpaceAccount:
         return free_bytes(self._path) + self._reusable() - aging
 
     def begin_copy(self, used_pages: int) -> bool:
-        """Tell whether the disk has room for a copy of the pages in use, and some more.
+        """Tell whether the disk has space for a copy of the pages in use, and some more.
 
-        Right after a commit. Where free pages do for the reserve, the copy gets the tail's room,
+        Right after a commit. Where free pages do for the reserve, the copy gets the tail's space,
         until ``end_copy`` or ``move``.
         """
         wanted = used_pages * self._page_bytes * 9 // 8 + _COPY_SLACK_BYTES

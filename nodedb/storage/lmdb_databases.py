@@ -1,6 +1,6 @@
 """The named databases of an environment, as the engine's open transaction sees them.
 
-One that holds values in pieces (``value_pieces``) has a companion with the pieces, which is counted
+One that holds values in chunks (``value_chunks``) has a companion with the chunks, which is counted
 and removed with it.
 """
 

@@ -169,7 +169,7 @@ class LmdbEngine:
         self._meta.put(LONG_PREFIX + database.encode(), b"")
 
     def open_chunks(self, database: str) -> ValueChunks:
-        """Return the pieces of a database's values."""
+        """Return the chunks of a database's values."""
         return ValueChunks(
             self._writer(), self._databases.open(CHUNKS + database), self.value_bytes_max
         )
@@ -268,7 +268,7 @@ class LmdbEngine:
             self._confirm(in_job=False)
 
     def begin_commit(self, writeback: Writeback | None = None) -> None:
-        """Do the same, but wait for the disk in a job, unless room is short."""
+        """Do the same, but wait for the disk in a job, unless space is short."""
         self._prepare_commit()
         if self._commit():
             in_job = not self._account.is_scarce
@@ -324,7 +324,7 @@ class LmdbEngine:
         self.commit()
         self._durable_applied = self._committed_applied
 
-    # Room
+    # Free space
 
     def ensure_free_space(self, byte_count: int) -> int:
         """Raise MapFull or StorageFull when that much more data might not fit; return what does.
@@ -367,7 +367,7 @@ class LmdbEngine:
             raise self.fail(error) from error
 
     def lend(self, byte_count: int) -> bool:
-        """Give room of the reserve back to the disk, for the log; False when there is too little.
+        """Return part of the reserve to the disk, for the log; False if there is too little.
 
         Commits: only between two applied entries.
         """
@@ -412,7 +412,7 @@ class LmdbEngine:
 
     @property
     def _is_read(self) -> bool:
-        """Whether somebody reads an older state, so that no database may go."""
+        """Whether a reader holds an older state, so that no database may go."""
         return self._env.read_count > 0 or self._rewrite is not None
 
     # The file anew, without its free pages

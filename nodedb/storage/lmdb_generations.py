@@ -6,7 +6,7 @@ transaction as what it speaks of::
 
     place/<space name>   ->  the database's name; none: the space's own
     staged/<database>    ->  empty: being filled, and nobody's; left over when found at start
-    dropped/<database>   ->  empty: to be removed, in pieces
+    dropped/<database>   ->  empty: to be removed, incrementally
     generation           ->  the highest number given so far, 8 bytes
 """
 

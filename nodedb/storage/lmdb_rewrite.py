@@ -2,8 +2,8 @@
 
 LMDB uses free pages again but never gives them back. A copy without them is made in a thread, of
 one committed state. What is changed meanwhile is recorded, key by key, and carried over: most of it
-in many turns, the rest in the turn in which the copy takes the file's place. A crash leaves one
-file or the other; the log has what the older one lacks.
+in many event-loop iterations, the rest in the iteration in which the copy takes the file's place. A
+crash leaves one file or the other; the log has what the older one lacks.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 _LOGGER: Final = logging.getLogger("nodedb.room")
 DIRECTORY_NAME: Final = "rewritten"
 CARRIED_KEYS: Final = 2000
-"""Carried over in one turn: a few milliseconds."""
+"""Carried over in one iteration: a few milliseconds."""
 
 
 class Changes:

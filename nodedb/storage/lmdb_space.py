@@ -20,7 +20,7 @@ class SpaceOwner(Protocol):
     """The engine, as its spaces see it."""
 
     value_bytes_max: int
-    """A longer value is stored in pieces."""
+    """A longer value is stored in chunks."""
 
     def fail(self, error: lmdb.Error) -> StorageError:
         """Make the engine unusable; return the first failure."""
@@ -29,7 +29,7 @@ class SpaceOwner(Protocol):
         """Remember, with the data, that a database holds keys beyond LMDB's limit."""
 
     def open_chunks(self, database: str) -> ValueChunks:
-        """Return the pieces of a database's values; remember, with the data, that there are any."""
+        """Return the chunks of a database's values; remember, with the data, that there are any."""
 
 
 class LmdbSpace:

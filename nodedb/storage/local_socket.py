@@ -1,4 +1,4 @@
-"""The socket in a store: whoever may open it owns the store, and needs no password.
+"""The Unix socket in a store. A client that may open it owns the store, and needs no password.
 
 ``DIR/.s.PGSQL.PORT`` is what ``psql -h DIR -p PORT`` looks for. Its mode is 0600 from the first
 moment on, so only the account that runs the node, and the superuser of the system, get in: they

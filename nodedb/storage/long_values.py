@@ -13,8 +13,8 @@ A chunk is an ordinary key of the table's storage, in its row's vshard::
     storage_id:4 | 0:2 | name:16 | number:4  ->  CHUNK_BYTES of the value; the last one has fewer
 
 Text is cut as UTF-8. A chunk is written once, and deleted by the transaction that removes the
-reference: whoever sees a version of a row sees its chunks. The chunks of a ``jsonb`` object are
-followed by those of its directory (``sql.types.json_directory``).
+reference: a reader that sees a version of a row sees its chunks. The chunks of a ``jsonb`` object
+are followed by those of its directory (``sql.types.json_directory``).
 """
 
 from __future__ import annotations

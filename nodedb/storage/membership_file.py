@@ -2,7 +2,7 @@
 
 ::
 
-    DIR/membership/identity.json     cluster id, node id, who founded
+    DIR/membership/identity.json     cluster id, node id, bootstrap node
     DIR/membership/topology.json     the nodes, with the metadata index they are as of
     DIR/membership/routing.json      the groups and vshards, likewise
     DIR/membership/incarnation.json  how often the store was started
@@ -13,8 +13,8 @@ stands under a name is therefore always one of its versions, and once ``save`` h
 newest. A file that cannot be read is an error that stops the node: guessing would let it found a
 second cluster.
 
-The manifest's cluster id follows the identity. A store made by a node that ran by itself has the
-manifest's only, which makes it the founder, node 1, of a cluster of one.
+The manifest's cluster id follows the identity. A store made by a standalone node has the
+manifest's only, which makes it the bootstrap node, node 1, of a cluster of one.
 """
 
 import contextlib
@@ -144,7 +144,7 @@ class MembershipFile:
                 f"{known.cluster_id}, not node {identity.node_id} of {identity.cluster_id}"
             )
             raise StoreMismatch(message)
-        # The identity first: a manifest alone would pass for that of a node by itself.
+        # The identity first: a manifest alone would pass for that of a standalone node.
         if known is None:
             if self._store.manifest.cluster_id not in ("", identity.cluster_id):
                 self._store.set_cluster_id(identity.cluster_id)  # Raises StoreMismatch.
@@ -162,7 +162,7 @@ class MembershipFile:
     def forget(self) -> None:
         """Remove the records, not the count of starts nor the store's cluster id.
 
-        For a store whose rows are those of a node by itself: they are from an attempt to make a
+        For a store whose rows are those of a standalone node: they are from an attempt to make a
         cluster of it that was cut short. Raises StorageError.
         """
         directory = self._directory

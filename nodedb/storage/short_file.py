@@ -1,4 +1,4 @@
-"""Tells an engine's file that was cut from one that is short by right.
+"""Distinguishes a truncated engine file from one that is legitimately short.
 
 LMDB does not write pages that one transaction both takes and frees, so a sound file may end before
 its last page. But to read the map behind the end is a SIGBUS. So a short file is read through by a

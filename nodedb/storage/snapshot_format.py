@@ -1,4 +1,4 @@
-"""What a group's snapshot looks like, as a stream and in chunks. Bytes only, no I/O.
+"""The format of a group's Raft snapshot, as a stream and in chunks. It does no I/O.
 
 The stream is a row of records::
 
@@ -110,7 +110,7 @@ class ResumePoint(msgspec.Struct, frozen=True, gc=False, array_like=True):
 
 
 class Chunk(NamedTuple):
-    """One piece of the stream, its CRC checked."""
+    """One chunk of the stream, its CRC checked."""
 
     snapshot_id: int
     number: int

@@ -4,14 +4,14 @@
 on, reads see the old state, and the engine commits as ever. ``switch`` puts all of it in place by
 one transaction, with the applied entry, synced in full. A crash before it leaves the old state (and
 the file, from which it can be loaded again), after it the new one. The caller goes on in the same
-turn of the loop, with nothing of the engine committed in between::
+event-loop iteration, with nothing of the engine committed in between::
 
-    for byte_count in load.slices(): ...     # a slice in each turn
+    for byte_count in load.slices(): ...     # a slice in each iteration
     installed = load.switch()
     machine.reload()
     wal.reset(group, installed.index, installed.term); wal.flush()
     ... tell the leader
-    while inbox.trim(): ...                  # a step in each turn: the file
+    while inbox.trim(): ...                  # a step in each iteration: the file
     while engine.trim_dropped(): ...         # and the old state, or leave that to the commits
 
 A crash behind ``switch`` and before the log was reset is healed by ``settle_log`` at start.

@@ -13,10 +13,10 @@ goes on from there. What is behind it in the file is overwritten.
 
 Syncing every ``SYNC_BYTES`` keeps each call short: to write and sync 4 MiB is what an engine's
 commit costs. A full disk is met before a chunk is written (blocks are allocated ahead, and the
-reserve of the store is respected): StorageFull, the file is gone, and the node lives on. A failure
-of the file is no failure of the node's log or engine: SnapshotFailed, and the same.
+reserve of the store is respected): StorageFull, the file is gone, and the node keeps running. A
+failure of the file is no failure of the node's log or engine: SnapshotFailed, and the same.
 
-A file system frees 100 MB in 30 ms. So large files are cut piece by piece before they are removed
+A file system frees 100 MB in 30 ms. So large files are truncated in steps before they are removed
 (``SnapshotInbox.trim``), and a new snapshot of the same name begins in the old file.
 
 Left to others: the transport, and the install (snapshot_install).
@@ -217,7 +217,7 @@ class SnapshotReceiver:
         end = start + len(data)
         size = self._file.size()
         if end > size:
-            # A little ahead of need while there is room, to the byte when there is little.
+            # A little ahead of need while there is space, to the byte when there is little.
             room = self._directory.free_bytes() - self._disk_reserve_bytes
             step = min(max(end - size, ALLOCATE_BYTES), room)
             if step < end - size:
@@ -330,7 +330,7 @@ class SnapshotInbox:
     def trim(self) -> bool:
         """Do one step of removing large files; True while there is more to do.
 
-        Call it in turns of the loop after ``collect``, an install, and failed transfers.
+        Call it in event-loop iterations after ``collect``, an install, and failed transfers.
         """
         if not self._doomed:
             return False

@@ -4,8 +4,8 @@ A snapshot is what one committed read transaction of the engine shows, and so st
 loop writes and commits on. Opening one commits first, so it is at the newest applied entry. All
 that apply touches is in the group's spaces, and all of them travel (PROTOCOL rule 64).
 
-The read transaction lives across turns of the loop, which nothing else in this node may have: it
-keeps every page that is freed meanwhile from being reused, so it ends after ``age_seconds_max``,
+The read transaction lives across event-loop iterations, which nothing else in this node may have:
+it keeps every page that is freed meanwhile from being reused, so it ends after ``age_seconds_max``,
 or ``idle_seconds_max`` after the last chunk was asked for. Between them a transfer whose connection
 was cut goes on where it stopped. No cursor is kept: each run of rows is sought by key.
 

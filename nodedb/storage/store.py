@@ -1,4 +1,4 @@
-"""One node's store on disk: who may open it, and what stands in it.
+"""One node's store on disk: its lock, its manifest and its layout.
 
 ::
 
@@ -11,7 +11,7 @@
 The manifest is replaced as a whole (write, fsync, rename, fsync of the directory), so it is always
 one of its versions. A newer format is refused before anything else is touched.
 
-Formats: 1; 2, in which the engine may hold values in pieces (value_pieces); 3, in which rows may
+Formats: 1; 2, in which the engine may hold values in chunks (value_chunks); 3, in which rows may
 refer to values outside them (long_values). Each includes those before. Opening a store raises it to
 the newest, and earlier releases refuse it from then on.
 """
@@ -85,7 +85,7 @@ class StoreDirectory:
         return os.path.join(self.path, "data")
 
     def write_small(self, write: Callable[[], None]) -> None:
-        """Have a small file written; if the disk is full, in the room that is kept for that.
+        """Have a small file written; if the disk is full, in the space that is kept for that.
 
         ``write`` may be called twice. Raises OSError.
         """
@@ -136,7 +136,7 @@ class StoreDirectory:
         return self._write_manifest(Manifest(STORE_FORMAT_VERSION, store_id, ENGINE_NAME))
 
     def _raise_version(self) -> None:
-        """Take the newest format. A full disk may have no room for another manifest."""
+        """Take the newest format. A full disk may have no space for another manifest."""
         before = self.manifest
         after = msgspec.structs.replace(before, format_version=STORE_FORMAT_VERSION)
         path = os.path.join(self.path, "manifest.json")

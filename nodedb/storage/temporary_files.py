@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 STEP_BYTES: Final = 16 << 20
-"""What may be written until somebody looks again how much room the disk has."""
+"""What may be written until the disk's free space is checked again."""
 _KINDS: Final[dict[int | None, type[SqlError]]] = {
     errno.EMFILE: InsufficientResources,
     errno.ENFILE: InsufficientResources,
@@ -57,7 +57,7 @@ class TemporaryFiles:
         return descriptor
 
     def charge(self, byte_count: int) -> None:
-        """Account for bytes about to be written; 53100 unless the disk has room for them."""
+        """Account for bytes about to be written; 53100 unless the disk has space for them."""
         self._unseen_bytes += byte_count
         if self._unseen_bytes > STEP_BYTES:
             if free_bytes(self._folder) < self._reserve_bytes + STEP_BYTES + byte_count:
@@ -123,7 +123,7 @@ class SessionFile:
         self._size = 0
 
     def write(self, data: bytes) -> None:
-        """Append bytes; 53400 beyond the session's limit, 53100 where the disk has no room."""
+        """Append bytes; 53400 beyond the session's limit, 53100 where the disk has no space."""
         self._session.charge(len(data))
         self._size += len(data)
         left = memoryview(data)

@@ -1,4 +1,4 @@
-"""Takes the time of the log's flushes: a slow disk shows in nothing else that the node counts."""
+"""Times the log's flushes, because no other metric of the node reveals a slow disk."""
 
 from __future__ import annotations
 

@@ -1,16 +1,16 @@
-"""Values that do not fit into one page of LMDB, stored in pieces that do.
+"""Values that do not fit into one page of LMDB, stored in chunks that do.
 
 LMDB puts a value of several pages into neighbouring ones, so it needs a *run* of free pages, and
-scattered ones are of no use to it: a file full of them grows, or cannot grow. A piece takes one
+scattered ones are of no use to it: a file full of them grows, or cannot grow. A chunk takes one
 page, and any will do.
 
-Beside each database that holds such values stands another, with their pieces in order::
+Beside each database that holds such values stands another, with their chunks in order::
 
-    number of the value:8 | number of the piece:4  ->  piece
+    number of the value:8 | number of the chunk:4  ->  chunk
 
-In the value's place stands a *stub*: ``mark:16 | number of the value:8 | pieces:4 | bytes:4``. The
-mark is random, and a value that looks like a stub is stored in pieces itself. Values that were
-written before there were pieces stay as they are until they are replaced.
+In the value's place stands a *stub*: ``mark:16 | number of the value:8 | chunks:4 | bytes:4``. The
+mark is random, and a value that looks like a stub is stored in chunks itself. Values that were
+written before there were chunks stay as they are until they are replaced.
 """
 
 import struct
@@ -33,7 +33,7 @@ def chunk_bytes_max(page_bytes: int) -> int:
 
 
 def is_stub(value: bytes) -> bool:
-    """Tell whether a stored value stands for pieces."""
+    """Tell whether a stored value stands for chunks."""
     return len(value) == _STUB.size and value.startswith(_MARK)
 
 
@@ -74,12 +74,12 @@ class ValueChunkReader:
 
 
 class ValueChunks(ValueChunkReader):
-    """The pieces of one database's values, in the engine's write transaction."""
+    """The chunks of one database's values, in the engine's write transaction."""
 
     __slots__ = ("_bytes_max", "_next_number")
 
     def __init__(self, txn: lmdb.Transaction, db: lmdb._Database, bytes_max: int) -> None:
-        """``bytes_max``: of a piece."""
+        """``bytes_max``: of a chunk."""
         super().__init__(txn, db)
         self._bytes_max = bytes_max
         cursor = self._txn.cursor(db)
@@ -113,7 +113,7 @@ class ValueChunks(ValueChunkReader):
         return _STUB.pack(_MARK, number, len(starts), len(value))
 
     def remove(self, stored: bytes | None) -> None:
-        """Remove the pieces of what was stored; nothing for a value that has none."""
+        """Remove the chunks of what was stored; nothing for a value that has none."""
         if stored is None or not is_stub(stored):
             return
         _, number, count, _ = _STUB.unpack(stored)

@@ -1,6 +1,6 @@
 """The write-ahead log: one per node, shared by all Raft groups.
 
-Appends are collected in memory during a turn of the loop; ``flush`` makes all of them durable
+Appends are collected in memory during an event-loop iteration; ``flush`` makes all of them durable
 with one write and one fdatasync. Nothing that depends on an append may leave the process before the
 flush (PROTOCOL rule 62). It guarantees, after any crash or power loss: everything flushed is there,
 in order, and of the last unfinished flush all or nothing.
@@ -107,8 +107,8 @@ def _no_limit(group_id: int) -> int:
 class Wal:
     """The log of one node. Opening it recovers what the directory holds.
 
-    ``has_spare`` is False when the disk had no room to preallocate the next segment: time to refuse
-    statements that need space, while the active segment still has some.
+    ``has_spare`` is False when the disk had no space to preallocate the next segment: time to
+    refuse statements that need space, while the active segment still has some.
     """
 
     has_spare: bool
@@ -279,7 +279,7 @@ class Wal:
 
     @property
     def needs_flush(self) -> bool:
-        """True when something was appended that somebody waits for."""
+        """True when something was appended that a caller waits for."""
         return self._is_urgent
 
     @property
@@ -303,7 +303,7 @@ class Wal:
         self._prepare_change()
         if self._is_urgent:
             if self._pending_bytes > self.flush_bytes_max:
-                raise StorageFull("there is no room to apply more")
+                raise StorageFull("not enough disk space to apply more log entries")
             self._write_batch(self._oldest_generation)
 
     # Reading
@@ -380,7 +380,7 @@ class Wal:
     # Recycling
 
     def on_full_disk(self, make_space: Callable[[int], bool]) -> None:
-        """Have somebody asked for room when a segment is needed and the disk has none."""
+        """Register a callback that frees space when a segment is needed and the disk is full."""
         self._segments.make_space = make_space
 
     def limit_spares(self, count: int) -> None:

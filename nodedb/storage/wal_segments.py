@@ -92,7 +92,7 @@ class SegmentSet:
         self.next_sequence = 1
         self.spare_max = SPARE_SEGMENTS_MAX
         self.make_space: Callable[[int], bool] = _make_none
-        """Asked for room on a full disk when the log has to grow; True when there is some now."""
+        """Frees space on a full disk when the log has to grow; returns whether it could."""
         self._newest_generation = 0
         self._next_slot = 1
 
@@ -132,7 +132,7 @@ class SegmentSet:
     def ensure_spare(self) -> bool:
         """Preallocate one free segment, so that the next flush cannot meet a full disk.
 
-        Returns False when the disk has no room for it. Other failures are StorageErrors.
+        Returns False when the disk has no space for it. Other failures are StorageErrors.
         """
         if not self.free:
             try:
@@ -188,7 +188,7 @@ class SegmentSet:
             self._remove(self.free.pop().file)
 
     def _create_surely(self, size: int) -> Segment:
-        """Create a segment that is needed now, if need be in room that was kept for it."""
+        """Create a segment that is needed now, if need be in space that was kept for it."""
         try:
             return self._create(size)
         except StorageFull:
@@ -363,7 +363,7 @@ def _identify(file: LogFile) -> SegmentHeader:
     batch = decode_batch_header(file.read(BLOCK_BYTES, BATCH_HEADER_BYTES))
     if batch is None or batch.generation <= header.generation:
         return header
-    # The header block was lost or is the one of the file's former life; the batch knows better.
+    # The header block was lost or is the one of the file's former use; the batch knows better.
     data = memoryview(file.read(BLOCK_BYTES, BATCH_HEADER_BYTES + batch.payload_bytes))
     if not is_whole(batch, data, 0):
         return header

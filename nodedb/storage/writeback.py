@@ -35,11 +35,11 @@ class Writeback:
         return self._over.is_set()
 
     def hurry(self) -> None:
-        """Leave the rest to the sync, for somebody waits."""
+        """Leave the rest to the sync, because a caller is waiting."""
         self._over.set()
 
     def run(self, fd: int) -> None:
-        """Have the file written, piece by piece. Raises OSError where writing has failed."""
+        """Have the file written, a range at a time. Raises OSError where writing has failed."""
         began, length = _now(), os.fstat(fd).st_size // CHUNK_COUNT + 1
         for number in range(CHUNK_COUNT):
             if self.is_over or not _start_writing(fd, number * length, length):

@@ -100,7 +100,7 @@ def test_a_full_disk_is_found(page: Page, tmp_path: Path) -> None:
         fill(node)
         page.wait_text("td[data-label=State]", "disk full")
         for width in WIDTHS:
-            shown = find(page, node, width, "disk|room", "#node-1")
+            shown = find(page, node, width, "disk|space", "#node-1")
             assert "✕ disk full" in shown
             assert "free of 128 MiB" in shown
         page.open("about:blank")  # Before the node ends, which the page would complain of.
@@ -116,7 +116,7 @@ def test_the_full_disk_of_another_node_is_found(page: Page, tmp_path: Path) -> N
             number = cluster.node_ids()[2]
             fill_to_the_last_byte(disk / "somebody's")
             for width in WIDTHS:
-                problem = rf"(?=.*node {number}\b).*(disk|room)"
+                problem = rf"(?=.*node {number}\b).*(disk|space)"
                 shown = find(page, cluster.nodes[0], width, problem, f"#node-{number}")
                 assert "free of 128 MiB" in shown
             page.open("about:blank")

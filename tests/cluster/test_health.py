@@ -264,8 +264,8 @@ def test_a_leader_whose_disk_is_nearly_full(tmp_path: Path, groups: str) -> None
                 query(node, f"INSERT INTO t VALUES ({number}, 0)")
                 query(node, f"BEGIN; INSERT INTO t VALUES (-{number}, 0); COMMIT")
             assert query(short, "SELECT count(*) FROM t") == [(61,)]
-            assert events(other, "disk full") == [f"node {node_id} has no room for more rows"]
-            assert "no room is left" in short.log()
+            assert events(other, "disk full") == [f"node {node_id} has no free space for more rows"]
+            assert "no free space is left" in short.log()
             (disk / "filler").unlink()
             wait_for(lambda: events(other, "disk has room"), SECONDS, "room")
             assert alerted(other, "NodedbRoomFull") == []

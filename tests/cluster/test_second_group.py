@@ -81,6 +81,6 @@ def check_accounts(cluster: ClusterProcess, moved_count: int) -> None:
 def test_a_standalone_node_keeps_one_group(tmp_path: Path) -> None:
     with (
         running(tmp_path / "node", groups="") as node,
-        pytest.raises(psycopg.errors.ObjectNotInPrerequisiteState, match="a node by itself"),
+        pytest.raises(psycopg.errors.ObjectNotInPrerequisiteState, match="a standalone node"),
     ):
         query(node, "ALTER GROUP 1 SPLIT")

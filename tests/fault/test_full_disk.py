@@ -99,8 +99,8 @@ def test_deleting_rows_on_a_full_disk_allows_writes_again(tmp_path: Path) -> Non
         wait_for(is_small, FREED_SECONDS, "small file")
         ample = 'nodedb_store_room_level{level="ample"}'
         wait_for(lambda: metric(node, ample) == 1, FREED_SECONDS, "ample room again")
-        assert "no room is left" in node.log()
-        assert "there is room again" in node.log()
+        assert "no free space is left" in node.log()
+        assert "there is free space again" in node.log()
         assert node.stop() == 0
         assert "Traceback" not in node.log()
         node.start()

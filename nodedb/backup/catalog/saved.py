@@ -96,7 +96,7 @@ def kept(snapshot: CatalogSnapshot) -> CatalogSnapshot:
     rest = snapshot.with_changes(
         changed, parts, schema_version=snapshot.schema_version, next_id=snapshot.next_id
     )
-    # A table may have had temporary heirs.
+    # A table may have had temporary child tables.
     parents = [
         msgspec.structs.replace(table, inheritor_ids=tuple(filter(rest.get, table.inheritor_ids)))
         for table in rest.all(Table)

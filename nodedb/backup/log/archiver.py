@@ -1,4 +1,4 @@
-"""Following a cluster's commits into its repository, a segment every few seconds.
+"""The log archiver: it writes a cluster's commits to the repository, a segment at a time.
 
 The slot moves only when the next request names a segment that is durable. So an archiver may be
 killed at any time, and several may run: at worst a stretch is stored twice.

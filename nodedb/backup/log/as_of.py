@@ -1,4 +1,4 @@
-"""A cluster as of any moment: the newest backup before it and the log, read like a backup.
+"""Point-in-time recovery: presents a backup and the log after it as one later backup.
 
 Only the log's net changes are spilled. A table that has some is merged twice: for the digest that
 a restore wants beforehand, and as it is sent.

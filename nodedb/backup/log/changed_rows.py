@@ -63,7 +63,7 @@ class ChangedRows:
         except sqlite3.Error as error:
             raise BackupFailed(
                 f"cannot keep the log's rows in {self._folder.name}: {error}; "
-                "name a folder with more room in TMPDIR"
+                "name a folder with more space in TMPDIR"
             ) from error
 
     def wants_any(self, storage_ids: Collection[int]) -> bool:

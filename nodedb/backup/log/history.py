@@ -1,4 +1,4 @@
-"""When was it dropped? The changes of the catalog that the archived log has."""
+"""Lists the catalog changes in the archived log, for example to find when a table was dropped."""
 
 from __future__ import annotations
 

@@ -38,7 +38,7 @@ def log_faults(
 ) -> list[str]:
     """Read the log from a timestamp on; returns a sentence for each fault.
 
-    The gap of a lost slot is no damage, and cannot be mended: it is a note.
+    The gap of a lost slot is no damage, and cannot be fixed: it is a note.
     """
     faults: list[str] = []
     archived_starts(repository, faults)

@@ -1,6 +1,6 @@
-"""A table's rows in a backup and what the log has changed of them, as one stream in key order.
+"""Merges a table's rows from a backup with the log's changes, as one stream in key order.
 
-A backup has no keys, so they are made again, for the pieces that a change falls into. Each change
+A backup has no keys, so they are made again, for the chunks that a change falls into. Each change
 must find the backup as it found the table: else the two are not of one history, and nothing is
 restored.
 """
@@ -46,7 +46,7 @@ class MergedTable:
         self._keyed: Table | None = None
 
     def batches(self, chunks: Iterable[bytes]) -> Iterator[list[bytes]]:
-        """Yield the rows, given the backup's pieces. Raises BackupFailed."""
+        """Yield the rows, given the backup's chunks. Raises BackupFailed."""
         batch: list[bytes] = []
         byte_count = 0
         for rows in self._stretches(chunks):

@@ -1,4 +1,4 @@
-"""Moments as operators name them, and those that a repository can restore."""
+"""Parses recovery targets, and finds the spans of time that a repository can restore."""
 
 from __future__ import annotations
 

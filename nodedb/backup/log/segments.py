@@ -5,9 +5,9 @@
 * ``log/parts/START-TOKEN-NUMBER``: rows of a long segment, which is written after them.
 * ``log/idle/LINE``: an ``IdleStretch``, written anew while nothing happens.
 
-Numbers are hexadecimal, DAY is the beginning of END. A *line* is the life of one slot. Nothing is
-ever replaced but the idle stretch, so archivers need no lock: their segments may overlap, and who
-reads takes each commit from the first segment that has it.
+Numbers are hexadecimal, DAY is the beginning of END. A *line* is the lifetime of one slot. Nothing
+is ever replaced but the idle stretch, so archivers need no lock: their segments may overlap, and
+who reads takes each commit from the first segment that has it.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Where the times of the clock lie among the timestamps of an archived log.
+"""Maps wall-clock times to the commit timestamps of an archived log.
 
 After a restart or a change of leader, timestamps run ahead of the clock for some seconds
 (``cluster.metadata.oracle_starts``). ``log/starts/CLOCK`` has the starts that the cluster knew when

@@ -1,4 +1,4 @@
-"""One segment, from the server's messages into the repository."""
+"""Writes one segment of the archived log from the server's messages into the repository."""
 
 from __future__ import annotations
 

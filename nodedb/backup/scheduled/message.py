@@ -1,4 +1,4 @@
-"""Between a node and its backup process: ``BackupOrders``, each answered by a ``WorkerAnswer``.
+"""Messages between a node and its backup process: ``BackupOrders`` and ``WorkerAnswer``.
 
 Both are of one release, so this is no format. Neither holds a secret.
 """
@@ -15,7 +15,7 @@ MESSAGE_BYTES_MAX: Final = 64 << 20
 
 
 class BackupOrders(msgspec.Struct, frozen=True, kw_only=True):
-    """The cluster's settings and the node's. ``location`` is the same for a process's life.
+    """The cluster's settings and the node's. ``location`` is fixed for each process.
 
     ``own_slot`` is the one that the cluster has on record as its archiver's: only that one may be
     made. It is to be dropped if it ``is_released``.

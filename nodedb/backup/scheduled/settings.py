@@ -1,4 +1,4 @@
-"""The texts that ALTER CLUSTER takes for backups: checked before anything of them is stored."""
+"""Validates the backup settings of ALTER CLUSTER before they are stored."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""When the next backup is due, and whether it is a full one: told by what the repository has.
+"""Derives from a repository's contents when the next backup is due, and whether it is a full one.
 
-No position is kept. So whoever takes over makes up for the runs that were missed, with one backup,
-and one that was taken by hand counts too. Times are microseconds since 1970.
+No position is kept. So a node that takes over makes up for the runs that were missed, with one
+backup, and one that was taken by hand counts too. Times are microseconds since 1970.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ def next_backup(
 def is_full_due(backups: Sequence[BackupSummary], full_seconds: float, now_us: int) -> bool:
     """Tell whether the series that an incremental backup would join has gone on long enough.
 
-    It has once its full backup is pruned, for then nothing tells how old its first pieces are.
+    It has once its full backup is pruned, for then nothing tells how old its first chunks are.
     """
     if not backups:
         return True

@@ -1,4 +1,4 @@
-"""What the backup process does: one thread backs up and prunes, one archives the log.
+"""The work of the backup process: one thread backs up and prunes, another archives the log.
 
 Each looks at the orders and the repository again and again, and takes the next step. Whatever
 fails is shown and tried again; the process may be killed at any time.
@@ -152,7 +152,8 @@ class ScheduledWork:
     def _maybe_back_up(self, orders: BackupOrders) -> None:
         job = self._backup
         if job.failures:
-            # Anew: the key may have been mended, or the folder is another since it was mounted.
+            # Open it again: the key may have been fixed, or the folder is another since it was
+            # mounted.
             self._repository, self._listed_us = None, 0
         if self._is_due(self._opened(orders), orders) and not self._waits_for_archiver(orders):
             # Nobody could read what is written where the repository has been removed since.
@@ -190,7 +191,7 @@ class ScheduledWork:
             try:
                 taken = take_backup(repository, connection, is_full=is_full, progress=progress)
             except StoreFull:
-                self._is_prune_wanted = True  # No backup can succeed until that has made room.
+                self._is_prune_wanted = True  # No backup can succeed until that has freed space.
                 raise
         self._began_us, self._listed_us, self._due_us = began_us, 0, None
         self._is_prune_wanted = True

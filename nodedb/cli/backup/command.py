@@ -1,4 +1,4 @@
-"""``nodedb backup``: into a directory of its own or into a repository, and what goes with that.
+"""``nodedb backup``, into a directory or a repository, and the parser of its subcommands.
 
 The server sends everything as of one timestamp in one statement
 (``nodedb.session.statements.copy.backup.backup``). It is checked on its way to a directory

@@ -40,7 +40,7 @@ MANIFEST: Final = "manifest.json"
 CATALOG: Final = "catalog"
 ROWS: Final = "rows"
 CHUNK_BYTES: Final = 4 << 20
-"""Rows are read and restored in pieces of this size, or of one row if that is longer."""
+"""Rows are read and restored in chunks of this size, or of one row if that is longer."""
 _WRITE_BYTES: Final = 1 << 20
 
 

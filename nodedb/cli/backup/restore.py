@@ -69,7 +69,7 @@ def add_parser(commands: Any) -> None:
     restore.add_argument(
         "--no-dependents",
         action="store_true",
-        help="only list the views, heirs and foreign keys that were dropped with a table",
+        help="only list the views, child tables and foreign keys that were dropped with a table",
     )
     restore.add_argument(
         "--dry-run", action="store_true", help="say what it would need and make; change nothing"

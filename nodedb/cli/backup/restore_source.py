@@ -1,4 +1,4 @@
-"""What ``nodedb restore`` reads: a directory of format 1, a backup in a repository, or a moment.
+"""The sources of ``nodedb restore``: a directory of format 1, a backup, or a point in time.
 
 The catalog comes first, and is cheap. It tells which tables are needed, and only those are read.
 """

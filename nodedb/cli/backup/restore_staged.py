@@ -1,9 +1,9 @@
-"""A restore as its server sees it: staging tables are made, loaded, compared, and finished.
+"""Drives a restore on the server: creates staging tables, loads, compares and finishes them.
 
-The rows go into staging tables, piece by piece, each piece a transaction; what they have become
+The rows go into staging tables, chunk by chunk, each chunk a transaction; what they have become
 there is compared with the backup, and only then does one catalog change make anything visible.
 
-A piece whose fate is unknown is sent again. A restore that was interrupted goes on where it was
+A chunk whose outcome is unknown is sent again. A restore that was interrupted goes on where it was
 when the same command is run again: tables that agree with the backup already are not sent.
 """
 

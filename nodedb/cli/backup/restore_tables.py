@@ -198,7 +198,7 @@ def _key_text(key: KeyName) -> str:
 def _broken_keys(report: TablesReport) -> str:
     faults = " ".join(f"{_key_text(key)} does not hold: {why}" for key, why in report.broken)
     return (
-        f"{faults} Restore the other table too, or mend its rows; --foreign-keys not-valid holds "
+        f"{faults} Restore the other table too, or fix its rows; --foreign-keys not-valid holds "
         "only new rows to such keys, --foreign-keys skip leaves them out"
     )
 
@@ -216,4 +216,4 @@ def report_lines(report: TablesReport, *, is_dry_run: bool) -> Iterator[str]:
         yield from (f"{would if is_dry_run else did} {item}" for item in items)
     yield from report.faults
     for key, why in report.broken:
-        yield f"NOT VALID: {_key_text(key)}: {why} When that is mended: {validation(key)}"
+        yield f"NOT VALID: {_key_text(key)}: {why} When that is fixed: {validation(key)}"

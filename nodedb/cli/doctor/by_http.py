@@ -1,4 +1,4 @@
-"""Gathers what the HTTP ports tell: less than SQL, but also of a node that takes no session.
+"""Gathers facts over HTTP: fewer than by SQL, but also from a node that accepts no session.
 
 Health and metrics are open to all. Only an administrator is told who the other nodes are.
 """
@@ -46,7 +46,7 @@ _FIGURES: Final[dict[str, tuple[str, Callable[[Iterable[float]], float]]]] = {
 
 
 def gather_by_http(get: Get, place: str, clock: Clock, unseen: list[str]) -> ClusterFacts:
-    """Ask the node at a place, and those that it names. Raises NotAnswered if that one is not."""
+    """Ask a node and the nodes that it names. Raises NotAnswered if the first is silent."""
     status, ready = get(None, "/health/ready")
     if "status" not in ready:
         raise NotAnswered(f"{place} answers {status}, and is no node of nodedb")
@@ -104,7 +104,7 @@ def _look_at(
         _, ready = get(address, "/health/ready")
         # The default address is loopback, where another machine has another node.
         if ready.get("node_id") != node.node_id:
-            raise NotAnswered(f"somebody else answers at {address}")
+            raise NotAnswered(f"another node answers at {address}")
         began_us = clock.wall_us()
         samples = _samples(str(get(address, "/metrics")[1].get("error", "")))
         ended_us = clock.wall_us()

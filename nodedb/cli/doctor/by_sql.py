@@ -1,7 +1,7 @@
 """Gathers the facts of a running node or cluster by SQL, as a superuser or ``pg_monitor``.
 
 No statement reads a table's rows, and those that need a quorum are left out without one. Each is
-asked by itself: one that fails, as on an earlier release, costs only its own checks.
+asked separately: one that fails, as on an earlier release, costs only its own checks.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""``nodedb doctor``: finds its way to the node, has the facts gathered, prints the findings."""
+"""``nodedb doctor``: connects to the node, gathers the facts and prints the findings."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from nodedb.cli.doctor.findings import DoctorThresholds
 from nodedb.cli.node import add_identity
 from nodedb.cli.start_flags import add_start_flags
 
-_DESCRIPTION = """Say what is wrong with a node or its cluster, the heaviest first, and how to mend
+_DESCRIPTION = """Say what is wrong with a node or its cluster, the heaviest first, and how to fix
 it. Nothing is changed. With --url it asks a running node: by SQL as a superuser or pg_monitor, or
 for less by HTTP. With the flags, variables or --config of `nodedb start` it looks at that node's
 store, ports, secret and certificates too, whether the node runs or not, and needs no password."""
@@ -25,7 +25,7 @@ def add_parser(commands: Any) -> None:
     """Add the command."""
     parser = commands.add_parser(
         "doctor",
-        help="say what is wrong with a node or cluster, and how to mend it",
+        help="say what is wrong with a node or cluster, and how to fix it",
         description=" ".join(_DESCRIPTION.split()),
         epilog=" ".join(_EPILOG.split()),
     )

@@ -1,4 +1,4 @@
-"""Runs the checks over the facts, orders what they find, and words it. Pure."""
+"""Runs the checks over the facts, then sorts and formats the findings. It does no I/O."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What doctor has gathered, as plain values. None is what nobody has told.
+"""The facts that doctor has gathered, as plain values. None means that a fact is unknown.
 
 Rows are read by the names of the views' columns, so another release may have more or fewer.
 """
@@ -16,7 +16,7 @@ GONE = ("dead", "left")
 
 
 class ExaminedNode(msgspec.Struct, frozen=True, kw_only=True):
-    """A machine, as SHOW NODES and SHOW NODE HEALTH have it."""
+    """A node, as SHOW NODES and SHOW NODE HEALTH have it."""
 
     node_id: int
     address: str = ""
@@ -91,7 +91,7 @@ class OpenTransaction(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class BlockedSession(msgspec.Struct, frozen=True, kw_only=True):
-    """Who waits for whom."""
+    """A blocked session and what blocks it."""
 
     waiter_pid: int
     wait_seconds: float | None
@@ -214,7 +214,7 @@ class MachineFacts(msgspec.Struct, kw_only=True):
     start_command: str
     setting_faults: list[str] = []
     account: int = 0
-    """Whose the store is; for a new one, who asks."""
+    """The store's owner; for a new store, the account that runs doctor."""
     holder_pid: int | None = None
     """Of the store's lock; 0: a process that cannot be seen from here."""
     unwritable: str = ""

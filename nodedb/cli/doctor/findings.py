@@ -1,4 +1,4 @@
-"""What a check says, from when on it says it, and how checks are listed."""
+"""Doctor's findings, the thresholds at which checks report them, and the lists of checks."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class FindingWeight(enum.IntEnum):
 
 
 class DoctorFinding(NamedTuple):
-    """One fault. ``command`` mends it, where one command can; ``advice`` says the rest."""
+    """One fault. ``command`` fixes it, where one command can; ``advice`` says the rest."""
 
     weight: FindingWeight
     summary: str

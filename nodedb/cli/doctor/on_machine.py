@@ -72,7 +72,7 @@ def look_at_store(machine: MachineFacts, config: NodeConfig, unseen: list[str]) 
 
 
 def _look_at_modes(machine: MachineFacts, root: Path) -> None:
-    """Root asks on behalf of the store's owner; anybody else, of himself."""
+    """Root checks on behalf of the store's owner; any other account, on its own behalf."""
     own = root.stat()
     is_used = (root / "manifest.json").exists()
     # A volume is root's, and the store in it the node's.
@@ -107,7 +107,7 @@ def _files_of(root: Path) -> Iterator[Path]:
 
 
 def _holder(lock: Path) -> int | None:
-    """Return who has the store open for writing: None if nobody, 0 if that cannot be told."""
+    """Return the process that has the store open for writing: None if none, 0 if unknown."""
     try:
         descriptor = os.open(lock, os.O_RDONLY | os.O_CLOEXEC)
     except FileNotFoundError:

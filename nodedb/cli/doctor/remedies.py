@@ -1,4 +1,4 @@
-"""The commands that findings name, quoted for a shell: names in them may be anybody's. Pure."""
+"""The commands that findings suggest, quoted for a shell because they contain users' names."""
 
 from __future__ import annotations
 

@@ -78,7 +78,7 @@ def _look_at_certificate(
         load_key_pair([ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)], files.certificate, files.key)
         if not is_member:
             return
-        # The mode is judged apart, for the node's account and not for who asks.
+        # The mode is judged separately, for the node's account and not for doctor's.
         credentials = load_credentials(files, checks_mode=False)
     except CredentialsError as error:
         found.fault, found.is_mismatch = str(error), "is not the key of" in str(error)
@@ -110,7 +110,7 @@ def look_at_seeds(
         )
         transport = TcpTransport(LocalIdentity(cluster_id=cluster_id), settings)
     except (OSError, ValueError, CredentialsError, MalformedAddress):
-        unseen.append("the seeds: there is nothing to show them until the rest is mended")
+        unseen.append("the seeds: there is nothing to show them until the rest is fixed")
         return
     if any(item.startswith("srv:") for item in config.join):
         unseen.append("the seeds that DNS names")

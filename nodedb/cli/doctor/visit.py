@@ -1,4 +1,4 @@
-"""The ways by which ``nodedb doctor`` gets at a node, each tried when the one before is closed.
+"""The ways in which ``nodedb doctor`` reaches a node. Each is tried if the one before fails.
 
 Given a node's settings: its files; if it runs, SQL through the socket in its store, then the admin
 socket. Given an address: SQL, or HTTP. Given nothing: the SQL port here, then the HTTP port.
@@ -55,7 +55,7 @@ class Visit:
         self._failures: list[str] = []
 
     def gather(self) -> GatheredFacts:
-        """Return the facts. Raises CommandFailed for who is not let in, BadUrl."""
+        """Return the facts. Raises CommandFailed if access is refused, BadUrl."""
         arguments, environment, facts = self._arguments, self._environment, self._facts
         url = arguments.url or environment.get("NODEDB_URL", "")
         is_named = bool(self._flags or arguments.config)

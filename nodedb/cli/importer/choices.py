@@ -1,4 +1,4 @@
-"""What the operator has chosen about an import."""
+"""The operator's options for an import."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What ``cockroach dump`` and ``SHOW CREATE ALL TABLES`` write, with INSERT or COPY for the rows.
+"""Reads the output of ``cockroach dump`` and ``SHOW CREATE ALL TABLES``, with INSERT or COPY.
 
 It is PostgreSQL's SQL with additions, so most of it is passed on with a few words changed.
 """

@@ -33,7 +33,7 @@ _EPILOG: Final = (
     "2 bad arguments; 130 interrupted. A source's password may be in PGPASSWORD or MYSQL_PWD; "
     "mysql:// takes ?socket=PATH and ?ssl-ca=FILE. PostgreSQL's archives need pg_restore, its "
     "servers pg_dump; their lines are those of the script that these write. SQLite's dumps, and "
-    "archives that are compressed or piped, need room in TMPDIR."
+    "archives that are compressed or piped, need space in TMPDIR."
 )
 
 

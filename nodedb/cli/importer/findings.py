@@ -1,4 +1,4 @@
-"""What an import could not take as it was, and whether that stops it."""
+"""Records what an import could not take unchanged, and decides whether that stops it."""
 
 from __future__ import annotations
 

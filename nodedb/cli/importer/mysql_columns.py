@@ -1,4 +1,4 @@
-"""MySQL's types as ours, and their values as fields of COPY."""
+"""Maps MySQL's types to nodedb's, and converts their values to fields of COPY."""
 
 from __future__ import annotations
 

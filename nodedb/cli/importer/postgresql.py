@@ -212,7 +212,9 @@ class PostgresqlDump:
     def _meta_command(self, name: str, argument: str, place: SourcePlace) -> None:
         if name in ("connect", "c"):
             if self._database not in ("", argument):
-                raise ImportStopped(f"{place}: the dump has several databases: dump each by itself")
+                raise ImportStopped(
+                    f"{place}: the dump has several databases: dump each separately"
+                )
             self._database = argument
         elif name not in ("restrict", "unrestrict", "echo", "encoding", "set"):
             self._findings.add(Grade.REFUSED, place, f"\\{name}", "psql's commands are not run")

@@ -1,4 +1,4 @@
-"""Makes the tables that a source defines; after the rows their indexes, constraints and views.
+"""Creates a source's tables and, once the rows are loaded, their indexes, constraints and views.
 
 A primary key is there from the start: rows are stored in its order, so adding it would write them
 again.

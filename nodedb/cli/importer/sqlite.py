@@ -86,7 +86,7 @@ class SqliteSource:
             self._read()
 
     def read_dump(self, stream: DumpStream, folder: Path) -> None:
-        """Import a dump; ``folder`` needs room for the database."""
+        """Import a dump; ``folder`` needs space for the database."""
         with (
             self._opened((folder / "replayed").as_uri()),
             contextlib.closing(sqlite3.connect(folder / "lines", check_same_thread=False)) as lines,

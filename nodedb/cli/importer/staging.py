@@ -1,7 +1,7 @@
-"""The database that an import fills: out of sight until it is renamed, and dropped otherwise.
+"""The staging database of an import: it is renamed on success, and dropped otherwise.
 
-An advisory lock on the name keeps a second import out. Who holds it may therefore drop what an
-import that was killed has left.
+An advisory lock on the name keeps a second import out. The import that holds it may therefore drop
+what an import that was killed has left.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""A dump as a stream of bytes: unpacked, in UTF-8 if it says what else it is, with line feeds."""
+"""Reads a dump as a stream of bytes: decompressed, recoded to UTF-8, and with line feeds."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The words of one statement of MySQL, SQLite or CockroachDB, and a way through them."""
+"""The tokens of one statement of MySQL, SQLite or CockroachDB, and a cursor over them."""
 
 from __future__ import annotations
 

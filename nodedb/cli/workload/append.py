@@ -119,7 +119,7 @@ class ListAppend(Workload):
             return Operation("close", lambda client: self._close(client, done))
         chance = client.chance
         count = chance.randint(1, min(_STEPS_MAX, len(self._lists)))
-        # Everybody goes through the lists in one order, so that nobody waits in a circle.
+        # All clients go through the lists in one order, so that none deadlocks.
         places = sorted(chance.sample(range(len(self._lists)), count))
         reads = [chance.random() * 100 < self.options.read_percent for _ in places]
         name = "read" if all(reads) else "append"

@@ -1,4 +1,4 @@
-"""One client: a connection to one node after the other, and transactions on it.
+"""One workload client: it runs transactions, and moves to the next node when it must.
 
 Either the server acknowledges one, or ``Failed`` says who must act and whether it may have been
 committed all the same. Nothing is tried again here.

@@ -1,4 +1,4 @@
-"""Which of many records is asked for: uniformly, mostly a few, or mostly the newest.
+"""Key distributions: uniform, skewed towards a few records, or skewed towards the newest.
 
 Zipfian numbers by the method of Gray and others, "Quickly Generating Billion-Record Synthetic
 Databases" (SIGMOD 1994), which needs no table; YCSB (Cooper and others 2010) uses it too.

@@ -1,4 +1,4 @@
-"""What an error means for a client: go to another node, begin anew, or tell the operator.
+"""Classifies errors for a client: try another node, retry, or tell the operator.
 
 Nothing is forgiven that is not named here. Outside a block nodedb itself runs a statement again
 that has lost against another transaction, so 40001 there is a fault; with PostgreSQL it is not.
@@ -38,7 +38,7 @@ FAILURES: Final = (
 
 
 class FailureKind(StrEnum):
-    """Who has to act."""
+    """Which party has to act on an error."""
 
     LOST = "lost"
     """The node died or was drained: the client goes to another one."""

@@ -1,4 +1,4 @@
-"""What a client was told of its numbered writes: done, unless noted otherwise.
+"""The outcomes of a client's numbered writes. A write succeeded unless it is noted here.
 
 Needs memory only for those that failed, so that a run may last for days.
 """

@@ -1,4 +1,4 @@
-"""What clients were told in a run: rates, latencies, errors by what they mean, broken promises."""
+"""The results of a run: rates, latencies, errors by class, and violated guarantees."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ class RunRecord:
         self.ended = 0.0
         self.reconnects = 0
         self.not_begun = 0
-        """Pieces of work that fell due in an open loop and found no free client until the end."""
+        """Operations that fell due in an open loop and found no free client until the end."""
         self.latency = LatencyHistogram()
         self.by_operation: dict[str, LatencyHistogram] = {}
         self.errors: dict[FailureKind, Counter[str]] = {kind: Counter() for kind in FailureKind}

@@ -1,8 +1,8 @@
 """Runs a workload's clients against a cluster, then checks what they have left.
 
 Closed loop: a client begins the next transaction when the last one has ended. Open loop, with a
-rate: work falls due at fixed times whoever is free, and its latency counts from then on, so that a
-server that stands still is charged for all who had to wait.
+rate: work falls due at fixed times whether or not a client is free, and its latency counts from
+then on, so that a server that stands still is charged for all who had to wait.
 """
 
 from __future__ import annotations
@@ -173,14 +173,14 @@ class Run:
         await client.close()
 
     def _due_count(self, now: float) -> int:
-        """Return how many pieces of work have fallen due."""
+        """Return how many operations have fallen due."""
         return math.ceil((min(now, self._deadline) - self._began) * self._pace.rate)
 
     def _is_over(self, now: float) -> bool:
         return now >= self._deadline or self._stopped.is_set()
 
     async def _next_due(self) -> float | None:
-        """Wait for the next piece of work and return when it fell due; None at the end."""
+        """Wait for the next operation and return when it fell due; None at the end."""
         now = _now()
         if self._is_over(now):
             return None

@@ -179,7 +179,7 @@ class Tpcc(Workload):
             supply = self._draw_other_warehouse(chance, warehouse) if is_remote else warehouse
             item = nurand(chance, 8191, 1, self._sizes.items, ITEM_CONSTANT)
             lines.append(Line(supply, item, chance.randint(1, 10)))
-        # Everybody locks stock in one order, so that nobody waits in a circle.
+        # All clients lock stock in one order, so that none deadlocks.
         lines.sort()
         if chance.random() < 0.01:
             lines[-1] = lines[-1]._replace(item=_UNUSED_ITEM)
@@ -406,7 +406,7 @@ async def _pay(connection: asyncpg.Connection, payment: Payment) -> None:
 async def _deliver(
     connection: asyncpg.Connection, warehouse: int, district: int, carrier: int
 ) -> None:
-    """Deliver a district's oldest new order; none if somebody else has just done so."""
+    """Deliver a district's oldest new order; none if another client has just done so."""
     number = await connection.fetchval(
         "SELECT no_o_id FROM new_order WHERE no_w_id = $1 AND no_d_id = $2"
         " ORDER BY no_o_id LIMIT 1 FOR UPDATE",

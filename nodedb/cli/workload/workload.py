@@ -1,4 +1,4 @@
-"""What a workload is: tables in a schema of its own, operations, and what must hold."""
+"""The interface of a workload: tables in a schema of its own, operations, and invariants."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ class Workload(ABC):
 
     @abstractmethod
     async def check(self, connection: asyncpg.Connection) -> list[str]:
-        """Return what is broken of what must hold at any time, whoever has written the rows."""
+        """Return the violated invariants; they hold at any time, whichever client wrote."""
 
     async def check_told(self, connection: asyncpg.Connection) -> list[str]:
         """Return where the rows contradict what this run's clients were told, who have ended."""

@@ -1,4 +1,4 @@
-"""A worker's copy of one table, as the node keeps account of it.
+"""The node's bookkeeping for a worker's columnar copy of one table.
 
 Invariant: up to the places that were read in the groups' change logs, the copy has the newest
 version of each key that is not ``stale``, and none of those is later than ``floor``. So a statement
@@ -107,7 +107,7 @@ class TableCopy:
         rows = int(table_rows(table))
         self._stale_max = min(max(rows // _CHANGED_SHARE, CHANGED_KEYS_MIN), CHANGED_KEYS_MAX)
         self._replaced_left = max(rows, CHANGED_KEYS_MAX)
-        """The engine keeps the room of replaced rows: after so many the copy is made anew."""
+        """The engine keeps the space of replaced rows: after so many the copy is rebuilt."""
 
     def still_in(self, table: Table) -> set[int]:
         """Return those of its columns that a version of the table has in the same form."""

@@ -1,4 +1,4 @@
-"""The start of a worker's process."""
+"""Starts the process of a column worker."""
 
 from nodedb.derived.columns.message import MESSAGE_BYTES_MAX
 from nodedb.runtime.workers.process import ChildProcess

@@ -1,4 +1,4 @@
-"""The node's conversation with one worker."""
+"""The node's connection to one column worker."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the node asks of a worker, and its answers. They take turns."""
+"""Requests from the node to a column worker, and its answers. The two alternate."""
 
 from __future__ import annotations
 

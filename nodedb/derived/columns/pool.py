@@ -1,4 +1,4 @@
-"""A node's workers: started when a query is worth it, shared in turn, ended when nobody asks."""
+"""A node's column workers: started when a query is worth it, shared in turn, ended when idle."""
 
 from __future__ import annotations
 

@@ -216,7 +216,7 @@ async def _batches(link: WorkerLink, query: ColumnQuery, context: ExecutionConte
         batches += answer.batches
         size += sum(map(len, answer.batches))
         try:
-            # What stands above needs room too.
+            # The operators above need memory too.
             context.memory.check(2 * size)
         except OutOfMemory:
             raise NotByColumns("the result does not fit the query's memory") from None

@@ -1,6 +1,6 @@
-"""All that a cluster has committed behind a slot, in the form in which it is stored (ADR 0086).
+"""Reads all commits of a cluster after a slot's position, in their stored form (ADR 0086).
 
-Rows are not decoded and no table is looked up: whoever has the catalog's changes knows which
+Rows are not decoded and no table is looked up: a reader that has the catalog's changes knows which
 storage is whose. So a rewrite is inserts under a new storage, and TRUNCATE is nothing.
 """
 
@@ -52,7 +52,7 @@ class LogPlace(NamedTuple):
 
 
 def new_line() -> str:
-    """Return a name for one slot's life, which it has in place of a plugin's."""
+    """Return a name for one incarnation of a slot, which it has in place of a plugin's."""
     return f"archive_{secrets.token_hex(8)}"
 
 
@@ -115,9 +115,9 @@ class ClusterChanges:
     async def long_values(
         self, key: bytes, value: bytes
     ) -> AsyncIterator[tuple[bytes, int, bytes]]:
-        """Yield the long values that an entry's new row has and its old one had not, in pieces.
+        """Yield the long values that an entry's new row has and its old one had not, in chunks.
 
-        Each piece comes with its value's name and the number of its first chunk.
+        Each chunk comes with its value's name and the number of its first chunk.
         """
         old, new = (_references(row) for row in split_rows(value))
         storage_id = int.from_bytes(key[STORAGE], "big")

@@ -1,4 +1,4 @@
-"""One commit's entries of the journals become changes of rows."""
+"""Decodes the journal entries of one commit into row changes."""
 
 from __future__ import annotations
 
@@ -107,7 +107,7 @@ class JournalRows:
         await self.source.pause(self.interrupts)
 
     def ensure_memory(self, byte_count: int) -> None:
-        """Raise OutOfMemory (53200) unless the node has room for a value."""
+        """Raise OutOfMemory (53200) unless the node has memory for a value."""
         self.byte_count += byte_count
         self.source.transactions.memory.ensure(byte_count)
 
@@ -274,7 +274,7 @@ class _HeldUpdates:
         self._byte_count = 0
 
     def add(self, update: KeyedUpdate, byte_count: int) -> bool:
-        """Tell whether there is still room; one by itself always has."""
+        """Tell whether there is still space; a single one always fits."""
         self._updates.append(update)
         self._byte_count += byte_count
         return self._byte_count <= HELD_BYTES_MAX or len(self._updates) == 1

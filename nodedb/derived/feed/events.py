@@ -1,4 +1,4 @@
-"""What a feed hands out: for each commit a ``FeedBegin``, its net changes, and a ``FeedCommit``."""
+"""A feed's events: for each commit a ``FeedBegin``, its net changes, and a ``FeedCommit``."""
 
 from __future__ import annotations
 

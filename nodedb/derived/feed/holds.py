@@ -1,8 +1,8 @@
-"""The slots as this process sees and changes them, and which of them its sessions hold.
+"""This process's access to the replication slots, and which of them its sessions hold.
 
-A slot names who holds it. In a cluster that one writes it anew every second; who sees it unchanged
-for a lease's time may take it, and the other finds that out before its next commit is handed out.
-Each process measures that on its own clock.
+A slot names its holder. In a cluster the holder rewrites it every second; a process that sees it
+unchanged for a lease's time may take it, and the other finds that out before its next commit is
+handed out. Each process measures that on its own clock.
 """
 
 from __future__ import annotations

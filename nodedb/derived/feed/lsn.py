@@ -1,4 +1,4 @@
-"""LSNs are commit timestamps, with room for the places that clients tell apart within a commit."""
+"""LSNs are commit timestamps, with extra positions that clients tell apart within a commit."""
 
 from typing import Final
 

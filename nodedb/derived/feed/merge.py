@@ -1,4 +1,4 @@
-"""A range of all groups' journals as one, in order. It holds a page of each group."""
+"""Merges a range of all groups' journals in commit order. It holds one page of each group."""
 
 from __future__ import annotations
 

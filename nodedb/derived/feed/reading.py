@@ -1,4 +1,4 @@
-"""A consumer reads the commits behind its slot's position.
+"""The change feed, through which a consumer reads the commits after its slot's position.
 
 Each round takes a fresh timestamp and merges the groups' journals up to it. Nothing can commit at
 or below it once a group has answered, so the order is final and has no gap.

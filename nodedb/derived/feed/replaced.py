@@ -1,4 +1,4 @@
-"""What a transaction that gives a table another storage writes for the journal.
+"""Writes journal entries for a transaction that replaces a table's storage.
 
 By its rows alone a rewrite looks like inserts, and TRUNCATE like nothing. So while there are slots
 it adds writes under the old storage, which is dropped anyway: what has happened, and after a

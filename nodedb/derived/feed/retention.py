@@ -1,4 +1,4 @@
-"""What each process does for slots in the background, once the cluster has had one.
+"""Each process's background work for replication slots, once the cluster has had a slot.
 
 It renews its sessions' holds. As a data group's leader it has the journal follow the slots, and
 gives up those that keep too much. As a replica it removes what is below the journal's floor.

@@ -50,7 +50,7 @@ class Slots:
 
     def __init__(self, source: JournalSource, propose: Callable[[Command], Awaitable[int]]) -> None:
         self.setting: Callable[[str], int]
-        """Returns a variable of the node; given by who has them."""
+        """Returns a variable of the node; the owner of the variables sets this."""
         self._source = source
         self._metadata = source.metadata
         self._holds = SlotHolds(source, propose)
@@ -112,7 +112,7 @@ class Slots:
         *,
         is_temporary: bool | None = None,
     ) -> ReplicationSlot:
-        """Make a slot at the position of another; None: as that one."""
+        """Copy a slot at its position; an argument of None keeps the source's value."""
 
         def original() -> ReplicationSlot:
             found = self._existing(source)

@@ -68,7 +68,7 @@ class JournalSource:
         manager = self.transactions
         timestamp = manager.timestamps.sample()
         if not timestamp and manager.timestamps.is_disk_full:
-            return manager.group.last_timestamp  # To read on is what makes room.
+            return manager.group.last_timestamp  # To read on is what frees space.
         if timestamp:
             await manager.settle_at(timestamp, interrupts)
         return timestamp

@@ -105,7 +105,7 @@ def in_order(updates: list[KeyedUpdate]) -> Iterator[ChangedRow]:
 
 
 class KeyFilter:
-    """Any number of keys in a bounded room; it may seem to have one that it has not."""
+    """A key set of bounded size; it may report a key that it does not have."""
 
     def __init__(self) -> None:
         self._bits = bytearray(FILTER_BYTES)

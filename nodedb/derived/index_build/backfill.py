@@ -3,7 +3,7 @@
 Each row is locked FOR SHARE before its newest version is looked at, and stays locked until the
 batch is applied: an entry never comes back that a concurrent commit removes. A unique entry's key
 is locked like a writer locks it. A batch never waits: it ends in front of the row or key that
-somebody else has locked, and the build waits for that alone, holding nothing. So it can be in
+another transaction has locked, and the build waits for that alone, holding nothing. So it can be in
 nobody's way for longer than a batch takes.
 
 Writers do their part meanwhile (``write_only``): rows that come, change or go after their lock was
@@ -47,7 +47,7 @@ Below ``nodedb.txn.transaction.LARGE_KEYS``: a small buffer is the quicker one.
 
 
 class Contended(NamedTuple):
-    """A lock that somebody else holds."""
+    """A lock that another transaction holds."""
 
     key: bytes
     mode: int
@@ -137,7 +137,7 @@ async def _fill_items(
     index_id: int,
     items: list[Item],
 ) -> BackfillBatch:
-    """Go row by row, up to the first that somebody stands in the way of: that is the position."""
+    """Go row by row, up to the first that another transaction blocks: the new position."""
     codec = codec_of(access.table)
     index = codec.index_by_id[index_id]
     makers = dict(access.makers)

@@ -1,4 +1,4 @@
-"""One index built online: its steps carried out, as short transactions.
+"""Carries out the steps of one online index build, as short transactions.
 
 ``nodedb.derived.index_build.steps`` decides what to do next from what is there; this does it. The
 build holds SHARE UPDATE EXCLUSIVE on the table from its beginning to its end, so the table is not
@@ -89,7 +89,7 @@ class BuildServices(NamedTuple):
 
 
 class Stopped(Exception):
-    """The node stops, or leads no more: the build stays as it is for who leads the data next."""
+    """The node stops or no longer leads: the build is left as it is for the next leader."""
 
 
 def goes_on_elsewhere() -> StatementCompletionUnknown:
@@ -148,12 +148,12 @@ class IndexBuild:
         self._access: TableAccess | None = None
         self._followers: list[Waiter[None]] = []
 
-    # For whoever asked for it
+    # For the statement that started the build
 
     async def take_lock(self, *, waits: bool = True) -> bool:
         """Lock the table for the whole build; False if it is not free, and not waited for."""
         manager, mode = self._manager, SHARE_UPDATE_EXCLUSIVE
-        # It only carries the life and the interrupts: nothing runs in it.
+        # It only carries the epoch and the interrupts: nothing runs in it.
         asker = Transaction(0, self._process_id, self.interrupts, 0)
         asker.epoch = self._epoch
         taken = await manager.table_locks.take(
@@ -212,7 +212,7 @@ class IndexBuild:
             raise self.failure
 
     def _check_epoch(self) -> None:
-        """Raise Stopped if the table's lock has gone with the life that had it."""
+        """Raise Stopped if the table's lock was lost with the epoch that held it."""
         if self._manager.is_distributed and self._manager.epoch != self._epoch:
             raise Stopped
 
@@ -365,7 +365,7 @@ class IndexBuild:
                     write_record(transaction, build_key(self.index_oid), record)
                     await self._manager.commit(transaction)
                 else:
-                    # Nothing to write: everybody else gets the turn that a commit would take.
+                    # Nothing to write: yield to other sessions, as a commit would.
                     await self._manager.commit(transaction)
                     await pause_for(self._services.timers, self.interrupts, 0)
                 self.progress.row_count = record.row_count

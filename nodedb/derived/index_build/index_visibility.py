@@ -1,4 +1,4 @@
-"""Indexes that a snapshot is too old for.
+"""Tells which indexes a transaction's snapshot is too old to use.
 
 An index's entries are versions like any others: a transaction that reads at a timestamp from before
 the index was built finds none of them. So it must not read it, though the catalog, which is always

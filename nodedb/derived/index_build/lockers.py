@@ -1,9 +1,9 @@
 """Waiting for the transactions that may still use an older definition of a table.
 
-Whoever writes a table holds its lock in a mode that conflicts with SHARE, from before the statement
-is planned against the newest definition until the transaction ends. So once everybody who held one
-when a definition was published has ended, nobody uses an older one. New writers are not held up:
-nothing is queued for (PostgreSQL's ``WaitForLockers``).
+A transaction that writes a table holds its lock in a mode that conflicts with SHARE, from before
+the statement is planned against the newest definition until the transaction ends. So once every
+transaction that held one when a definition was published has ended, nobody uses an older one. New
+writers are not held up: nothing is queued for (PostgreSQL's ``WaitForLockers``).
 
 Who waits here is in no queue, so the lock table does not see a cycle through it. It is looked for
 here instead, and ends the wait: never that of a writer.
@@ -107,7 +107,7 @@ def _deadlock(*, builder: int, writer: int) -> DeadlockDetected:
 
 
 async def pause_for(timers: Timers, interrupts: Interrupts, seconds: float) -> None:
-    """Let others run for a while, 0 for one turn of the loop; raises what interrupts it."""
+    """Yield for a while, 0 for one event-loop iteration; raises what interrupts it."""
     waiter: Waiter[None] = Waiter()
 
     def wake() -> None:

@@ -1,13 +1,14 @@
 """All schema changes under way on a node: begun by statements, resumed at its start.
 
-A statement ``prepare``s a build in the turn in which its transaction locks the table and commits
-the new index with the build's record; then it ``start``s it. At the node's start ``resume`` finds
-the records that are left: builds go on from there with nobody to answer to, whether their client
-asked for CONCURRENTLY or not (nobody was told that the statement failed, and the index is wanted),
-and what a removed index left behind is cleared.
+A statement ``prepare``s a build in the event-loop iteration in which its transaction locks the
+table and commits the new index with the build's record; then it ``start``s it. At the node's start
+``resume`` finds the records that are left: builds go on from there with nobody to answer to,
+whether their client asked for CONCURRENTLY or not (nobody was told that the statement failed, and
+the index is wanted), and what a removed index left behind is cleared.
 
-Where every process coordinates, each looks when it begins a life, and the leader when a life has
-ended. A build's lock in the book tells whether somebody else runs it.
+Under distributed coordination each process looks for builds when it begins an epoch, and the leader
+when an epoch has ended. A build's lock in the global lock manager tells whether another process
+runs it.
 
 A resumed build that fails does what the statement would have done, and says so in the log.
 """

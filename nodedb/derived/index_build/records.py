@@ -1,4 +1,4 @@
-"""What is durable of a schema change besides its descriptors: small rows of the data group.
+"""The durable state of a schema change besides its descriptors: small rows in the data group.
 
 A build's record is written in the same log entry as the rows it tells of, so after a crash it goes
 on exactly where it was. The records live under a storage id of their own:

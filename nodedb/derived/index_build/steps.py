@@ -1,4 +1,4 @@
-"""What an index build does next: a pure function of what is there.
+"""Decides the next step of an index build, as a pure function of the observed state.
 
 An index comes into being in states, so that it is complete without ever stopping a writer (F1,
 "Online, Asynchronous Schema Change in F1", section 3; PostgreSQL docs, "Building Indexes
@@ -8,9 +8,9 @@ Concurrently"):
     write_only    writers make and remove entries, and enforce uniqueness; the backfill runs
     public        queries read it
 
-Between two states everybody who may still use the definition before them is waited for: then only
-neighbours ever work at the same time. Without ``delete_only`` a writer that does not know the index
-would leave the entry of a row that it deletes, made by one that does.
+Between two states every transaction that may still use the definition before them is waited for:
+then only neighbours ever work at the same time. Without ``delete_only`` a writer that does not know
+the index would leave the entry of a row that it deletes, made by one that does.
 
 No list of steps is stored. After each step, and after a crash, the builder looks at what is there
 (``Observed``) and asks again. What a crash takes is the memory of having waited, so who goes on

@@ -1,4 +1,4 @@
-"""The start of a graph's process."""
+"""Starts the process of a vector graph."""
 
 from nodedb.derived.vectors.message import MESSAGE_BYTES_MAX
 from nodedb.runtime.workers.process import ChildProcess

@@ -1,4 +1,4 @@
-"""One graph as the node keeps account of it.
+"""The node's bookkeeping for one vector graph.
 
 Invariant, once it is swept: up to the places that were read in the groups' change logs, the worker
 has the vector of the newest version of each key that is not ``stale``. Each such version is either

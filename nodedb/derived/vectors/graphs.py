@@ -1,4 +1,4 @@
-"""A node's graphs: made when a search is worth one, ended with their index or for want of room."""
+"""A node's vector graphs: built when a search is worth it, dropped with the index or for memory."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The node's conversation with a graph's process, which statements carry on in turn."""
+"""The node's connection to a graph's process, which statements use one after the other."""
 
 from __future__ import annotations
 

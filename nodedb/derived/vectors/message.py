@@ -1,4 +1,4 @@
-"""What the node asks of a graph's process, and its answers. They take turns."""
+"""Requests from the node to a graph's process, and its answers. The two alternate."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What clients are shown over TLS: ``node.crt`` and ``node.key`` of a directory, read as a whole.
+"""The TLS certificate shown to clients: a directory's ``node.crt`` and ``node.key``, as a pair.
 
 A context is made anew each time and never changed, so a file that cannot be used spoils nothing
 that works, and a handshake under way ends with what it began with. ``node.crt`` may hold a chain:

@@ -259,7 +259,8 @@ def _create_leaf(
     if not overwrite:
         _refuse_existing(certificate_file, key_file)
     authority, authority_key = _read_authority(ca_directory)
-    # A key that is kept is not written again: it would become the file of who renews it.
+    # A key that is kept is not written again: it would become the file of the account that renews
+    # it.
     is_key_kept = key_file.exists() and not new_key
     key = _read_any_key(key_file) if is_key_kept else ec.generate_private_key(ec.SECP256R1())
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, common_name)])

@@ -1,6 +1,6 @@
-"""What must hold of the settings of a node that is to be a member (``--join``).
+"""Validates the settings of a node that is to be a cluster member (``--join``).
 
-None of this is looked at without ``--join``: a node by itself takes no notice of cluster settings,
+None of this is looked at without ``--join``: a standalone node takes no notice of cluster settings,
 and its log says so of those that it was given. Every fault is a sentence that names the flag; all
 are reported together. Files are read here once, so that a missing or unfit one stops the command
 and not, later, the node.
@@ -43,7 +43,7 @@ def cluster_faults(config: NodeConfig) -> list[str]:
 
 
 def idle_flags(config: NodeConfig) -> list[str]:
-    """Return what a node by itself is asked for in vain, a sentence each.
+    """Return a sentence for each setting that has no effect on a standalone node.
 
     A store that belongs to a cluster is that of a member, with ``--join`` and without.
     """
@@ -75,8 +75,8 @@ def _seed_faults(config: NodeConfig) -> list[str]:
         static = parse_seeds(seeds).addresses
         if static and static[0] == _own_address(config):
             faults.append(
-                f"--role replica: {static[0]} is the smallest address of --join, which founds the "
-                "cluster, and a replica cannot"
+                f"--role replica: {static[0]} is the smallest address of --join, which bootstraps "
+                "the cluster, and a replica cannot"
             )
     return faults
 

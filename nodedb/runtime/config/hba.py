@@ -1,4 +1,4 @@
-"""Who may connect, and how they prove who they are: rules in the words of ``pg_hba.conf``.
+"""Client authentication rules, in the syntax of ``pg_hba.conf``.
 
 A rule is ``TYPE DATABASE USER ADDRESS METHOD [clientcert=...]``. The first one that fits a
 connection decides; a connection that none fits is refused. Without rules there is one, the default.

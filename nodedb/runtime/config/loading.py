@@ -26,7 +26,7 @@ class ConfigFaults(Exception):
     """Everything wrong with the settings. An operator acts; the command exits with 2."""
 
     def __init__(self, faults: Sequence[str], config: NodeConfig | None = None) -> None:
-        """``config``: the settings as they were read, if each by itself could be."""
+        """``config``: the settings as they were read, if each of them could be."""
         super().__init__("\n".join(faults))
         self.faults = tuple(faults)
         self.config = config

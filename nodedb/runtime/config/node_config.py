@@ -60,7 +60,7 @@ class NodeConfig:
     )
     http_addr: Address = _setting(_DEFAULT_HTTP, "health, metrics, administration and the console")
     rpc_addr: Address = _setting(
-        _DEFAULT_RPC, "for other nodes, TCP and UDP; not listened on by a node by itself"
+        _DEFAULT_RPC, "for other nodes, TCP and UDP; not listened on by a standalone node"
     )
     advertise_sql: Address | None = _setting(
         None,
@@ -76,7 +76,7 @@ class NodeConfig:
     join: tuple[str, ...] = _setting(
         (),
         "seeds: `HOST:PORT` or `srv:NAME`, separated by commas; the node is a member of their "
-        "cluster. Without it the node is one by itself",
+        "cluster. Without it the node is standalone",
     )
     join_token_file: Path | None = _setting(
         None, "file with a one-time token (`nodedb token create`), for clusters that require one"
@@ -93,7 +93,8 @@ class NodeConfig:
         120, "a node that is no member by then exits with 1 and a sentence per seed"
     )
     node_id: int | None = _setting(
-        None, "this node's number; by default 1 for the founder, the next free one for others"
+        None,
+        "this node's number; by default 1 for the bootstrap node, the next free one for others",
     )
     role: str = _setting("voter", "`voter`, or `replica`: has copies of everything and never votes")
     locality: tuple[str, ...] = _setting(
@@ -101,13 +102,13 @@ class NodeConfig:
     )
     num_groups: int | None = _setting(
         None,
-        "data groups, read once when a cluster is founded; `0` or `auto`: at least one for each "
+        "data groups, read once when a cluster is created; `0` or `auto`: at least one for each "
         "process",
         unset="auto",
     )
     election_timeout_ms_min: int | None = _setting(
         None,
-        "shortest time without a leader until an election, read when a cluster is founded; "
+        "shortest time without a leader until an election, read when a cluster is created; "
         "later `ALTER CLUSTER SET election_timeout_min`",
         unset="750",
     )
@@ -116,11 +117,11 @@ class NodeConfig:
     )
     heartbeat_ms: int | None = _setting(
         None,
-        "between signs of life of a leader; later `ALTER CLUSTER SET heartbeat_interval`",
+        "between heartbeats of a leader; later `ALTER CLUSTER SET heartbeat_interval`",
         unset="150",
     )
     replication_factor: int | None = _setting(
-        None, "voters of each group, read once when a cluster is founded", unset="3"
+        None, "voters of each group, read once when a cluster is created", unset="3"
     )
     certs_dir: Path | None = _setting(
         None,
@@ -197,7 +198,7 @@ class NodeConfig:
     )
     disk_reserve_bytes: int = _setting(
         256 * 1024 * 1024,
-        "kept for deleting (256 MiB): with less room, statements that add something get 53100",
+        "kept for deleting (256 MiB): with less space, statements that add something get 53100",
     )
     gc_ttl_seconds: int = _setting(600, "how long replaced versions of rows are kept at least")
     drain_seconds: int = _setting(
@@ -232,19 +233,19 @@ class NodeConfig:
     of_node: NodeConfig | None = dataclasses.field(default=None, metadata=_NO_SETTING, repr=False)
     """Under a supervisor: the settings as they were given, before this process's were derived."""
     machine_id: int = dataclasses.field(default=0, metadata=_NO_SETTING)
-    """For a further process: the id of its machine's first one."""
+    """For a further process of a multi-process node: the id of the first one."""
     join_token: str = dataclasses.field(default="", metadata=_NO_SETTING, repr=False)
     """What the first process has issued for it."""
     neighbours: tuple[tuple[int, str], ...] = dataclasses.field(default=(), metadata=_NO_SETTING)
-    """Ids and rpc addresses of the machine's processes: all may have moved since they last met."""
+    """Ids and rpc addresses of the node's processes: all may have moved since they last met."""
     has_http: bool = dataclasses.field(default=True, metadata=_NO_SETTING)
     """False for a node inside a program (``nodedb.start``)."""
     is_enclosed: bool = dataclasses.field(default=False, metadata=_NO_SETTING)
-    """The machine's processes are the whole cluster: they talk over loopback, without TLS."""
+    """The node's processes are the whole cluster: they talk over loopback, without TLS."""
 
     @property
     def is_clustered(self) -> bool:
-        """Tell whether the node is to be a member of a cluster; else it is one by itself."""
+        """Tell whether the node is to be a member of a cluster; else it is standalone."""
         return bool(self.join)
 
     @property

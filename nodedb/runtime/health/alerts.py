@@ -1,4 +1,4 @@
-"""What needs an operator now, and what to do about it.
+"""Alerts: the conditions that need an operator now, each with its remedy.
 
 Names and thresholds are those of ``deploy/monitoring/alerts.yml``, which also waits a while
 before it wakes anybody. An alert is a function of the present state, so it ends with its cause.
@@ -35,7 +35,7 @@ ALERTS: Final[dict[str, tuple[AlertSeverity, str]]] = {
     ),
     "NodedbNoQuorum": (
         "page",
-        "Statements that need rows fail with 57P03 there. Start the nodes that are down, or mend "
+        "Statements that need rows fail with 57P03 there. Start the nodes that are down, or fix "
         "the network between them.",
     ),
     "NodedbRoomLow": (
@@ -147,7 +147,7 @@ def _alerts_of(vitals: Vitals, node_id: int) -> Iterator[NodeAlert]:
             vitals.room_level == "low",
             f"runs out of disk: {vitals.store_room_bytes >> 20} MiB are left for rows",
         ),
-        ("NodedbRoomFull", vitals.room_level == "full", "has a full disk: no room for more rows"),
+        ("NodedbRoomFull", vitals.room_level == "full", "has a full disk: no space for more rows"),
         (
             "NodedbConnectionsNearLimit",
             connections >= NEAR_LIMIT * vitals.connections_limit > 0,

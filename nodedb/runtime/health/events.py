@@ -1,4 +1,4 @@
-"""What has happened, as one process saw it; and the cluster's list, made of those of all.
+"""The event log of one process, and the merging of all logs into the cluster's list.
 
 Every process records what it sees of the cluster, so the list outlives any node and needs no
 quorum. ``merge_events`` makes one event of their accounts.
@@ -80,7 +80,7 @@ def _cut(text: str, byte_count: int = _MESSAGE_BYTES) -> str:
 
 
 def merge_events(events: Iterable[NodeEvent]) -> list[NodeEvent]:
-    """Return the events of all processes, newest first, each as its first witness has it."""
+    """Return the events of all processes, newest first, each as it was first recorded."""
     merged = []
     latest: dict[tuple[str, str, str, int], tuple[int, set[int]]] = {}
     for event in sorted(events, key=attrgetter("at_us")):

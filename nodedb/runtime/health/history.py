@@ -1,7 +1,7 @@
 """A day of one process's figures, a sample each ``SAMPLE_SECONDS``.
 
 A sample has counts, not rates or percentiles, so that any number of them add up exactly: over time
-where they are kept (``add_up``), and over a machine's processes where they are shown.
+where they are kept (``add_up``), and over a node's processes where they are shown.
 """
 
 from __future__ import annotations

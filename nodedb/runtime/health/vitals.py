@@ -1,4 +1,4 @@
-"""How one process is doing at one moment. It travels by the names of its fields."""
+"""The health figures of one process at one moment. They are encoded by field name."""
 
 import msgspec
 
@@ -30,7 +30,7 @@ class Vitals(msgspec.Struct, frozen=True, kw_only=True):
     descriptors_limit: int = 0
     connections: int = 0
     connections_elsewhere: int = 0
-    """Of the machine's other processes, which share the limit."""
+    """Of the node's other processes, which share the limit."""
     connections_limit: int = 0
     active_statements: int = 0
     longest_transaction_seconds: float = 0.0

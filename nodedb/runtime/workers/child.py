@@ -1,4 +1,4 @@
-"""What a process of ``workers.process`` does first. It imports little: starts are frequent."""
+"""The start-up code of a child process. It imports little, because children start often."""
 
 import contextlib
 import fcntl

@@ -1,4 +1,4 @@
-"""The node's end: a statement waits amid a value while a process computes it."""
+"""Runs a long library call in a child process while the calling statement is suspended."""
 
 from __future__ import annotations
 

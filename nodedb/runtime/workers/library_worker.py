@@ -1,4 +1,4 @@
-"""The process: it calls a library's functions of bytes, one after the other."""
+"""The child process that runs long library calls on bytes, one after the other."""
 
 import importlib
 import os

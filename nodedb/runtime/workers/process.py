@@ -5,8 +5,8 @@ starts ends with it. Of the node's descriptors it gets none: only its socket, an
 node never writes to, whose end tells of the node's.
 
 The loop is told of the socket only by its own callbacks, never from a fiber. libuv keeps the events
-of a turn on the C stack, and goes through them when a descriptor is added or removed; on a fiber
-that part of the stack holds something else, and the node would crash.
+of an iteration on the C stack, and goes through them when a descriptor is added or removed; on a
+fiber that part of the stack holds something else, and the node would crash.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""What may be done from the console: each is a statement, run as the visitor, that SQL judges."""
+"""The console's actions. Each is a statement that runs with the visitor's privileges."""
 
 from __future__ import annotations
 

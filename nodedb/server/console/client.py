@@ -93,7 +93,7 @@ class ShownAnswer(NamedTuple):
 
 
 class ClientLogin(NamedTuple):
-    """Who a client is, and where."""
+    """A client's role and where it connects."""
 
     role: str
     database: str

@@ -7,7 +7,7 @@
     POST query, query/cancel  see ``nodedb.server.console.queries``
 
 Pages and their files are for everybody: they hold nothing. All data come from ``/console/api``, to
-whoever is signed in (``nodedb.server.console.visits``), as answers of SQL statements that run as
+a signed-in visitor (``nodedb.server.console.visits``), as answers of SQL statements that run as
 that role (``nodedb.server.console.sections``). So do actions, and what is typed into the query page
 (``nodedb.server.console.queries``): both need the proof that only the console's own pages can read.
 """
@@ -60,7 +60,7 @@ STREAMS_MAX: Final = 32
 TOKEN_SECONDS: Final = 3600.0
 DATABASE: Final = "nodedb"
 SUPERUSER_ID: Final = 10
-"""Who a visitor of a trusted network is: the role that every store begins with."""
+"""The role of a visitor from a trusted network: the one that every store begins with."""
 HEADERS: Final = {
     "Content-Security-Policy": (
         "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self';"
@@ -176,7 +176,7 @@ class Console:
             raise web.HTTPNotFound
         return _send(request.match_info["name"], {"Cache-Control": "max-age=31536000, immutable"})
 
-    # Who
+    # Authentication
 
     def _find(self, request: web.Request) -> Visitor | None:
         """Return whom a request comes from, None for nobody who may see anything."""
@@ -200,7 +200,7 @@ class Console:
         return visitor
 
     def _require_proof(self, request: web.Request) -> Visitor:
-        """Return who asks for something to be done; only the console's pages know the proof."""
+        """Return the visitor behind an action; only the console's pages know the proof."""
         visitor = self._require(request)
         given = request.headers.get(visits.PROOF_HEADER, "")
         if not secrets.compare_digest(given.encode(errors="replace"), visitor.proof.encode()):

@@ -1,4 +1,4 @@
-"""Long answers, read where SQL reads them and with its privileges; and what sections share.
+"""Reads long answers directly from SQL's sources, with SQL's privileges; helpers for sections.
 
 As SQL, 1,024 vshards would keep the event loop for 20 ms, 5,000 statements for 100 ms: most of it
 for texts, and for rows that no page shows.

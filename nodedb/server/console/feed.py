@@ -1,6 +1,6 @@
-"""Answers of sections as JSON, made once for all who watch, and only while somebody does.
+"""Caches sections as JSON: each is computed once for all watchers, and only while it has any.
 
-A piece is made when a watcher wants it and the last one is older than its period; others who want
+A view is made when a watcher wants it and the last one is older than its period; others who want
 it meanwhile wait for the same. So ten browsers cost the node what one does, and none costs nothing.
 """
 
@@ -42,7 +42,7 @@ class SectionView:
 
 
 class Feed:
-    """The pieces of one node, by role, section and database."""
+    """The section views of one node, by role, section and database."""
 
     def __init__(
         self, ask: Callable[[str, Section, str], Awaitable[StatementAnswer]], clock: Clock

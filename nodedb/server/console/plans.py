@@ -27,9 +27,9 @@ _COUNT: Final = (
 async def plan_of(connect: Callable[[str, str], ConsoleClient], query_id: int) -> dict[str, Any]:
     """Return EXPLAIN as lines and as a tree. Raises StatementFailed, also where there is no plan.
 
-    ``connect(database, role)`` opens a session; "" stands for the visitor's own. Whoever may read
-    a statement's text gets its plan. It is made as the role that ran the statement, never as the
-    visitor, for the names in it are that role's. The transaction is read only and rolled back.
+    ``connect(database, role)`` opens a session; "" stands for the visitor's own. A role that may
+    read a statement's text gets its plan. It is made as the role that ran the statement, never as
+    the visitor, for the names in it are that role's. The transaction is read only and rolled back.
 
     The text is the server's own, and PREPARE takes only what has a plan: nothing else can be run
     through here. EXPLAIN EXECUTE would compute its arguments, and so run the checks of domains.

@@ -54,7 +54,7 @@ class EventWriter:
         await self.response.prepare(self._request)
 
     def check(self) -> None:
-        """Make sure that somebody is still there."""
+        """Check that the browser is still connected."""
         transport = self._request.transport
         if transport is None or transport.is_closing():
             raise ConnectionResetError

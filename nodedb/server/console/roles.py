@@ -1,4 +1,4 @@
-"""What a page may offer a role. It only spares the visitor a refusal: SQL decides."""
+"""Tells which actions a page offers a role. This only spares a refusal: SQL decides."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The rules of ``--hba`` for those who show a password over HTTP, as for those who do in SQL."""
+"""Applies the rules of ``--hba`` to password logins over HTTP, as to those over SQL."""
 
 from __future__ import annotations
 

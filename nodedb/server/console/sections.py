@@ -1,4 +1,4 @@
-"""What the pages show: one statement each, run as the visitor, so that SQL's rules hold.
+"""The sections of the pages. Each is one statement, run with the visitor's privileges.
 
 To show something new, add its statement here and name it in its file of ``static/pages``.
 """

@@ -1,9 +1,10 @@
-"""Who is signed in: SCRAM between browser and node, and what a cookie stands for.
+"""Signing in to the console: SCRAM between browser and node, and session cookies.
 
 The browser runs the client's side of SCRAM-SHA-256, so that no password crosses the wire, TLS or
-not; the server's side is ``nodedb.pgwire.auth``. Who knew the password gets a random cookie. What
-it stands for is forgotten after ``IDLE_SECONDS`` without a request, after ``LIFETIME_SECONDS`` in
-any case, when the role's password or its right to log in changes, and when the node ends.
+not; the server's side is ``nodedb.pgwire.auth``. A visitor who knew the password gets a random
+cookie. What it stands for is forgotten after ``IDLE_SECONDS`` without a request, after
+``LIFETIME_SECONDS`` in any case, when the role's password or its right to log in changes, and when
+the node ends.
 
 Everything is bounded: exchanges that were begun, visitors, and the addresses whose attempts are
 counted. The oldest goes first.
@@ -62,9 +63,9 @@ class TooManyAttempts(Exception):
 
 @dataclasses.dataclass(slots=True)
 class Visitor:
-    """Somebody who may see what ``role`` may see.
+    """A visitor who may see what ``role`` may see.
 
-    ``proof`` has to come with each request that changes something: a page of somebody else's cannot
+    ``proof`` has to come with each request that changes something: another site's page cannot
     know it. ``secret`` is the role's SCRAM secret at the time of the sign-in.
     """
 
@@ -161,7 +162,7 @@ class SignIns:
         """Check a password that was sent as it is. Raises SignInRefused, TooManyAttempts."""
         self._admit(address, role)
         expected = self.secret(role)
-        # Whoever made the secret chose how long this takes.
+        # The author of the secret chose how long this takes.
         made = await asyncio.to_thread(
             make_scram_secret, password, expected.salt, expected.iterations
         )
@@ -171,7 +172,7 @@ class SignIns:
         self._settle(address, role, is_right=is_right)
 
     def check_proof(self, address: str, role: str, proven: bytes, proof: str) -> None:
-        """Check a proof that somebody knows the password. Raises as ``check_password``."""
+        """Check a proof that a client knows the password. Raises as ``check_password``."""
         self._admit(address, role)
         is_right = is_role_proof(proof, self.secret(role).stored_key, proven)
         self._settle(address, role, is_right=is_right)
@@ -214,7 +215,7 @@ class SignIns:
         self._visitors.pop(token, None)
 
     def _admit(self, address: str, role: str) -> None:
-        """Let somebody try. Raises SignInRefused, TooManyAttempts."""
+        """Admit a sign-in attempt. Raises SignInRefused, TooManyAttempts."""
         self._count_attempt(address)
         reason = self._check_rules(role, address)
         if reason:

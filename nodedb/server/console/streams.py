@@ -1,7 +1,7 @@
 """The stream of a page: its sections whenever they have changed, and a tick each second.
 
 Each section goes at its own pace, so that one which waits for a silent node keeps no other from the
-page. A watcher holds one piece of each at most.
+page. A watcher holds one view of each at most.
 """
 
 from __future__ import annotations

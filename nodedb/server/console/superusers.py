@@ -27,7 +27,7 @@ class Superusers:
         self._note_failure = note_failure
 
     async def check_password(self, address: str, role: str, password: str) -> str:
-        """Return why somebody is no superuser, "" if they are."""
+        """Return why a client is not a superuser, or "" if it is one."""
         try:
             await self._sign_ins.check_password(address, role, password)
         except (SignInRefused, TooManyAttempts) as error:

@@ -1,9 +1,9 @@
-"""Which requests are let in, and as whom.
+"""Decides which console requests are admitted, and under which role.
 
 A cookie of ``nodedb.server.console.sign_in`` says who it is. On a node started with ``--insecure``
 clients of the trusted networks are the superuser without one, as at the SQL port. There a page of
-somebody else's could do as it likes with the node of whoever opens it, so a request must also come
-from the console's own pages (``nodedb.server.http.access``).
+another site could do as it likes with the node of the user who opens it, so a request must also
+come from the console's own pages (``nodedb.server.http.access``).
 """
 
 from __future__ import annotations

@@ -7,7 +7,7 @@ Limits and differences: Schedules
   seconds``. The zone is an IANA name, UTC by default. With five fields, a time of day that a change
   of the clocks skips runs right after it, and one that it repeats runs once.
 * A run is a session of the owner, who need not have LOGIN, with the settings of that role and
-  database: not with the ``search_path`` of who made the schedule.
+  database: not with the ``search_path`` of the role that made the schedule.
   ``current_setting('cron.scheduled_at')`` is the time that it is for. ``pg_stat_activity`` shows
   it, and ``pg_cancel_backend`` or DROP SCHEDULE ends it.
 * A job is a schedule with ``missed = skip`` and no timeout. Unlike in pg_cron its id is an OID, its
@@ -17,8 +17,8 @@ Limits and differences: Schedules
   and a restored copy of the schedule runs there too.
 * ``catch_up`` makes the runs of the last 7 days, at least the newest. ``allow`` has 8 runs at a
   time, ``history`` 10,000 rows at most; a stretch of skipped times is one row.
-* With ``pg_cron``, whoever may use the schema ``cron`` may make schedules. One that exists is used
-  if a superuser owns it, and outlasts the extension. ``cron.job`` takes UPDATE and DELETE,
+* With ``pg_cron``, a role that may use the schema ``cron`` may make schedules. One that exists is
+  used if a superuser owns it, and outlasts the extension. ``cron.job`` takes UPDATE and DELETE,
   ``cron.job_run_details`` DELETE.
 * A command that commits on its way, such as a procedure, runs at most once: interrupted after its
   first commit, it is recorded as failed.

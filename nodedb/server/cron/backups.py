@@ -1,7 +1,7 @@
-"""The node that runs the schedules also has the backups taken, by a process of its own.
+"""Runs scheduled backups in a child process of the node that runs the schedules.
 
 Here that process is started, given the settings, asked how things stand, and killed. It keeps
-nothing: whoever leads next starts another, which reads from the repository what is due.
+nothing: the next leader starts another, which reads from the repository what is due.
 
 Only the name of the archiver's slot is replicated (``BACKUP_SLOT``), and before the slot is made.
 So it is released when it is wanted no more, by whichever node, and without the repository.

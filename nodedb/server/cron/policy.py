@@ -1,4 +1,4 @@
-"""What a schedule does next, by its policies for missed and for overlapping runs."""
+"""Decides a schedule's next run by its policies for missed and for overlapping runs."""
 
 from __future__ import annotations
 

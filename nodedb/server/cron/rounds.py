@@ -1,7 +1,7 @@
-"""One look at all schedules: what has ended is recorded, what is due is claimed.
+"""One scheduling round: it records the runs that have ended, and claims those that are due.
 
-It reads and writes in one turn of the loop, into a transaction that the scheduler commits before
-it begins any of the runs.
+It reads and writes in one event-loop iteration, into a transaction that the scheduler commits
+before it begins any of the runs.
 """
 
 from __future__ import annotations

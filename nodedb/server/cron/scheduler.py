@@ -2,14 +2,15 @@
 
 Each time of a schedule takes effect once, by two commits (docs/adr/0051). The first moves the
 schedule's position past the time and leaves a claim. The second is the run's own, and takes the
-claim away. So whoever leads runs what is claimed, and claims what lies behind the position.
+claim away. So the leader runs what is claimed, and claims what lies behind the position.
 
 That needs a true reading of both. A new leader has all commits of earlier ones. Within a term, a
 commit whose outcome is unknown may yet take effect; so before reading again another commit is sent
 through the same log, behind which nothing is left in doubt.
 
-With lives the commits of an earlier leader do not end with its term. So a new one first waits until
-the schedulers of all who live are at rest; one that is left in doubt gives up its life.
+Under distributed coordination the commits of an earlier leader do not end with its term. So a new
+one first waits until the schedulers of all live processes are at rest; one that is left in doubt
+ends its epoch.
 
 Without schedules there is no timer and no round.
 """
@@ -61,7 +62,7 @@ class Scheduler:
         self._is_woken = False
         self._is_in_doubt = False
         self._unknown_in = 0
-        """The life in which a commit may still be on its way."""
+        """The epoch in which a commit may still be on its way."""
         self._stop_count = 0
         self._is_alone = False
         """No other process's scheduler commits anything."""

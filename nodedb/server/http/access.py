@@ -1,4 +1,4 @@
-"""What a request's address and headers tell of whoever sends it.
+"""Tells from a request's address and headers where it comes from.
 
 A browser is led by pages, and a page may be anybody's: it is recognised by the headers that only
 browsers send, and by the host that it asks for. A name may have been pointed at this machine to get
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
 _BROWSER_HEADERS: Final = ("Origin", "Sec-Fetch-Site", "Referer")
-# What a proxy on this machine adds when it speaks for somebody else.
+# What a proxy on this machine adds when it forwards a request.
 PROXY_HEADERS: Final = ("Forwarded", "X-Forwarded-For", "X-Real-IP")
 
 
@@ -32,7 +32,7 @@ def is_loopback(address: str | None) -> bool:
 
 
 def is_from_here(address: str | None, headers: Mapping[str, str]) -> bool:
-    """Tell whether a request comes from this machine, on nobody else's behalf."""
+    """Tell whether a request comes from this machine, and not through a proxy."""
     return is_loopback(address) and not any(name in headers for name in PROXY_HEADERS)
 
 
@@ -66,5 +66,5 @@ def is_own_page(host: str, headers: Mapping[str, str]) -> bool:
 
 
 def is_visit(method: str, headers: Mapping[str, str]) -> bool:
-    """Tell whether somebody follows a link: the page that has it does not see the answer."""
+    """Tell whether a user follows a link: the page that has it does not see the answer."""
     return method == "GET" and headers.get("Sec-Fetch-Mode") == "navigate"

@@ -1,7 +1,7 @@
 """``STORE/admin.sock``: the HTTP port for the account that runs the node, and for root.
 
 The file system decides who may connect: the socket has mode 0600. So its users type no password,
-and no secret is shown to whoever listens at a port.
+and no secret is shown to an unknown process that listens at a port.
 
 Both ends go through the directory's descriptor, since an address holds 107 bytes and paths more.
 """
@@ -71,7 +71,7 @@ def connect(path: str, seconds: float) -> socket.socket:
 
 
 def peer_account(channel: socket.socket) -> int:
-    """Return the user id of who listens at the other end, as the kernel knows it."""
+    """Return the user id of the process at the other end, as the kernel knows it."""
     data = channel.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS.size)
     return int(_CREDENTIALS.unpack(data)[1])
 

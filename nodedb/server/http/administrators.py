@@ -1,7 +1,7 @@
-"""Who may administer a node over HTTP, and look into it.
+"""Decides which clients may administer and inspect a node over HTTP.
 
-* Whoever may connect to the admin socket: the account that runs the node, and root.
-* Whoever shows ``http_admin_token``, or proves to know it, or logs in as a superuser.
+* Accounts that may connect to the admin socket: the account that runs the node, and root.
+* A client that shows ``http_admin_token``, or proves to know it, or logs in as a superuser.
 * On a node that trusts programs of its machine (``--insecure``), those.
 
 A page in a browser may not, whatever its browser adds to the request, unless it is the node's own.

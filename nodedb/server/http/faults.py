@@ -75,7 +75,7 @@ class Faults(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tr
 
 
 class FaultController(Protocol):
-    """Who carries faults out: transport, SWIM, clock and disk."""
+    """The parts that carry faults out: transport, SWIM, clock and disk."""
 
     def set_faults(self, faults: Faults) -> None:
         """Replace what was planted. Raises ValueError for what this node cannot do."""

@@ -1,4 +1,4 @@
-"""What the health endpoints answer, from what is known of the node: (status, JSON body).
+"""Computes the answers of the health endpoints from the node's state: (status, JSON body).
 
 Liveness says only that the process answers; a restart
 heals nothing that readiness complains of.

@@ -50,7 +50,7 @@ class HttpPort:
         limits: ClientTimeouts = ClientTimeouts(),  # noqa: B008  immutable
         connections_max: int = CONNECTIONS_MAX,
     ) -> None:
-        """``install`` adds the paths of somebody else, which answer once the node serves."""
+        """``install`` adds another subsystem's paths, which answer once the node serves."""
         self._services = services
         self._limits = limits
         self._connections_max = connections_max
@@ -140,7 +140,7 @@ class HttpPort:
             self._closers.pop()()
         await self._runner.cleanup()
 
-    # Who may
+    # Access control
 
     @web.middleware
     async def _gate(self, request: web.Request, handler: Handler) -> web.StreamResponse:
@@ -270,7 +270,7 @@ class HttpPort:
             return _failed("expected the number of a node", status=400)
         move = self._services.move_node
         if move is None:
-            return _failed("this node is by itself", status=409)
+            return _failed("this node is standalone", status=409)
         is_dry_run = request.query.get("dry_run", "false") == "true"
         try:
             told = await move(word, int(node), is_dry_run)

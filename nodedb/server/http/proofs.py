@@ -1,4 +1,4 @@
-"""To show that one knows a secret without showing it to whoever answers at a port.
+"""Challenge-response proofs: a client shows that it knows a secret without sending it.
 
 The node refuses with a challenge, and the command asks again with a proof for it: an HMAC keyed by
 the admin token, or SCRAM's proof of a role's password (RFC 5802). What is proven is the request, so
@@ -30,12 +30,12 @@ def message(challenge: str, method: str, path: str, body: bytes) -> bytes:
 
 
 def token_proof(token: str, proven: bytes) -> str:
-    """Return the proof that one knows the admin token."""
+    """Return the proof that the client knows the admin token."""
     return hmac.digest(token.encode(), proven, "sha256").hex()
 
 
 def role_proof(password: str, salt: bytes, iterations: int, proven: bytes) -> str:
-    """Return the proof that one knows a password, which SASLprep has been applied to."""
+    """Return the proof that the client knows a password, which SASLprep has been applied to."""
     salted = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, iterations)
     client_key = hmac.digest(salted, b"Client Key", "sha256")
     signature = hmac.digest(hashlib.sha256(client_key).digest(), proven, "sha256")

@@ -1,4 +1,4 @@
-"""What is wrong with a request before anybody asks what it wants: the client's fault, so 400."""
+"""Rejects malformed requests with status 400, before they reach a handler."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the HTTP port needs of the node, as plain functions: the seam towards ``server.node.node``.
+"""The functions that the HTTP port needs of the node; ``server.node.node`` supplies them.
 
 Made before the node starts, and completed while it does: what is not there yet is None or answers
 with nothing, and the port says "starting".
@@ -30,7 +30,7 @@ class DrainControl(Protocol):
 
 
 class Logins(Protocol):
-    """Who logs in as a superuser. Checks return why somebody is none, "" if they are."""
+    """Superuser logins. Each check returns why a client is not a superuser, or "" if it is."""
 
     async def check_password(self, address: str, role: str, password: str) -> str:
         """Check a password that was sent as it is."""
@@ -106,7 +106,7 @@ class HttpServices:
     durable_index: Callable[[], int] = _zero
     version_range: Callable[[], dict[str, Any]] = _no_details
     disk_space: Callable[[], dict[str, Any]] = _no_details
-    """How much room the store has left (``nodedb.server.disk_space``)."""
+    """How much free space the store has left (``nodedb.server.disk_space``)."""
     store: str = ""
     admin_socket: str = ""
     trusts_this_machine: bool = False

@@ -1,7 +1,7 @@
 """Answers on the HTTP port while the node still reads its log back: alive, but not ready.
 
 Replay keeps the event loop busy, so a thread answers until the real server takes the listening
-socket over. It knows two answers: that the process lives, and how far the start has come.
+socket over. It knows two answers: that the process is alive, and how far the start has come.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""When certificates expire. An alert on it is the cheapest outage ever avoided."""
+"""Metrics of certificate expiry, so that an alert can fire before it causes an outage."""
 
 from __future__ import annotations
 

@@ -25,7 +25,7 @@ _SWIM_SIGNS: Final = {
     "probe_timeouts": "without probe failures, a firewall between two nodes drops datagrams",
     "refutes": "members are suspected wrongly: loss, or processes that stand still",
     "pauses": "this process did not run for half a second: too little CPU, or swapping",
-    "bad_authentication": "somebody sends with another secret",
+    "bad_authentication": "a peer sends with another secret",
     "bad_cluster": "nodes of another cluster have this one's address",
     "bad_boot": "a few follow a restart from an old disk image",
     "bad_replay": "a stream of them is a recording played back",
@@ -38,7 +38,7 @@ _SWIM_SIGNS: Final = {
 
 
 def collect_raft(view: ClusterView) -> Iterator[Metric]:
-    """Yield the families of the groups with a replica here."""
+    """Yield the metric families of the groups with a replica here."""
     gauges = (
         ("nodedb_raft_term", "The replica's term"),
         ("nodedb_raft_is_leader", "1 on the group's leader"),
@@ -81,7 +81,7 @@ def _figures(group: GroupStatus, node_id: int) -> dict[str, int]:
 
 
 def collect_transport(view: ClusterView) -> Iterator[Metric]:
-    """Yield the families of the peers: circuit, round trip, failures, refusals."""
+    """Yield the metric families of the peers: circuit, round trip, failures, refusals."""
     circuit = GaugeMetricFamily(
         "nodedb_peer_circuit",
         "1 for the state that the peer's circuit breaker is in",
@@ -114,7 +114,7 @@ def collect_transport(view: ClusterView) -> Iterator[Metric]:
 
 
 def collect_membership(view: ClusterView) -> Iterator[Metric]:
-    """Yield the families of the topology and of SWIM's judgement."""
+    """Yield the metric families of the topology and of SWIM's judgement."""
     nodes = view.nodes()
     yield _counted(
         "nodedb_cluster_members",

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 def collect_columns(pool: ColumnWorkers) -> Iterator[Metric]:
-    """Yield the families of a node's workers."""
+    """Yield the metric families of a node's workers."""
     copies = [copy for worker in pool.workers for copy in worker.copies.values()]
     running = sum(worker.is_running for worker in pool.workers)
     yield GaugeMetricFamily("nodedb_column_workers", "Workers that run", value=running)

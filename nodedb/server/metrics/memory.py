@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 def collect_memory(transactions: TransactionManager) -> Iterator[Metric]:
-    """Yield the families of the node's memory."""
+    """Yield the metric families of the node's memory."""
     memory, kept = transactions.memory, transactions.group.row_cache
     kept_bytes = kept.byte_count + kept.postings.byte_count
     yield GaugeMetricFamily(

@@ -26,7 +26,7 @@ def _unchanging() -> tuple[ProcessCollector, list[str]]:
 
 
 def collect_process() -> Iterator[Metric]:
-    """Yield the families that every exporter has."""
+    """Yield the metric families that every exporter has."""
     collector, labels = _unchanging()
     yield from collector.collect()
     build = GaugeMetricFamily(

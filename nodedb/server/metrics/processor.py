@@ -1,4 +1,4 @@
-"""Whether the node gets the processor time that it needs."""
+"""Metrics that show whether the node gets the processor time that it needs."""
 
 from __future__ import annotations
 

@@ -35,7 +35,7 @@ class MetricsRegistry:
         return tuple(self._subsystems)
 
     def add(self, subsystem: str, collect: Collect) -> None:
-        """Put a subsystem's collector in; it yields the families it owns, each time it is asked."""
+        """Add a subsystem's collector, which yields its metric families at each scrape."""
         assert subsystem not in self._subsystems, f"added twice: {subsystem}"
         self._subsystems[subsystem] = collect
         self._failures[subsystem] = 0

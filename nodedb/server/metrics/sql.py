@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 
 def collect_sql(sessions: NodeContext) -> Iterator[Metric]:
-    """Yield the families of the SQL side."""
+    """Yield the metric families of the SQL side."""
     transactions = sessions.transactions
     yield GaugeMetricFamily("nodedb_connections", "Open SQL sessions", value=len(sessions.sessions))
     active = sum(session.is_running for session in sessions.sessions.values())

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 def collect_storage(transactions: TransactionManager) -> Iterator[Metric]:
-    """Yield the families of log, engine and rows."""
+    """Yield the metric families of log, engine and rows."""
     replicator = transactions.replicator
     counters = (
         ("nodedb_log_flushes", "Write-ahead log flushes (fdatasync)", replicator.flush_count),
@@ -46,7 +46,7 @@ class DiskSpaceView(Protocol):
 
 
 def _collect_free_space(view: DiskSpaceView) -> Iterator[Metric]:
-    """Yield the families of the store's room, which are worth an alert before it is gone."""
+    """Yield the metric families of the store's free space, which deserve an alert."""
     free_space = view.free_space
     gauges = (
         (
@@ -75,7 +75,7 @@ def _collect_free_space(view: DiskSpaceView) -> Iterator[Metric]:
 
 
 def collect_wal(wal: Wal, free_space: DiskSpaceView) -> Iterator[Metric]:
-    """Yield the families of the log's files, and of the room for them and the engine's."""
+    """Yield the metric families of the log's files, and of the disk space for log and engine."""
     yield from _collect_free_space(free_space)
     yield GaugeMetricFamily(
         "nodedb_log_disk_bytes", "Bytes of the log's segment files", value=wal.disk_bytes()

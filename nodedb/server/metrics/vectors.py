@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 def collect_vectors(graphs: VectorGraphs) -> Iterator[Metric]:
-    """Yield the families of a node's graphs."""
+    """Yield the metric families of a node's graphs."""
     yield GaugeMetricFamily(
         "nodedb_vector_graphs", "Graphs of vectors, each a process", value=len(graphs.graphs)
     )

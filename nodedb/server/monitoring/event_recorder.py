@@ -1,4 +1,4 @@
-"""Records the events of the cluster as this process comes to know of them; it asks nobody.
+"""Records the cluster's events as this process learns of them. It sends no messages.
 
 All witnesses use the same words and marks, by which ``nodedb.runtime.health.events`` knows one
 event.
@@ -49,7 +49,7 @@ class ClusterEventRecorder:
         self._joined(self._node.metadata.cluster.nodes[self._node.node_id])
 
     def look(self) -> None:
-        """See who has gone or come back, and who leads."""
+        """Record which members have gone or come back, and which lead."""
         self._look_at_liveness()
         view = self._node.cluster
         for group in view.groups():

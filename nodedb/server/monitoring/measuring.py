@@ -1,4 +1,4 @@
-"""Taking a process's vitals: from its own memory and its kernel, without a message."""
+"""Measures a process's vitals from its own memory and its kernel, without a message."""
 
 from __future__ import annotations
 

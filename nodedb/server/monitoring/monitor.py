@@ -33,9 +33,9 @@ _SAMPLE_US: Final = SAMPLE_SECONDS * 1_000_000
 _STARTED: Final = "node started"
 _STOPPED: Final = "node stopped"
 _SPACE_EVENTS: Final[dict[str, tuple[str, EventSeverity, str]]] = {
-    "ample": ("disk has room", "info", "has room on its disk again"),
-    "low": ("disk low", "warning", "has little room left on its disk"),
-    "full": ("disk full", "error", "has no room for more rows"),
+    "ample": ("disk has room", "info", "has free space on its disk again"),
+    "low": ("disk low", "warning", "has little free space left on its disk"),
+    "full": ("disk full", "error", "has no free space for more rows"),
 }
 
 

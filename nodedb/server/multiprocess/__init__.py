@@ -11,8 +11,8 @@ Limits and differences: Several processes
 * ``/health/ready`` is 200 if it is for every process, and metrics have the label ``process``. Other
   HTTP paths go to the first that answers, or to the one named by ``?process=N``.
 * Signals go to the supervisor. All drain together and die with it; a failed write, fsync or
-  checksum in one stops the node. While process 0 of a node by itself restarts, all rows wait.
+  checksum in one stops the node. While process 0 of a standalone node restarts, all rows wait.
 * Surplus processes take no clients and run until their rows have moved; then their stores are
   removed. A store that has had several is that of a cluster's member from then on.
-* DECOMMISSION, RECOMMISSION, FORGET NODE and ``may_lead`` concern all processes of a machine.
+* DECOMMISSION, RECOMMISSION, FORGET NODE and ``may_lead`` concern all processes of a node.
 """

@@ -1,4 +1,4 @@
-"""What the first process does for the others: it has new ones admitted, and surplus ones retired.
+"""Process admission: the first process has new processes admitted, and surplus ones retired.
 
 Each step follows from the cluster's state and the supervisor's stores alone, so a crash at any
 point loses nothing. A store is given up only once its member is decommissioned, which is for good.
@@ -63,7 +63,7 @@ class ProcessAdmitter:
             return
         own = self._metadata.cluster.nodes.get(self._member.node_id)
         if own is None or own.state not in ("learner", "active"):
-            self._tell(JoinsPostponed())  # The whole machine is leaving.
+            self._tell(JoinsPostponed())  # The whole node is leaving.
             return
         with contextlib.suppress(TransportError, SqlError, TokenRefused):
             await self._retire(admission_order)

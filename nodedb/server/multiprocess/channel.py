@@ -1,4 +1,4 @@
-"""The socket between the supervisor and a process: whole notes, and connections with them."""
+"""The socket between the supervisor and a process. It carries whole messages and connections."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ class SupervisorChannel:
         return True
 
     def close(self) -> None:
-        """Take the other side's last notes, and end."""
+        """Take the other side's last messages, and end."""
         self._receive()
         asyncio.get_running_loop().remove_reader(self._end.fileno())
         self._end.close()

@@ -1,4 +1,4 @@
-"""The clients of all processes of a machine, in memory that they share.
+"""The clients of all processes of a node, in memory that they share.
 
 Limits on connections are the node's, and a login must not wait for a process that is stopped. So
 there is no lock: each process writes its own part and reads the others', and the supervisor clears
@@ -53,7 +53,7 @@ class ConnectionCounts:
 
 
 class OwnConnectionCounts(SharedSessionCounts):
-    """The census as one process keeps it."""
+    """One process's access to the shared connection counts."""
 
     def __init__(self, shared_counts: ConnectionCounts, number: int) -> None:
         self.own = shared_counts.parts[number]

@@ -1,4 +1,4 @@
-"""Which process gets a connection. No I/O.
+"""Chooses the process that gets a new connection. It does no I/O.
 
 A connection that was handed over cannot be taken back, so the supervisor knocks first and hands it
 over when the process answers. If that takes longer than the client's patience, another is chosen.
@@ -71,7 +71,7 @@ class Dispatcher(Generic[_Connection]):
         return 0.0 if knocked_at is None else now - knocked_at
 
     def knocks(self, now: float) -> list[int]:
-        """Choose a process for whoever lacks one that answers; returns where to knock."""
+        """Assign a process to arrivals that lack a responsive one; returns where to knock."""
         promised = Counter(each.chosen for each in self.waiting.values() if each.is_sql)
         knocks = []
         for arrival in self.waiting.values():

@@ -1,4 +1,4 @@
-"""The supervisor: starts a machine's processes, listens for them, and passes signals on.
+"""The supervisor: starts a node's processes, listens for them, and passes signals on.
 
 It has no rows and no sessions, and no client's bytes go through it.
 ``nodedb.server.multiprocess.process_table`` decides who runs,

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from nodedb.server.multiprocess.process_table import ProcessTable
 
 ANSWER_SECONDS: Final = 3.0
-"""How long a process is waited for. Who has signed in to the console is known to one only."""
+"""How long a process is waited for. Only one process knows a console sign-in."""
 _SUMMED_UP: Final = ("/health", "/health/ready", "/metrics")
 _WITHOUT_QUORUM: Final = "quorum=optional"
 _HEAD_BYTES_MAX: Final = 16 * 1024

@@ -1,4 +1,4 @@
-"""The stores of a machine's processes, and how many there are to be.
+"""The stores of a node's processes, and how many there are to be.
 
 ::
 
@@ -35,7 +35,7 @@ _RETIRED: Final = "retired"
 
 
 class StoreFacts(NamedTuple):
-    """Whose a store is; ``node_id`` is 0 until it has joined a cluster."""
+    """The identity of a store; ``node_id`` is 0 until it has joined a cluster."""
 
     store_id: str
     node_id: int

@@ -1,4 +1,4 @@
-"""What the supervisor and a process say to each other. Both are of one release."""
+"""Messages between the supervisor and its processes. Both ends run the same release."""
 
 import msgspec
 
@@ -15,7 +15,7 @@ class Knock(_Note, frozen=True):
 
 
 class TakeClient(_Note, frozen=True):
-    """Serve the connection whose descriptor comes with this."""
+    """Serve the connection whose file descriptor comes with this."""
 
     is_sql: bool
 

@@ -80,7 +80,7 @@ class SupervisedProcess(NodeServer):
                 raise AssertionError(message)
 
     async def _take(self, connection: socket.socket | None, *, is_sql: bool) -> None:
-        """Serve a connection; None if this process had no descriptor left for it."""
+        """Serve a connection; None if this process had no file descriptor left for it."""
         if connection is not None:
             try:
                 return await (self.sql if is_sql else self._http).take(connection)

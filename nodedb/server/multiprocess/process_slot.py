@@ -1,4 +1,4 @@
-"""What the supervisor gives a process at its start, and the settings that follow from it.
+"""The process slot that the supervisor gives a process, and the settings that follow from it.
 
 A process reads the node's settings by itself, so that SIGHUP works as without a supervisor.
 """
@@ -75,7 +75,7 @@ class ProcessSlot(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def take_slot() -> ProcessSlot | None:
-    """Return this process's seat if a supervisor has started it; it then dies with that one."""
+    """Return this process's slot if a supervisor started it; it then dies with the supervisor."""
     text = os.environ.pop(SLOT_VARIABLE, None)
     if text is None:
         return None

@@ -1,4 +1,4 @@
-"""Which processes of a machine run, and what follows when one ends. No I/O.
+"""The process table: which processes of a node run, and what follows when one ends. No I/O.
 
 ::
 

@@ -1,7 +1,7 @@
-"""What a founder puts into its store: the first catalog if there is none, and in a cluster itself.
+"""Bootstraps a store: writes the first catalog if there is none, and a cluster's first member.
 
-A store that a node used by itself becomes that of a cluster's first member by one entry of the
-metadata group. Before it is durable the store is that of a node by itself, whatever files an
+A store that a standalone node used becomes that of a cluster's first member by one entry of the
+metadata group. Before it is durable the store is that of a standalone node, whatever files an
 attempt has left beside it (``standalone_identity``); afterwards it is a member's. So a node that is
 killed in between starts again with ``--join`` and without.
 """
@@ -59,7 +59,7 @@ _LOGGER: Final = logging.getLogger("nodedb")
 def standalone_identity(
     config: NodeConfig, store: StoreDirectory, engine: Engine, wal: Wal
 ) -> Identity | None:
-    """Return who a store was until now that a node has used by itself; None for any other.
+    """Return the identity of a store that a standalone node has used; None for any other.
 
     An empty one is nobody's, that of a member has a cluster in its metadata group: as the engine
     has it, or in the log that the engine is behind after a crash.
@@ -103,7 +103,7 @@ def first_command(
     started: Started | None,
     metadata: MetadataState,
 ) -> Command:
-    """Return the entry that founds: all of it takes effect, or nothing.
+    """Return the entry that bootstraps the cluster. It takes effect atomically.
 
     It makes a catalog where there is none, and in a cluster its first member.
     """
@@ -161,7 +161,7 @@ def _first_routing(config: NodeConfig, data_groups: range) -> list[Command]:
 
 
 def _first_settings(config: NodeConfig, cluster: ClusterState) -> list[Setting]:
-    """Return the cluster settings that the founder's own settings begin with.
+    """Return the cluster settings that the bootstrap node's own settings begin with.
 
     The election window is written in any case: every node must have the same one. What was set
     before there were members stays.

@@ -1,11 +1,11 @@
-"""A running node takes over its certificates anew: at SIGHUP, and by itself when the files change.
+"""Reloads a running node's certificates: at SIGHUP, and automatically when the files change.
 
 The files are looked at by their names, through symbolic links. So it makes no difference whether
 they are overwritten, renamed into place, or swapped with their directory, as Kubernetes does with
-a mounted secret. They are read once they have stayed the same from one look to the next: whoever
-copies them does it one by one.
+a mounted secret. They are read once they have stayed the same from one look to the next: a tool
+that copies them does it one by one.
 
-Nobody stands by when the node acts by itself, so it is stricter then: a member takes no certificate
+No operator stands by at an automatic reload, so it is stricter then: a member takes no certificate
 that its peers would refuse. SIGHUP is the operator's word that it is meant.
 """
 
@@ -136,5 +136,5 @@ class CertificateRenewal:
             _ALERT,
             "",
             f"node {node_id} goes on with its old certificates: {refusal}",
-            "Mend the files; it takes them over by itself. With these it may not start again.",
+            "Fix the files; it reloads them automatically. With these it may not start again.",
         )

@@ -1,7 +1,7 @@
 """The port of PostgreSQL clients as the node's settings describe it.
 
 Whom it trusts, which certificate it shows, where it listens: on ``--sql-addr``, and on a socket in
-the store for whoever the file system lets in.
+the store for any account that the file system lets in.
 """
 
 from __future__ import annotations

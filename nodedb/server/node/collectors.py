@@ -1,4 +1,4 @@
-"""Which collectors a node's ``/metrics`` has. Only a node with an HTTP port imports this."""
+"""Registers the collectors of ``/metrics``. Only a node with an HTTP port imports this."""
 
 from __future__ import annotations
 

@@ -27,7 +27,7 @@ class NodeFaults:
         self.policy = FaultPolicy(Random())
         self.directory: FaultDirectory | None = None
         self.transfer: Callable[[int, int], None] | None = None
-        """Hands the lead of a group (its id) to a node (its id); None on a node by itself."""
+        """Hands the lead of a group (its id) to a node (its id); None on a standalone node."""
         self._clock = clock
         self._planted = Faults()
         self._passings = 0

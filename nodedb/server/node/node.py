@@ -9,8 +9,8 @@ anything more.
 The end is a drain (``nodedb.server.drain``), begun by SIGTERM, over HTTP, or by
 ``nodedb node drain``.
 
-What only a member of a cluster, TLS or HTTP needs is imported where it is first used: a node by
-itself starts sooner.
+What only a member of a cluster, TLS or HTTP needs is imported where it is first used: a standalone
+node starts sooner.
 """
 # ruff: noqa: PLC0415
 
@@ -527,7 +527,7 @@ class NodeServer:
         if waiter.error is not None:
             raise StorageFull(f"the first catalog cannot be written: {waiter.error}")
         if self._standalone is not None:
-            # The log of a node by itself may have entries that are too long for peers: those who
+            # The log of a standalone node may have entries that are too long for peers: those who
             # join get a snapshot.
             self.replicator.commit()
             self.replicator.commit()

@@ -15,7 +15,7 @@ _SEND_SECONDS: Final = 1.0
 
 
 class ServiceManager:
-    """Whoever has started the node; nobody, unless the environment names a socket."""
+    """The service manager that started the node, if the environment names its socket."""
 
     def __init__(self) -> None:
         """Take the socket's name out of the environment: the node's children are not to use it."""

@@ -1,4 +1,4 @@
-"""What a front end (pgwire) needs from a session, and the plain values that cross between them.
+"""The interface between a front end (pgwire) and a session, and the values that cross it.
 
 The front end owns bytes and formats; the session owns meaning. Every method that may wait is a
 coroutine that awaits only ``nodedb.runtime.clock``-free waiters, so the driver can run it with
@@ -162,11 +162,11 @@ class AnswerAtOnce(Protocol):
 
 
 FastPathOutcome = Waiter[Any] | Literal[True] | None
-"""True: done. A waiter: ``finish`` goes on after it. None: declined, nothing has happened."""
+"""True: done. A waiter: ``finish`` continues after it. None: fell back, with no effect."""
 
 
 class FastPath(Protocol):
-    """A prepared statement that runs in one plain call, between two turns of the loop.
+    """A prepared statement that runs in one synchronous call, within one event-loop iteration.
 
     ``columns`` is None for no rows, the same object each time. ``rows`` and ``tag`` are the answer
     of the last run.
@@ -240,7 +240,7 @@ class FrontEndSession(Protocol):
         """Tell whether one of the three methods above might return something."""
 
     def fast_path(self, name: str) -> FastPath | None:
-        """Return what runs a prepared statement in one plain call, None if it takes more."""
+        """Return what runs a prepared statement in one synchronous call, None if it takes more."""
 
     def query_fast_path(self, text: str) -> tuple[FastPath, tuple[Datum, ...]] | None:
         """Return the fast path and the parameters of a simple query, if it has such."""

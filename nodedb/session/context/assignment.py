@@ -1,4 +1,4 @@
-"""Who may give which variable a value, and see it: one way for all that sets one.
+"""Checks the privileges to set and to see a variable. Every way of setting one goes through it.
 
 SET, RESET and set_config come to ``assign``; ALTER ROLE and DATABASE SET to ``check_stored``; what
 those have stored, and the start-up packet, to ``start``. ``Settings`` alone does not know that role
@@ -165,7 +165,9 @@ def start(
 def _start_with(session: SessionContext, name: str, value: str) -> None:
     key = name.lower()
     if key == "session_authorization":
-        roles.check_session_authorization(session, value)  # Whoever may change it starts as itself.
+        roles.check_session_authorization(
+            session, value
+        )  # A role that may change it starts as itself.
     elif key == "role":
         roles.start_as(session, value)
     else:

@@ -251,7 +251,7 @@ class TransactionBlock:
         return self.read_timestamp > 0 or self.gateway_timestamp > 0
 
     def _follow_epoch(self, transaction: Transaction) -> None:
-        """Let a transaction that has done nothing go on in another life; 40001 for others.
+        """Let a transaction that has done nothing go on in another epoch; 40001 for others.
 
         What reads in the past needs no leader.
         """
@@ -276,7 +276,7 @@ class TransactionBlock:
     def is_touched(self) -> bool:
         """Tell whether the transaction has done more than set variables and compute expressions.
 
-        Then it belongs to this node, and to the life in which it began.
+        Then it belongs to this node, and to the epoch in which it began.
         """
         transaction = self.transaction
         return transaction is not None and bool(
@@ -475,7 +475,7 @@ class TransactionBlock:
     def finish_commit(self, failure: BaseException | None) -> None:
         """End the block whose rows are decided. Raises what the commit failed with.
 
-        ``failure`` is what whoever awaited the waiter of ``commit_rows`` took out of it.
+        ``failure`` is the error that the caller got from the waiter of ``commit_rows``.
         """
         waiter, transaction = self._commit_waiter, self.transaction
         assert waiter is not None

@@ -1,4 +1,4 @@
-"""Who a session is for."""
+"""The identity of a session's client."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ class ClientIdentity(NamedTuple):
     """What a client has proved when its session began, and where it is."""
 
     process_id: int
-    """The number by which everybody knows the session."""
+    """The number by which all nodes know the session."""
     secret_key: int
     """What a cancel request has to give."""
     user_id: int

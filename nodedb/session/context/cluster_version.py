@@ -1,4 +1,4 @@
-"""Holding back what only nodes of a newer release understand."""
+"""Refuses features that the cluster version does not allow yet, because older nodes lack them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What SHOW statements, views and the HTTP port tell about the cluster, as plain values."""
+"""The cluster's state as plain values, for SHOW statements, views and the HTTP port."""
 
 from __future__ import annotations
 
@@ -31,11 +31,11 @@ class NodeStatus(NamedTuple):
     role: str
     last_error: str
     machine_id: int = 0
-    """Of a further process, the id of its machine's first one."""
+    """Of a further process, the id of its node's first one."""
 
 
 def machines_of(nodes: list[NodeStatus]) -> list[NodeStatus]:
-    """Return one status for each machine: its first process's, with what the others add to it."""
+    """Return one status for each node: its first process's, with the others' figures added."""
     machines = {node.node_id: node for node in nodes if not node.machine_id}
     for node in nodes:
         machine = machines.get(node.machine_id)
@@ -101,7 +101,7 @@ class ClusterView(Protocol):
         """Return all peers, by id."""
 
     def refusals(self) -> list[tuple[str, str]]:
-        """Who was refused lately and why: (address, sentence), newest last, at most 100."""
+        """Recent refusals: (address, sentence), newest last, at most 100."""
 
     def group_of_vshard(self, vshard: int) -> int:
         """Return the group that holds a vshard."""
@@ -116,7 +116,7 @@ class ClusterView(Protocol):
         """Return the newest term of a group that is known."""
 
     def space_shortage(self) -> str | None:
-        """Say why some group can take no more rows; None where only this node's room counts."""
+        """Say why some group can take no more rows; None where only this node's space counts."""
 
     def used_percents(self) -> dict[int, int]:
         """Return how much of its capacity each store takes; up to date at the metadata leader."""
@@ -129,7 +129,7 @@ class ClusterView(Protocol):
 
 
 class SoloClusterView:
-    """A node by itself: the only member, and the leader of both groups."""
+    """A standalone node: the only member, and the leader of both groups."""
 
     def __init__(
         self,
@@ -226,7 +226,7 @@ class SoloClusterView:
         return self._transactions.replicator.term(group_id)
 
     def space_shortage(self) -> str | None:
-        """Tell that only this node's room counts."""
+        """Tell that only this node's space counts."""
         return None
 
     def used_percents(self) -> dict[int, int]:

@@ -1,4 +1,4 @@
-"""What runs statements knows of its session, and nothing of how they come and where they go.
+"""The session state that running statements use. It knows nothing of protocols or forwarding.
 
 Who it acts for, its variables, its transaction block, its prepared statements and portals, and the
 catalog as the next statement sees it. What happens with them is decided by functions that take a
@@ -192,7 +192,7 @@ class SessionContext:
         self.notices: list[Notice] = []
         self.notifications: list[Notification] = []
         self.channels: dict[str, None] = {}
-        """What it listens to, here or by its executor."""
+        """What it listens to, here or by its forwarded session."""
         self.channels_version = 0
         self.seen_timestamp = 0
         """What it has read or written elsewhere: no stale read shows less."""
@@ -202,7 +202,7 @@ class SessionContext:
         self.end_without_client: Callable[[SqlError], None] | None = None
         """Ends a session that no front end knows: a schedule's."""
         self.on_end: list[Waiter[bool]] = []
-        """Whoever waits for the end of this session."""
+        """The waiters for the end of this session."""
 
         # The running request; see ``nodedb.session.request``.
         self.query_start = self.state_change = client.connected_at
@@ -235,7 +235,7 @@ class SessionContext:
         self.is_sleeping = False
         """It waits in pg_sleep."""
         self.tables_in_work: tuple[Table, ...] = ()
-        """Whose rows DDL is reading or making: a function that it calls leaves them alone."""
+        """Tables whose rows DDL reads or writes: a function that it calls leaves them alone."""
         self.reads_newest = False
         """Whether statements look past the transaction's snapshot: those a schema change runs."""
 
@@ -308,7 +308,7 @@ class SessionContext:
             self.interrupts.interrupt(QueryCanceled(message))
 
     def terminate(self) -> None:
-        """End the session on somebody's command."""
+        """End the session on another session's command."""
         self.end(AdminShutdown("terminating connection due to administrator command"))
 
     def end(self, reason: SqlError) -> None:

@@ -1,4 +1,4 @@
-"""What one process counts of one database, for the views of ``statements.views.table_rows``.
+"""One process's counters for one database, shown by ``statements.views.table_rows``.
 
 A transaction counts for itself (``nodedb.txn.counts``) and hands its counts over when it ends. A
 statement of the fast path that is a transaction by itself holds a ``Tally`` and adds one to it.

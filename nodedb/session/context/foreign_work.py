@@ -1,4 +1,4 @@
-"""What a session and its transaction know of foreign-data wrappers."""
+"""The state that a session and its transaction keep for foreign-data wrappers."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the sessions of a node share to reach the node that serves the rows."""
+"""The forwarding state that a node's sessions share, to reach the node that serves the rows."""
 
 from __future__ import annotations
 
@@ -57,14 +57,14 @@ class Forwarding:
         self._origin = secrets.randbits(ORIGIN_BITS)
         self._request_count = 0
         self._timestamp = 0
-        """The newest that an executor has told of."""
+        """The newest that a forwarded session has told of."""
         self._metadata = metadata
         self._waiting: dict[int, Waiter[None]] = {}
         self._next_key = 0
         metadata.on_catalog_change.append(lambda _: self._wake_all())
 
     def open(self, address: str, client: ClientIdentity, state: SessionState) -> Awaitable[Stream]:
-        """Open a stream to an executor that goes on with a session's state."""
+        """Open a stream to a forwarded session that goes on with a session's state."""
         prime = Prime(
             client.process_id,
             client.user_id,

@@ -1,9 +1,9 @@
-"""What a session keeps from one statement to the next, and the limit on it (ADR 0100).
+"""Accounts for the memory that a session keeps between statements, and limits it (ADR 0100).
 
 Cursors, prepared statements, variables, savepoints and what a transaction will do at its end take
-memory that no query's limit covers. Whoever adds to them calls ``grow`` with an estimate. When the
-estimates amount to a step, the session's holdings are counted. Nobody reports what is freed: the
-next count finds that out. A step is an eighth of the last count, so counting takes linear time.
+memory that no query's limit covers. Code that adds to them calls ``grow`` with an estimate. When
+the estimates amount to a step, the session's holdings are counted. Nobody reports what is freed:
+the next count finds that out. A step is an eighth of the last count, so counting takes linear time.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Freeing the trees of a long statement over several turns of the loop.
+"""Freeing the trees of a long statement over several event-loop iterations.
 
 Nothing suspends the interpreter while it frees an object and all that hangs on it: for VALUES of
 100,000 rows that takes a tenth of a second.
@@ -24,9 +24,9 @@ class _Portion(list[object]):
 
 
 def free_gradually(timers: Timers, root: object) -> None:
-    """Keep an object until the next turn, then let go of it and its parts some at a time.
+    """Keep an object until the next iteration, then let go of it and its parts some at a time.
 
-    Nothing is changed, so whoever else still has any of it is not affected.
+    Nothing is changed, so other holders of these objects are not affected.
     """
     held = [root]
 

@@ -1,4 +1,4 @@
-"""What the sessions of a node share: its parts, its counters, and the list of each other.
+"""The services that a node's sessions share: subsystems, counters, and the list of sessions.
 
 Sessions are made elsewhere (``nodedb.session.manager``). Here they are only kept and found, so
 their type is a parameter, and no more is known of it than ``ListedSession`` says.
@@ -99,7 +99,7 @@ class FrontEnd(SocketOwner, Protocol):
 
 
 class StoreSpace(Protocol):
-    """The room of the node's store (``nodedb.server.disk_space``)."""
+    """The free space of the node's store (``nodedb.server.disk_space``)."""
 
     def describe(self) -> str:
         """Return a few words for operators."""
@@ -233,7 +233,7 @@ class NodeServices(Generic[SessionT]):
         self.node_id = node_id
         self.rpc_address = rpc_address
         self.store_cluster_id = ""
-        """A node by itself has the id in its store only; it keeps it when it founds a cluster."""
+        """A standalone node has the id only in its store; it keeps it when it bootstraps."""
         self.leadership: Leadership = AlwaysLeader()
         """Whether this node serves rows; see ``forward_by``."""
         self.forwarded_leadership: Leadership = self.leadership
@@ -246,7 +246,7 @@ class NodeServices(Generic[SessionT]):
         self.signals: Signals | None = None
         """The way to sessions of other nodes, to cancel or end them; None without a cluster."""
         self.colleagues: Colleagues | None = None
-        """Who else is to be asked about sessions and load; None without a cluster."""
+        """The other processes to ask about sessions and load; None without a cluster."""
         self.config: NodeConfig | None = None
         """The settings in force, once the node serves."""
         self.cluster_secret = b""
@@ -364,7 +364,7 @@ class NodeServices(Generic[SessionT]):
                 self._has_space_until = now + SPACE_CHECK_SECONDS
 
     def find_session(self, process_id: int) -> SessionT | None:
-        """Return who works for a client: the session itself, or the executor for one elsewhere."""
+        """Return the session that works for a client: its own, or its forwarded session."""
         forwarded, session = self.forwarded_sessions.get(process_id), self.sessions.get(process_id)
         if forwarded is None or session is None:
             return session if forwarded is None else forwarded
@@ -372,7 +372,7 @@ class NodeServices(Generic[SessionT]):
         return forwarded if is_engaged or forwarded.query_start >= session.query_start else session
 
     def all_sessions(self) -> list[SessionT]:
-        """Return who works for each client that is known here, as ``find_session``."""
+        """Return the session that works for each client that is known here, as ``find_session``."""
         process_ids = dict.fromkeys((*self.sessions, *self.forwarded_sessions))
         found = [self.find_session(process_id) for process_id in process_ids]
         return [session for session in found if session is not None]

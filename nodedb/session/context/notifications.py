@@ -3,9 +3,9 @@
 What holds:
 
 * Nobody hears of a transaction that did not commit, nor of what ROLLBACK TO took back.
-* Delivery happens in the turn in which the commit is learned, to all listeners at once: they all
-  see the same order, and it is the order of the commits. Within a transaction the order is that of
-  the statements; the same channel and payload a second time is dropped.
+* Delivery happens in the event-loop iteration in which the commit is learned, to all listeners at
+  once: they all see the same order, and it is the order of the commits. Within a transaction the
+  order is that of the statements; the same channel and payload a second time is dropped.
 * LISTEN and UNLISTEN come before the same transaction's own notifications, wherever they stood.
 * A session gets its notifications while it is outside a transaction; until then they wait here.
 
@@ -19,7 +19,7 @@ Source: PostgreSQL docs, "NOTIFY", "LISTEN"; its async.c for limits, texts and t
 
 Where every process coordinates, a session listens in its own, and delivery goes by way of the
 ``Announcer``; each process has a backlog, and the longest counts. Otherwise a session whose
-statements run on another node listens there, by its executor
+statements run on another node listens there, by its forwarded session
 (``nodedb.pgwire.forwarding.forwarder``), and between the loss of a leader and its arrival at the
 next one nobody listens for it.
 """
@@ -98,7 +98,7 @@ class _Pending:
 
 
 class NotificationHub:
-    """Who listens to what, and what waits for whom."""
+    """The listeners of each channel, and the notifications that wait for each of them."""
 
     def __init__(self, clock: Clock, backlog_bytes_max: int = BACKLOG_BYTES_MAX) -> None:
         self._clock = clock
@@ -145,7 +145,7 @@ class NotificationHub:
         return 0 if pending is None else pending.text_bytes
 
     def channels(self, session: ChannelUser) -> list[str]:
-        """Return the channels a session listens to, here or by its executor."""
+        """Return the channels a session listens to, here or by its forwarded session."""
         return list(session.channels)
 
     @property
@@ -212,7 +212,7 @@ class NotificationHub:
             self._reserved_bytes -= pending.reserved_bytes
 
     def _reserve(self, session: ChannelUser, pending: _Pending) -> None:
-        """Take room for the transaction's notifications. ProgramLimitExceeded (54000)."""
+        """Reserve space for the transaction's notifications. ProgramLimitExceeded (54000)."""
         if not pending.notifications:
             return
         wanted = sum(map(_bytes_of, pending.notifications))

@@ -243,7 +243,7 @@ def _integer_decoder(general: Decoder, limit: int) -> Decoder:
 
 
 class PreparedNames(dict[str, PreparedStatement]):
-    """Prepared statements by name, and which names have changed since somebody asked."""
+    """Prepared statements by name, and which names have changed since the last inquiry."""
 
     def __init__(self) -> None:
         super().__init__()

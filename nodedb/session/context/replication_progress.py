@@ -1,4 +1,4 @@
-"""What the views of replication show of a connection, and of a slot."""
+"""The progress of a replication connection and of a slot, as the replication views show it."""
 
 import msgspec
 

@@ -1,4 +1,4 @@
-"""What a node tells the others of itself when they ask: its sessions, transactions and load.
+"""The reports that a node gives other nodes on request: its sessions, transactions and load.
 
 Reports are bounded: ``SESSIONS_MAX`` sessions, with ``TEXTS_BYTES_MAX`` bytes of statements.
 """
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 SESSIONS_MAX: Final = 10_000
 TEXTS_BYTES_MAX: Final = 16 * 1024 * 1024
 SLICE_SESSIONS: Final = 200
-"""Described in one turn of the loop: a few milliseconds."""
+"""Described in one event-loop iteration: a few milliseconds."""
 Subject = Literal[
     "sessions",
     "locks",
@@ -259,7 +259,7 @@ class Colleagues(Protocol):
     async def ask_quickly(
         self, subject: Subject, interrupts: Interrupts, arguments: tuple[int, ...] = ()
     ) -> list[PeerAnswer]:
-        """Do the same, but hardly wait for who is taken for dead or was silent the last time."""
+        """Do the same, but wait only briefly for a process that is dead or was silent before."""
 
 
 def type_of(subject: Subject) -> Any:

@@ -1,4 +1,4 @@
-"""As whom a session acts: SET ROLE, SET SESSION AUTHORIZATION, and owners of stored expressions."""
+"""A session's current role: SET ROLE, SET SESSION AUTHORIZATION, owners of stored expressions."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 DEFINER: Final = "security-definer function"
 MAINTENANCE: Final = "security-restricted operation"
-"""An owner's code runs on somebody else's command, and may leave nothing in that one's session."""
+"""An owner's code runs on another role's command, and may leave nothing in that session."""
 
 
 def set_role(session: SessionContext, name: str | None, *, local: bool = False) -> None:
@@ -136,7 +136,7 @@ def acting_as(
 
 @contextmanager
 def as_owner_of(session: SessionContext, table: Table) -> Iterator[None]:
-    """Run a table's stored expressions on somebody else's command (ADR 0099).
+    """Run a table's stored expressions on another role's command (ADR 0099).
 
     They run as the table's owner, in a restricted operation, and in the table's database. Names in
     the bodies of their functions are found there along the session's search path, in which

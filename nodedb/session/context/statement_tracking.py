@@ -1,4 +1,4 @@
-"""Under which entry of ``nodedb.session.context.statement_statistics`` a statement is counted.
+"""Chooses the entry of pg_stat_statements under which a statement is counted.
 
 As long as no database has the extension pg_stat_statements, that is its text. From then on it is as
 in PostgreSQL: by shape, as the extension's variables say, and only if it succeeds.

@@ -1,6 +1,6 @@
-"""What ALTER SYSTEM has written, as one node has last read it.
+"""The defaults that ALTER SYSTEM has written, as this node last read them.
 
-A node reads when it starts, at SIGHUP, and when somebody anywhere has called pg_reload_conf().
+A node reads when it starts, at SIGHUP, and when a session at any node has called pg_reload_conf().
 The values go before the node's own, and behind those of a database, a role and a client. Running
 sessions get them between two requests.
 """
@@ -69,7 +69,7 @@ class SystemDefaults:
         changed = [name for name in before | written if before.get(name) != written.get(name)]
         if changed:
             self._tell_all(changed)
-            # An executor may give a session back as it was.
+            # A forwarded session may give a session back as it was.
             self._node.timers.later(AGAIN_SECONDS, partial(self._tell_all, changed))
 
     def _tell_all(self, names: list[str]) -> None:

@@ -1,4 +1,4 @@
-"""How long a statement may keep the loop: after each slice, all else that is ready runs."""
+"""Time slices: after a statement has used one up, everything else that is ready runs."""
 
 from __future__ import annotations
 
@@ -34,9 +34,9 @@ class TimeSlice:
         self._interrupts = interrupts
         self._memory = memory
         self._last_pause = -1.0, 0
-        """The ``start`` of the slice that followed it, and the node's room then."""
+        """The ``start`` of the slice that followed it, and the node's available memory then."""
         self.start = 0.0
-        """On the monotonic clock; whoever begins a statement sets it."""
+        """On the monotonic clock; the code that begins a statement sets it."""
 
     @property
     def is_over(self) -> bool:

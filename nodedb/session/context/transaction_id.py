@@ -1,4 +1,4 @@
-"""When a transaction counts as one that has written.
+"""Transaction ids, and when a transaction counts as one that has written.
 
 Limits and differences: Transaction numbers
 
@@ -6,7 +6,7 @@ Limits and differences: Transaction numbers
   those that only read.
 * ``pg_xact_status`` knows the last 100,000 transactions that have asked for their number since the
   process started; of others it says NULL.
-* With several data groups each process counts by itself: numbers have no common order,
+* With several data groups each process counts separately: numbers have no common order,
   ``pg_current_snapshot()`` is refused (0A000), and so is the status of another process's
   transaction.
 """

@@ -1,4 +1,4 @@
-"""What a statement checks, locks and waits for before it touches rows."""
+"""Admits a statement: its checks, locks and waits before it touches rows."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ async def new_context(
     *,
     will_run: bool = True,
 ) -> ExecutionContext:
-    """Prepare one execution: privileges, room, table locks, snapshot.
+    """Prepare one execution: privileges, free space, table locks, snapshot.
 
     EXPLAIN alone does not run its plan.
     """
@@ -60,7 +60,7 @@ async def new_context(
         else:
             await session.node.transactions.catch_up(session.interrupts)
     if plan is not None:
-        # Asked after every wait, in the turn that takes the snapshot (PROTOCOL rule 37).
+        # Asked after every wait, in the iteration that takes the snapshot (PROTOCOL rule 37).
         if plan.site is not ExecutionSite.HERE and not session.leadership.may_serve:
             await wait_until_served(session)
         if session.block.read_timestamp:
@@ -144,7 +144,7 @@ def _in_use(table: Table, command: str) -> ObjectInUse:
 
 
 async def wait_until_served(session: SessionContext) -> None:
-    """Return in a turn in which this node may serve rows.
+    """Return in an event-loop iteration in which this node may serve rows.
 
     Raises LeaderChanged (40001) when the running transaction's leader is no more, and
     CannotConnectNow (57P03) when that stays unknown for too long.
@@ -215,7 +215,7 @@ async def lock_relations(
 ) -> bool:
     """Lock the plan's tables in the mode its statement needs, until the transaction ends.
 
-    Tells whether it had to wait: who held them may have changed them. A statement whose
+    Tells whether it had to wait: their holder may have changed them. A statement whose
     ``parameters`` are known does not lock the partitions that these rule out.
     """
     if plan.site is ExecutionSite.HERE and not (
@@ -243,7 +243,7 @@ async def lock_relations(
 
 
 async def has_waited_for(session: SessionContext, plan: PreparedPlan) -> bool:
-    """Wait, at Parse or Bind, for who is changing a plan's tables: it would not run as it is.
+    """Wait, at Parse or Bind, for DDL on a plan's tables, which would invalidate the plan.
 
     What was described would not be what is sent, so PostgreSQL locks this early too.
     """

@@ -1,4 +1,4 @@
-"""How a session gets at the rows of large objects: table locks, a command, a snapshot."""
+"""A session's access to the rows of large objects: table locks, a command, a snapshot."""
 
 from __future__ import annotations
 

@@ -1,9 +1,9 @@
 """The hot path: one row by its whole clustering key, read or written, without operators.
 
 The planner compiled the key, the condition and the new row into plain functions (``PointPlan``). A
-read outside any transaction needs none: it sees the newest applied state in one turn of the loop,
-which is a snapshot (PROTOCOL rules 6, 11). A row whose group another process leads is read by one
-request, and changed by one that also locks it.
+read outside any transaction needs none: it sees the newest applied state in one event-loop
+iteration, which is a snapshot (PROTOCOL rules 6, 11). A row whose group another process leads is
+read by one request, and changed by one that also locks it.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ async def run(session: Session, plan: PreparedPlan, parameters: tuple[Datum, ...
         return None
     if not session.block.is_placed and not session.leadership.may_serve:
         await admission.wait_until_served(session)
-        # Definitions may have changed, and who changed them waits for no newcomer.
+        # Definitions may have changed, and the DDL that changed them waits for no newcomer.
         _note_unrun(session, point, parameters)
         return None
     session.block.has_snapshot = True
@@ -95,7 +95,7 @@ def _context(session: Session, parameters: tuple[Datum, ...], store: Any) -> Any
 def _store(session: Session) -> StatementStore | None:
     """Return the rows as the statement sees them, in a transaction of its own if there is none.
 
-    None: that takes a timestamp which is not at hand.
+    None: that takes a timestamp which is not available locally.
     """
     transaction = session.block.ensure_transaction(session.query_start)
     try:
@@ -120,7 +120,7 @@ async def _fresh_store(session: Session) -> StatementStore:
 
 
 async def _fetch(session: Session, codec: TableCodec, key: Row) -> Row | None:
-    """Read a row that is not at hand, of a table that is locked."""
+    """Read a row that is not local, from a table that is locked."""
     manager, transaction = session.node.transactions, session.block.transaction
     assert manager.router is not None
     assert transaction is not None

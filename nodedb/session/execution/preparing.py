@@ -4,8 +4,8 @@ A plan is good for as long as the key stays that ``plan_key`` gives: catalog, ro
 whatever else changes what a text means.
 
 Others run while a long statement is planned (``nodedb.runtime.preemption``), and no lock keeps them
-from changing its tables. So those are looked at again afterwards: a plan is returned in a turn in
-which it fits them, and can be locked.
+from changing its tables. So those are looked at again afterwards: a plan is returned in an
+iteration in which it fits them, and can be locked.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Statements that run again by themselves when their transaction lost against another one.
+"""Restarts a statement automatically when its transaction has lost a conflict.
 
 A statement outside a block is a transaction of its own. At REPEATABLE READ and SERIALIZABLE it may
 lose (40001): another transaction has changed what it read or wants to write. As long as none of its

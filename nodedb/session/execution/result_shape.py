@@ -1,4 +1,4 @@
-"""Holding a statement to the columns that its client was told of."""
+"""Checks that a statement still returns the columns that were described to its client."""
 
 from __future__ import annotations
 

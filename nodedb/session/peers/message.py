@@ -1,9 +1,9 @@
-"""What a gateway and an executor say to each other, chunk by chunk of an ``EXECUTE`` stream.
+"""Messages between a gateway and its forwarded session, in the chunks of an ``EXECUTE`` stream.
 
 A chunk is one frame: ``kind:1 | header_bytes:uint32 | header | data``; the header is MessagePack
 and empty for most kinds, the data are messages of PostgreSQL's protocol as they stand. What does
 not fit into a frame comes in several: DATA behind a BATCH, PART before all others. Behind anything
-but a PART the messages are whole, so the client may be told that the executor is lost.
+but a PART the messages are whole, so the client may be told that the forwarded session is lost.
 
 From the gateway::
 
@@ -13,7 +13,7 @@ From the gateway::
     TAKEN     the client has got all notifications of NOTIFY
     PING      is anybody there?
 
-From the executor::
+From the forwarded session::
 
     DATA      what the client is to get
     PART      the beginning of that
@@ -26,9 +26,9 @@ From the executor::
     NOTIFY    notifications for an idle client, the next ones after TAKEN
     PONG      the answer to PING
 
-The stream's request is a ``Prime``. When the executor finishes the stream in order, the session is
-over; when it breaks, the executor is lost, and with it what it had open. HOLD is not left to the
-stream's window, for CANCEL and PING have to get through.
+The stream's request is a ``Prime``. When the forwarded session finishes the stream in order, the
+session is over; when it breaks, the forwarded session is lost, and with it what it had open. HOLD
+is not left to the stream's window, for CANCEL and PING have to get through.
 """
 
 import struct
@@ -140,7 +140,7 @@ class SessionState(msgspec.Struct, frozen=True, gc=False, array_like=True):
 
 
 class Prime(msgspec.Struct, frozen=True, gc=False, array_like=True):
-    """The request of a stream: whose session the executor is to go on with."""
+    """The request that opens a stream: it names the session to continue."""
 
     process_id: int
     login_user_id: int

@@ -1,8 +1,8 @@
-"""The one retry loop: a request goes to whoever serves the rows, until somebody has taken it.
+"""The retry loop: it sends a request to the node that serves the rows until one accepts it.
 
 An attempt that surely changed nothing (``NotServed``) is made again: at once when the leadership
 changed, else after a pause that grows. What may have happened is never repeated here; that is
-decided by whoever made the attempt. When the budget is spent the client gets 57P03.
+decided by the caller that made the attempt. When the budget is spent the client gets 57P03.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from nodedb.txn.leadership import Leadership, LeadershipWatch
 
 BUDGET_SECONDS_MAX: Final = 10.0
-"""How long a client waits at most for somebody to serve its request."""
+"""How long a client waits at most for a node to serve its request."""
 PAUSE_SECONDS_MIN: Final = 0.02
 PAUSE_SECONDS_MAX: Final = 0.5
 HERE: Final = ""
@@ -108,7 +108,7 @@ class Retry:
 
 
 def budget_seconds(statement_timeout_ms: int) -> float:
-    """Return how long to look for somebody who serves a statement."""
+    """Return how long to look for a node that serves a statement."""
     if not statement_timeout_ms:
         return BUDGET_SECONDS_MAX
     return min(statement_timeout_ms / 1000, BUDGET_SECONDS_MAX)

@@ -33,8 +33,8 @@ Outcome = Literal["done", "nobody", "late"]
 class Signal(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """What is to happen to a session.
 
-    ``role_id`` is who asks, by ``pg_cancel_backend`` or ``pg_terminate_backend``; 0: nobody but a
-    client that has the key. ``timeout_ms``: how long to wait for the session's end.
+    ``role_id`` is the role that asks, by ``pg_cancel_backend`` or ``pg_terminate_backend``; 0:
+    nobody but a client that has the key. ``timeout_ms``: how long to wait for the session's end.
     """
 
     process_id: int

@@ -1,4 +1,4 @@
-"""What binding a statement has asked the catalog, to tell whether a later one answers the same.
+"""Records the binder's catalog lookups, to tell whether a later catalog gives the same answers.
 
 A query of system tables alone means the same then, and its plan is as good: they are the same in
 every catalog. What refers to anything a user has made is planned anew when the catalog has changed.
@@ -19,7 +19,7 @@ _GROWTH_MAX: Final = 2.0
 
 
 class AskedCatalog:
-    """A session's catalog that notes the questions and answers of who binds a statement."""
+    """A session's catalog that records the binder's lookups and their results."""
 
     def __init__(self, catalog: SessionCatalog) -> None:
         self._catalog = catalog

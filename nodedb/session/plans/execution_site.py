@@ -1,4 +1,4 @@
-"""Where a statement may run: at any node, or only where the rows' group is led.
+"""A statement's execution site: any node, or only the node that leads the rows' group.
 
 The rule is: when in doubt, at the leader. A statement stays at the node whose client sent it if it
 is known to touch nothing but its session and the catalog, so that sessions, catalogs and the state

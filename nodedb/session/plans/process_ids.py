@@ -1,6 +1,6 @@
-"""Process ids that are unique in the cluster: whose session it is tells which node it is at.
+"""Process ids that are unique in the cluster, and that tell which node a session is at.
 
-The upper bits are the node's id less one, so a node by itself has the small numbers that people
+The upper bits are the node's id less one, so a standalone node has the small numbers that people
 expect. They stay positive in 32 bits, as clients and pg_stat_activity want them. Beyond 512 nodes
 they would repeat: then a cancel request for one may reach another, which its key refuses.
 """

@@ -50,7 +50,7 @@ NOT_CAUGHT: Final = (
     SurelyNotCommitted,
     TakesLong,
 )
-"""No savepoint mends what these report."""
+"""Rolling back to a savepoint cannot recover from these errors."""
 _Value = TypeVar("_Value")
 
 
@@ -115,12 +115,12 @@ class CallStack:
             del frames[frame_count:]
             context.parameters, context.may_wait = parameters, may_wait
             if len(self._subtransactions) > level:
-                self.release_subtransaction(level)  # Whoever handles the error goes further back.
+                self.release_subtransaction(level)  # The error's handler rolls further back.
             for portal in activation.pinned:
                 self.session.portals.discard(portal)
 
     def _check_depth(self) -> None:
-        """Raise 54001 while there is room: the interpreter's own error may come amid any change."""
+        """Raise 54001 in good time: the interpreter's own error may come amid any change."""
         if len(self.activations) < DEPTH_MAX:
             try:
                 sys._getframe(sys.getrecursionlimit() * 3 // 4)  # noqa: SLF001  no other way is quick

@@ -1,4 +1,4 @@
-"""ANALYZE by itself, of tables of which much has changed: what PostgreSQL's autovacuum does.
+"""Automatic ANALYZE of tables that have changed much, as PostgreSQL's autovacuum does it.
 
 Every ``autovacuum_naptime`` the node that leads the data looks at what was written to each table
 since its statistics were gathered. Tables beyond their threshold are sampled one after the other

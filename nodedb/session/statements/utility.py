@@ -1,4 +1,4 @@
-"""Session, transaction and administrative statements: one handler per node, dispatch exhaustive.
+"""Dispatches session, transaction and administrative statements: one handler per AST node.
 
 Command tags, warnings and errors as PostgreSQL's (docs, "SQL Commands").
 """
@@ -357,7 +357,7 @@ async def _lock_table(
             if locks.holds(transaction, table.id, mode):
                 break
             await _lock_relation(session, table, mode, nowait=statement.nowait)
-            # Whoever held it may have given the name to another table.
+            # The previous holder may have given the name to another table.
             found = session.catalog().find_relation(name)
             is_same = isinstance(found, (Table, View)) and found.id == table.id
             if not is_same:
@@ -381,7 +381,7 @@ async def _lock_relation(
 async def _lock_children(
     session: SessionContext, table_id: int, mode: int, *, nowait: bool
 ) -> None:
-    """Lock the partitions or heirs of a locked table; its privileges stand for theirs."""
+    """Lock the partitions or child tables of a locked table; its privileges stand for theirs."""
     table = session.catalog().snapshot.table(table_id)
     for child_id in () if table is None else table.child_ids:
         if (child := session.catalog().snapshot.table(child_id)) is not None:

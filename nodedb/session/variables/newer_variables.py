@@ -1,8 +1,9 @@
 """Session variables that nodes of earlier releases do not know.
 
-An executor of an earlier release refuses a session if RESET would go back to a value of a variable
-that it has never heard of. So a gateway leaves those out until the cluster's version says that all
-nodes know them. Variables with a dot in their names are nobody's: every release takes them.
+A forwarded session on an earlier release refuses a session if RESET would go back to a value of a
+variable that it has never heard of. So a gateway leaves those out until the cluster's version says
+that all nodes know them. Variables with a dot in their names are nobody's: every release takes
+them.
 """
 
 from __future__ import annotations

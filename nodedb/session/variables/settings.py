@@ -126,7 +126,7 @@ class Settings(EffectiveSettings):
         self._custom: dict[str, None] = {}
         self._reported: dict[str, str] = {}
         self.given_at_start: dict[str, None] = {}
-        """Whose default comes from the database, the role or the client."""
+        """The variables whose default comes from the database, the role or the client."""
         self.has_changes = False
         """Something was set since the last ``take_changes``; it may still be the same values."""
         self.version = 0

@@ -1,4 +1,4 @@
-"""What follows at once from setting a variable: the attributes that hot paths read."""
+"""The effects of setting a variable: they refresh the attributes that hot paths read."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""How AS OF SYSTEM TIME, and the variables about it, say a time.
+"""Parses the times that AS OF SYSTEM TIME and its variables accept.
 
 What may stand there::
 
@@ -23,7 +23,7 @@ from sql.types.catalog import INTERVAL, TIMESTAMPTZ
 from sql.types.io import FormatContext, text_input
 
 FOLLOWER_READ_SECONDS: Final = 1.0
-"""So long after it a time is closed on all replicas that keep up, with room to spare."""
+"""So long after it a time is closed on all replicas that keep up, with a margin."""
 _NANOSECONDS: Final = re.compile(r"\d{16,19}(\.\d+)?\Z", re.ASCII)
 _MAX_STALENESS: Final = re.compile(r"with_max_staleness\((.*)\)\Z", re.DOTALL)
 _SECOND_US: Final = 1_000_000

@@ -1,4 +1,4 @@
-"""What a restore of some tables makes, under which names, and what it can only tell of.
+"""Chooses the objects that a table restore creates, their names, and those it only reports.
 
 With a table come its partitions and its sequences. One that gets its own name back also brings
 what DROP ... CASCADE took with it, as far as that is still missing and can be made.
@@ -205,7 +205,7 @@ class TableChoice:
     def _try_to_bring(self, user: AnyDescriptor) -> str:
         """Have a dependent made; returns why it cannot be, or ""."""
         branch = self.matching.branch()
-        if isinstance(user, Table):  # An heir, or a materialized view.
+        if isinstance(user, Table):  # A child table, or a materialized view.
             together = {user.id, *self.own, *self.dependents}
             owned = self._saved.users(user.id, Sequence)
             branch.made.update((s.id, s) for s in owned if branch.namesake(s) is None)

@@ -67,7 +67,7 @@ class ChosenDescriptors:
             self._require_convertible(table)
         self._require_whole_rows()
         self.roles = self._missing_roles()
-        """Those that are made. Somebody has dropped them: they own, and cannot log in."""
+        """Roles that the restore creates. They were dropped, so they own but cannot log in."""
 
     # What stored values allow
 

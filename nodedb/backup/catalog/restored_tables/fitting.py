@@ -1,4 +1,4 @@
-"""Whether a live object can stand in for the one of its name in a backup.
+"""Decides whether a live object can stand in for the backup's object of the same name.
 
 It can if stored values mean the same under both, and stored expressions find what they name.
 """

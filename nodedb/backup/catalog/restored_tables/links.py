@@ -1,4 +1,4 @@
-"""What ties a restored table to tables that are not restored: foreign keys, and its parents.
+"""Foreign keys and parent links between a restored table and tables that are not restored.
 
 Those have lived on, so a link is not copied: it is taken out of the descriptor and said again as a
 statement, which finds its ends by name and checks them as for any client.
@@ -122,7 +122,7 @@ def key_link(saved: CatalogSnapshot, table: Table, key: ForeignKey, other: Table
 
 
 def parent_link(saved: CatalogSnapshot, table: Table, parent: Table) -> TableLink:
-    """Return the link of a partition or an heir to a parent."""
+    """Return the link of a partition or a child table to a parent."""
     own, above = qualified_name(saved, table), qualified_name(saved, parent)
     if parent.partitioning is None:
         return TableLink(table, parent, AlterTable(own, (SetParent(above, is_added=True),)))

@@ -1,4 +1,4 @@
-"""What the nodes do by themselves and may fail at: backups, renewals, whatever holds an alert."""
+"""Checks of the nodes' automatic work: backups, renewals, and anything that raises an alert."""
 
 from __future__ import annotations
 
@@ -77,7 +77,7 @@ def restore_interrupted(
         if (job.kind, job.status) == ("restore", "interrupted"):
             yield DoctorFinding(
                 FindingWeight.WARNING,
-                "a restore was interrupted: its rows take room, and keep other restores out",
+                "a restore was interrupted: its rows take space, and keep other restores out",
                 "The same nodedb restore goes on where it was. This gives it up.",
                 sql_command(facts, "DROP DATABASE nodedb_restore"),
             )

@@ -1,4 +1,4 @@
-"""Whether the nodes are there and agree: quorum, replicas, releases, the network, clocks."""
+"""Checks that the nodes are up and agree: quorum, replicas, releases, network and clocks."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def _voters(cluster: ClusterFacts) -> list[ExaminedNode]:
 
 
 def _replication_factor(cluster: ClusterFacts) -> int:
-    """Return 0 where it is unknown, or says nothing: of a node by itself."""
+    """Return 0 if it is unknown, or has no meaning, as on a standalone node."""
     is_cluster = len(cluster.nodes) > 1 or any(node.flag("join") for node in cluster.nodes)
     return int(cluster.settings.get((0, "replication_factor"), 0)) if is_cluster else 0
 
@@ -49,7 +49,7 @@ def no_quorum(
     yield DoctorFinding(
         FindingWeight.CRITICAL,
         f"node {cluster.asked_id} reaches no majority of a group: statements on its rows fail",
-        f"Start {_ids(down)}, or mend the network to there. If a majority is lost for good, "
+        f"Start {_ids(down)}, or repair the network to them. If a majority is lost for good, "
         "restore a backup into a new cluster."
         if down
         else "All nodes answer, so an election should end it. If not, see what else is found.",
@@ -235,7 +235,7 @@ def slow_network(
             FindingWeight.WARNING,
             f"a round trip from node {cluster.asked_id} to {slowest.address} takes {trip_ms:.0f} "
             f"ms, and election_timeout_min is {given}: leaders may be lost",
-            "Mend the network, or let leaders have more time.",
+            "Fix the network, or let leaders have more time.",
             sql_command(
                 facts,
                 f"ALTER CLUSTER SET election_timeout_max = '{2 * seconds}s'",

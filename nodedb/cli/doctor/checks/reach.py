@@ -1,4 +1,4 @@
-"""Whether doctor itself gets through, where clients would."""
+"""Checks that doctor can connect where clients would."""
 
 from __future__ import annotations
 

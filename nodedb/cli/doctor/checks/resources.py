@@ -1,4 +1,4 @@
-"""Whether a node has enough of everything: disk, processor, memory, descriptors, valid days."""
+"""Checks of a node's disk, processor, memory, file descriptors and certificate expiry."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def _free_space_finding(
     return DoctorFinding(
         weight,
         f"{summary}; {size_words(node.disk_free_bytes or 0)} of its disk are free",
-        "Enlarge the disk, free space on it, or delete rows or tables and then give their room "
+        "Enlarge the disk, free space on it, or delete rows or tables and then give their space "
         "back. Nothing needs a restart.",
         sql_command(facts, "VACUUM"),
         node.node_id,
@@ -57,7 +57,7 @@ def disk_full(
     """Find a store that takes no more rows."""
     for node in cluster.nodes:
         if node.room_level == "full":
-            summary = f"node {node.node_id} has no room: statements that add rows get 53100"
+            summary = f"node {node.node_id} has no free space: statements that add rows get 53100"
             yield _free_space_finding(node, facts, FindingWeight.CRITICAL, summary)
 
 
@@ -65,14 +65,14 @@ def disk_full(
 def disk_low(
     cluster: ClusterFacts, facts: GatheredFacts, limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a store with little room, or on a disk that is nearly used up."""
+    """Find a store with little free space, or on a disk that is nearly used up."""
     for node in cluster.nodes:
         room, total = node.store_room_bytes or 0, node.disk_total_bytes
         is_filling = node.room_level == "ample" and _is_near(
             (total or 0) - max(room, node.disk_free_bytes or 0), total, limits.disk_share
         )
         if node.room_level == "low" or is_filling:
-            summary = f"node {node.node_id} has room for {size_words(room)} more"
+            summary = f"node {node.node_id} has space for {size_words(room)} more"
             yield _free_space_finding(node, facts, FindingWeight.WARNING, summary)
 
 

@@ -1,4 +1,4 @@
-"""Settings that are dangerous, have no effect, or differ where clients would notice."""
+"""Checks for settings that are dangerous, have no effect, or differ visibly between nodes."""
 
 from __future__ import annotations
 

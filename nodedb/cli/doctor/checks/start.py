@@ -1,4 +1,4 @@
-"""Why a node does not start, or would not the next time: settings, store, ports, trust."""
+"""Checks for what keeps a node from starting, now or next time: settings, store, ports, trust."""
 
 from __future__ import annotations
 
@@ -234,7 +234,7 @@ def key_exposed(
         yield DoctorFinding(
             _CRITICAL if machine.is_member else FindingWeight.WARNING,
             f"others may read {path}" + ": a member refuses it" * machine.is_member,
-            "If somebody may have, replace it too.",
+            "If anyone may have, replace it too.",
             f"chmod 600 {shlex.quote(str(path))}",
         )
 
@@ -380,6 +380,6 @@ def not_running(
         yield DoctorFinding(
             FindingWeight.WARNING,
             f"no node runs on {machine.config.store}",
-            "Mend what is critical, and start it.",
+            "Fix what is critical, and start it.",
             machine.start_command,
         )

@@ -1,4 +1,4 @@
-"""What goes on in the databases: transactions, locks, slots, indexes, sequences, schedules."""
+"""Checks of database activity: transactions, locks, slots, indexes, sequences and schedules."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def _session_words(pid: int, user: str | None, application: str | None, state: s
 
 
 def _blockers(cluster: ClusterFacts, limits: DoctorThresholds) -> dict[int, list[BlockedSession]]:
-    """Return the waits by who is at the head of their line, if one of them is long."""
+    """Return the waits, grouped by the blocker at the head of the queue, if one is long."""
     heads: dict[int, list[BlockedSession]] = {}
     for wait in cluster.waits:
         if not wait.blocker_is_waiting:
@@ -135,7 +135,7 @@ def index_invalid(
             yield DoctorFinding(
                 FindingWeight.WARNING,
                 f"index {name} in database {database.name} is invalid: no query uses it",
-                "Drop it, mend what made its build fail, and create it again.",
+                "Drop it, fix what made its build fail, and create it again.",
                 sql_command(facts, f"DROP INDEX {name}", database=database.name),
             )
 

@@ -85,7 +85,7 @@ def _missing(column: CopiedColumn) -> Any:
 def _converted(column: CopiedColumn, stored: list[Any]) -> list[Any]:
     """Raise ValueError for NaN or more than 63 bits in a numeric, and for a float's minus zero.
 
-    That one equals zero, and PostgreSQL's groups and minima have whichever comes first.
+    That value equals zero, and PostgreSQL's groups and minima have whichever comes first.
     """
     if column.type == "numeric":
         texts = pa.array(stored, pa.string())

@@ -1,4 +1,4 @@
-"""A worker's life: tied to its node's, it answers requests until it is killed."""
+"""A column worker's main loop: it answers requests until it is killed or its node ends."""
 
 from __future__ import annotations
 

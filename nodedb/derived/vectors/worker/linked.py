@@ -1,4 +1,4 @@
-"""The approximate structures, which are faiss's: vectors go in and are known by their number.
+"""The approximate indexes, built with faiss. They identify a vector by its number.
 
 Source: Malkov and Yashunin, "Efficient and robust approximate nearest neighbor search using
 Hierarchical Navigable Small World graphs"; the documentation of faiss, "Faiss indexes".

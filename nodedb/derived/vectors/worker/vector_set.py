@@ -222,5 +222,5 @@ class VectorServer:
         self._unreleased_count += count
         if self._unreleased_count >= _RELEASED_VECTORS and self._release is not None:
             self._unreleased_count = 0
-            self._release()  # The C library would keep the room of the blocks.
+            self._release()  # The C library would keep the memory of the blocks.
         return count > 0

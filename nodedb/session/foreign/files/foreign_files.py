@@ -1,4 +1,4 @@
-"""A session's half of file_fdw: rows of what the processes read.
+"""The session's side of file_fdw: it builds rows from what the reader processes send.
 
 Text, CSV and binary files are taken apart as COPY does it, with its errors and hints.
 """

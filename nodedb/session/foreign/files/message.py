@@ -1,4 +1,4 @@
-"""What the node and a process that reads files say to each other, in MessagePack.
+"""Messages between the node and a file reader process, in MessagePack.
 
 A process has one scan at a time. Each request but ``EndScan`` gets one answer.
 """

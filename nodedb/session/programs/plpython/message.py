@@ -1,4 +1,4 @@
-"""What node and Python process say to each other: ``length:4 | pickle of (kind, *values)``.
+"""Messages between node and Python process: ``length:4 | pickle of (kind, *values)``.
 
 They take turns, and calls nest: either may answer a request with one of its own.
 

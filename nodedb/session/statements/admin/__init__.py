@@ -17,7 +17,7 @@ Limits and differences: The operators' SQL
 * With ``read_only`` on, ``in_hot_standby`` and ``transaction_read_only`` are on; writes get 25006,
   as do those that ``writer_node`` excludes.
 * A round of rebalancing is left out while a node does not answer or a group has no leader; while a
-  node uses more than 80 % of a core, rows move only for room. Small idle groups are merged, down to
-  ``num_groups``, which can later be set only to 0, or to 1 while there is one.
+  node uses more than 80 % of a core, rows move only for space. Small idle groups are merged, down
+  to ``num_groups``, which can later be set only to 0, or to 1 while there is one.
   ``rebalance_interval = 0`` also keeps new nodes from getting groups, and rows on a filling disk.
 """

@@ -1,6 +1,6 @@
 """pg_cancel_backend and pg_terminate_backend: acting on other sessions, at any node.
 
-A session is its client's node's to cancel or end: that node passes it on to whoever runs the
+A session's gateway cancels or ends it, and passes the signal on to the node that runs the
 statement. Which node that is the process id says (``nodedb.session.plans.process_ids``).
 
 Source: PostgreSQL docs, "Server Signaling Functions".
@@ -103,7 +103,7 @@ def _give_up(ended: Waiter[bool]) -> None:
 def _check_may_act(
     snapshot: CatalogSnapshot, role_id: int, database_id: int, other: SessionContext, verb: _Verb
 ) -> None:
-    """Raise InsufficientPrivilege (42501) for who may not act on another session."""
+    """Raise InsufficientPrivilege (42501) if the role may not act on another session."""
     what, doing = ("query", "canceled") if verb == "cancel" else ("process", "terminated")
     if acl.is_superuser(snapshot, role_id):
         return

@@ -1,7 +1,7 @@
 """ALTER CLUSTER and ALTER NODE: settings that the metadata group orders, and the cluster's version.
 
-A value is checked here, by whoever proposes it, against ``cluster.metadata.settings``; the command
-carries its canonical text. The statement returns when this node has applied it.
+A value is checked here, by the node that proposes it, against ``cluster.metadata.settings``; the
+command carries its canonical text. The statement returns when this node has applied it.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ async def alter_cluster(
     """Set or reset a setting of the cluster or of one node; ``check_text`` knows what texts mean.
 
     Errors: 25001, 42501, 42704 for an unknown setting or node, 22023 for a value, 55P02 for what
-    was decided when the cluster was founded; 55000 when the metadata group refuses it.
+    was decided when the cluster was bootstrapped; 55000 when the metadata group refuses it.
     """
     tag = "ALTER NODE" if statement.node_id else "ALTER CLUSTER"
     if session.block.state == "open" or in_multi_statement or session.is_pipelined:

@@ -1,14 +1,14 @@
-"""ALTER CLUSTER FORGET, DECOMMISSION and RECOMMISSION NODE: how nodes go, and stay after all.
+"""ALTER CLUSTER FORGET, DECOMMISSION and RECOMMISSION NODE: removing nodes, and undoing that.
 
 What is said here is an entry of the metadata group, and no more than its beginning. The leaders of
 the groups give the node's replicas to others, one safe step at a time, and the metadata group's
-leader ends it (``nodedb.server.member.placing``): so whoever said it may go away, and a statement
+leader ends it (``nodedb.server.member.placing``): so the client may disconnect, and a statement
 that is cut short is simply run again.
 
-A machine's id stands for all its processes.
+A multi-process node's id stands for all its processes.
 
-A node that is forgotten is lost for good: its id and store stay barred, for nobody knows what it
-has promised as a voter.
+A node that is forgotten is lost for good: its id and store stay banned, because it is unknown what
+it has promised as a voter.
 """
 
 from __future__ import annotations
@@ -88,8 +88,8 @@ async def go_or_stay(node: NodeContext, statement: MoveNode) -> str:
 async def _await_newcomers(node: NodeContext, node_id: int) -> None:
     """Wait for nodes that have just joined, if without them too few would be left.
 
-    A node serves clients a moment before it has caught up and counts for the groups. Whoever has
-    seen its ready line is not to be told to add one.
+    A node serves clients a moment before it has caught up and counts for the groups. An operator
+    who has seen its ready line is not to be told to add one.
     """
     deadline = node.clock.monotonic() + NEWCOMER_SECONDS
     while refused := check_decommission(node.metadata.cluster, StartDecommission(node_id)):
@@ -104,7 +104,7 @@ async def _await_newcomers(node: NodeContext, node_id: int) -> None:
         if node.clock.monotonic() > deadline:
             raise ObjectNotInPrerequisiteState(
                 f"node {node_id} is needed until node {newcomers[0]} has caught up",
-                hint="Try again when SHOW NODES shows that one as active.",
+                hint="Try again when SHOW NODES shows that node as active.",
             )
         await node.transactions.pause(PAUSE_SECONDS)
 

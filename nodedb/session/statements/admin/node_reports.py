@@ -1,8 +1,8 @@
 """Gathering the reports of all nodes (``nodedb.session.context.reports``).
 
 A statement that shows the whole cluster puts together what this node knows and what the others
-answer within a short deadline (``Colleagues``). Whoever does not answer is left out, and a warning
-names it: looking at the cluster must work best when the cluster does not.
+answer within a short deadline (``Colleagues``). A node that does not answer is left out, and a
+warning names it: looking at the cluster must work best when the cluster does not.
 """
 
 from __future__ import annotations
@@ -85,7 +85,7 @@ async def quick_reports(
 ) -> list[tuple[Report | None, PeerAnswer]]:
     """Return each process's report, or None, with how it came; this one's first.
 
-    For what is asked again and again while a node is missing: that one delays only the first time.
+    For what is asked again and again while a node is missing: that node delays only the first time.
     """
     node = session.node
     found: list[tuple[Report | None, PeerAnswer]] = [
@@ -119,7 +119,7 @@ def _warn(session: SessionContext, subject: Subject, answer: PeerAnswer) -> None
 
 
 async def let_others_run(node: NodeContext) -> None:
-    """Go on in the next turn of the loop."""
+    """Go on in the next event-loop iteration."""
     turn: Waiter[None] = Waiter()
     node.timers.soon(lambda: _wake(turn))
     await turn
@@ -133,7 +133,7 @@ class Pacer:
         self._since = node.clock.monotonic()
 
     async def checkpoint(self) -> None:
-        """Go on in the next turn of the loop if the time slice is over."""
+        """Go on in the next event-loop iteration if the time slice is over."""
         if self._node.clock.monotonic() - self._since > SLICE_SECONDS:
             await let_others_run(self._node)
             self._since = self._node.clock.monotonic()

@@ -40,7 +40,7 @@ class ReadOnlySetting:
             self._tell_sessions()
 
     def _tell_sessions(self) -> None:
-        """Tell all sessions, and once more: one may be given back by an executor as it was."""
+        """Tell all sessions, twice: a forwarded session may hand back the old state."""
         wanted = "on" if self._is_on else "off"
         told = False
         for session in self._node.sessions.values():

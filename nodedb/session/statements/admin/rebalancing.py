@@ -1,10 +1,11 @@
-"""REBALANCE, ALTER CLUSTER MOVE VSHARDS, ALTER GROUP, CANCEL MIGRATION, and the same by itself.
+"""REBALANCE, ALTER CLUSTER MOVE VSHARDS, ALTER GROUP, CANCEL MIGRATION; automatic rebalancing.
 
 All of them only say where vshards are wanted, in the metadata group; its leader moves them there
 (``nodedb.txn.relocation``), and goes on after any crash.
 
 A data group that is split gives half of its load to one without vshards; if there is none, one is
-founded first. A group that is merged into another one stays, empty and asleep, for the next split.
+bootstrapped first. A group that is merged into another one stays, empty and asleep, for the next
+split.
 """
 
 from __future__ import annotations
@@ -114,7 +115,7 @@ async def resize_group(
 
 
 async def split(node: NodeContext, group_id: int, found: list[LoadReport]) -> None:
-    """Give half of a group's load to an empty one, founding that if need be. Raises 55000."""
+    """Give half of a group's load to an empty group, bootstrapped if need be. Raises 55000."""
     cluster = node.metadata.cluster
     if not cluster.has_several_groups:
         _check_second_group(node)
@@ -127,7 +128,7 @@ async def split(node: NodeContext, group_id: int, found: list[LoadReport]) -> No
 
 
 async def _give(node: NodeContext, shares: dict[int, tuple[int, ...]], *, like: int) -> None:
-    """Want vshards in groups, founding those that there are not. Raises 55000.
+    """Assign vshards to groups, and bootstrap the groups that are missing. Raises 55000.
 
     While every node has every group, new ones get the voters of the group ``like``.
     """
@@ -160,10 +161,10 @@ def _goal(node: NodeContext) -> GroupGoal:
 
 
 def _check_second_group(node: NodeContext) -> None:
-    """Refuse to give a second data group to who cannot go on with two. Raises 55000."""
+    """Refuse a second data group if the node or cluster cannot run with two. Raises 55000."""
     if not node.transactions.is_replicated:
         raise ObjectNotInPrerequisiteState(
-            "a node by itself has one data group",
+            "a standalone node has one data group",
             hint="Start it as a member of a cluster, with --join.",
         )
     require_version(node, SECOND_GROUP_VERSION, "splitting the only data group")
@@ -205,7 +206,7 @@ async def rebalance(
 class Rebalancer:
     """At the metadata leader: makes groups as processes come, and plans a round now and then.
 
-    A store may fill up between two rounds, so each further percent of one brings a round for room.
+    A store may fill up between two rounds, so each further percent of one brings a round for space.
     The load is left alone in that: its rates take some seconds to follow a move.
     """
 

@@ -1,4 +1,4 @@
-"""COPY FROM's way from fields to datums, column by column.
+"""Converts the fields of COPY FROM to datums, column by column.
 
 What fails in a chunk is done again row by row, to name the line and the column as PostgreSQL's
 error context does.

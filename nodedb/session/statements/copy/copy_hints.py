@@ -1,4 +1,4 @@
-"""Hints for files that COPY refuses: what an editor or a spreadsheet has made of them.
+"""Hints for files that COPY refuses because an editor or a spreadsheet has altered them.
 
 PostgreSQL's message tells what is wrong with one field, while the cause often is the whole file:
 its delimiter, its header, its encoding. A hint is given only where the data itself shows the cause.

@@ -119,7 +119,7 @@ def parse_options(statement: u.Copy, client_encoding: str) -> ParsedOptions:
 
 
 def _given(statement: u.Copy) -> dict[str, Any]:
-    """Return the options by name, each checked by itself, in the order in which they stand."""
+    """Return the options by name, each checked separately, in the order in which they stand."""
     given: dict[str, Any] = {}
     for option in statement.options:
         name = option.name

@@ -1,4 +1,4 @@
-"""COPY FROM's way from rows of datums to stored rows, a chunk at a time.
+"""Turns the datums of COPY FROM into stored rows, a chunk at a time.
 
 Rows are completed by defaults, filtered by WHERE, verified (generated columns, NOT NULL, CHECK) and
 stored in batches. Each stage stops before the first row that it finds at fault, and the next stages

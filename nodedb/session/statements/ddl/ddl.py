@@ -2,8 +2,8 @@
 
 A statement is planned into the overlay from the newest catalog, without waiting for anybody but
 where it asks for a table's lock. Then it takes the locks of ``nodedb.kv.metadata.claims``. When a
-lock was not free, somebody else was changing what the statement has looked up: with the lock at
-last in hand the attempt is undone, and the statement begins again from its names, as PostgreSQL
+lock was not free, another transaction was changing what the statement has looked up: with the lock
+at last in hand the attempt is undone, and the statement begins again from its names, as PostgreSQL
 looks a relation up again after waiting for it. What was locked stays locked, so an attempt is in
 vain at most once per lock; ``ATTEMPTS_MAX`` is there for what nobody has thought of.
 
@@ -105,7 +105,7 @@ async def change_catalog(
 ) -> str:
     """Run what plans catalog changes as ``run_ddl`` does; returns what it returns.
 
-    It is called again after it had to wait for somebody who changed the same objects.
+    It is called again after it had to wait for a transaction that changed the same objects.
     """
     block = session.block
     transaction = block.ensure_transaction(session.query_start)

@@ -1,4 +1,4 @@
-"""What DDL needs of its session, over the transaction's overlay, locks and rows.
+"""The environment in which DDL runs: the transaction's catalog overlay, locks and rows.
 
 Schema changes that touch rows read them through the statement's store and write through the
 transaction's buffer, so they commit or vanish with the catalog change. Implements
@@ -274,9 +274,9 @@ class SessionDdlEnvironment:
             raise LookAgain
 
     def _has_changed(self, claim: Claim) -> bool:
-        """Tell whether a relation was changed while the attempt waited for the book.
+        """Tell whether a relation was changed while the attempt waited for a global lock.
 
-        Or got a dependent, under a weak lock of which the book knows nothing.
+        Or got a dependent, under a weak lock of which the global lock manager knows nothing.
         """
         node, resource = self._session.node, claim.resource
         if not (node.transactions.is_distributed and isinstance(resource, int)):

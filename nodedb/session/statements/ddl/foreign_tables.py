@@ -1,4 +1,4 @@
-"""What DDL asks of foreign-data wrappers."""
+"""The calls that DDL makes to foreign-data wrappers."""
 
 from __future__ import annotations
 

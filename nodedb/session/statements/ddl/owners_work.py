@@ -32,7 +32,7 @@ def is_owner_asked_for(session: SessionContext, table: Table) -> bool:
 
 
 def as_owner_if_asked(session: SessionContext, table: Table) -> AbstractContextManager[None]:
-    """Return the context for expressions that PostgreSQL runs as whoever gives the statement."""
+    """Return the context for expressions that PostgreSQL runs as the statement's role."""
     return as_owner_of(session, table) if is_owner_asked_for(session, table) else nullcontext()
 
 

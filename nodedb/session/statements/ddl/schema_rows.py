@@ -129,8 +129,8 @@ def _rows_converter(
 def _changed_by(old: Table, new: Table, converted: Collection[int]) -> Table:
     """Return the table with only those expressions that a rewrite has to compute again.
 
-    These are new generated columns and the checks on converted columns. They run as whoever gave
-    the statement, as in PostgreSQL. The owner's other code must not (ADR 0099).
+    These are new generated columns and the checks on converted columns. They run as the role that
+    gave the statement, as in PostgreSQL. The owner's other code must not (ADR 0099).
     """
     names = {new.columns[position].name for position in converted}
     return replace(
@@ -334,7 +334,7 @@ async def validate_not_null(session: SessionContext, table: Table, column: Colum
 async def any_row(
     session: SessionContext, table: Table, test: Callable[[Row, ExecutionContext], bool]
 ) -> bool:
-    """Tell whether a test holds for some row of a table, whoever may read it."""
+    """Tell whether a test holds for some row of a table, regardless of privileges."""
     with as_owner_if_asked(session, table):
         cursor, context = await _scan(session, table)
         while batch := await cursor.next_batch():

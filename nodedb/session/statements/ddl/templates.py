@@ -1,8 +1,9 @@
 """CREATE DATABASE from a template that holds something: one transaction, of one snapshot.
 
 PostgreSQL keeps sessions out of a template while it is copied. Here one may come meanwhile:
-definitions and rows are taken in the same turn, with every table locked ACCESS SHARE, as a backup
-takes them (``nodedb.session.statements.copy.backup.backup``); what that leaves out is left out.
+definitions and rows are taken in the same event-loop iteration, with every table locked ACCESS
+SHARE, as a backup takes them (``nodedb.session.statements.copy.backup.backup``); what that leaves
+out is left out.
 
 Limits and differences: Template databases
 

@@ -1,4 +1,4 @@
-"""The end of temporary tables: with each COMMIT, if they say so, and with their session.
+"""Cleans up temporary tables: at each COMMIT if they ask for it, and when their session ends.
 
 ON COMMIT DELETE ROWS empties them, ON COMMIT DROP drops them, inside the transaction that commits.
 Source: PostgreSQL docs, "CREATE TABLE", "DISCARD".
@@ -57,7 +57,7 @@ async def before_commit(session: SessionContext) -> None:
 async def drop_temporary(session: SessionContext) -> None:
     """Drop the session's temporary schema with what is in it, as a part of the transaction.
 
-    In a read-only one too, and whoever the session acts as.
+    In a read-only one too, and under any role.
     """
     catalog = session.catalog()
     if not catalog.temp_schema_id:
@@ -86,7 +86,7 @@ async def drop_schema(session: SessionContext, schema: Schema) -> None:
 
 
 async def _drop(session: SessionContext, drop: Drop) -> None:
-    """Drop temporary objects whoever owns them. Only the checks of privileges see a superuser."""
+    """Drop temporary objects of any owner. Only the checks of privileges see a superuser."""
 
     async def plan(environment: SessionDdlEnvironment) -> str:
         with environment.running_script(SUPERUSER_ID, ()):

@@ -20,8 +20,8 @@ Limits and differences: Logical replication
   or an index, column list or row filter names the column. One written before DROP COLUMN lacks it.
 * Long values are always sent, never as "unchanged".
 * A transaction that has created a slot with ``SNAPSHOT 'use'`` is read only.
-* An UPDATE or DELETE with a WHERE, of a table with partitions or heirs, asks for a replica identity
-  only where it finds rows.
+* An UPDATE or DELETE with a WHERE, of a table with partitions or child tables, asks for a replica
+  identity only where it finds rows.
 * Refused with 0A000: physical replication and ``pg_basebackup``, slots with ``two_phase``,
   ``pg_logical_emit_message``, and ``CREATE SUBSCRIPTION`` in nodedb. As in PostgreSQL, definitions,
   sequences, large objects, and unlogged and temporary tables are not sent.

@@ -1,4 +1,4 @@
-"""What replication commands answer, START_REPLICATION aside.
+"""The results of replication commands, except for START_REPLICATION.
 
 Source: PostgreSQL docs, "Streaming Replication Protocol".
 """

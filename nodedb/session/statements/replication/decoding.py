@@ -1,4 +1,4 @@
-"""Reading a slot through its output plugin, and who may."""
+"""Reads a slot through its output plugin, and checks the privilege to do so."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ def slot_named(session: SessionContext, name: str) -> ReplicationSlot:
 
 
 class SlotReader:
-    """An open slot. Whoever has made it closes its ``feed``."""
+    """An open slot. Its creator closes its ``feed``."""
 
     def __init__(
         self, session: SessionContext, slot: ReplicationSlot, plugin: OutputPlugin, feed: ChangeFeed

@@ -1,4 +1,4 @@
-"""What an output plugin is: it turns the events of a feed into messages for a consumer."""
+"""The interface of an output plugin, which turns a feed's events into a consumer's messages."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What several publications together have a subscriber see of one table.
+"""Combines several publications into the rows and columns of a table that a subscriber sees.
 
 Source: PostgreSQL docs, "Row Filters" (Combining Multiple Row Filters), "Column Lists".
 """
@@ -36,7 +36,7 @@ class TableSelection:
     def __init__(self, catalog: CatalogSnapshot, table: Table, found: list[Coverage]) -> None:
         self.table = table
         self.actions = {action for each in found for action in each.publication.actions}
-        # Who has it go out as the highest ancestor decides on rows and columns.
+        # The publication that sends it as the highest ancestor decides on rows and columns.
         line = [table.id, *ancestor_ids(catalog, table)]
         self.shown = shown = max((each.shown for each in found), key=lambda t: line.index(t.id))
         deciding = [each for each in found if each.shown.id == shown.id]

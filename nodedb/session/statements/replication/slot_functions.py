@@ -1,4 +1,4 @@
-"""What SQL functions do with replication slots. None of it is undone by a rollback.
+"""The SQL functions on replication slots. A rollback does not undo their effects.
 
 Source: PostgreSQL docs, "Replication Management Functions".
 """

@@ -1,4 +1,4 @@
-"""COMMIT, by a statement or at the end of a batch: what has to be done before, and what it ends."""
+"""COMMIT, by a statement or at the end of a batch, with the work before and after it."""
 
 from __future__ import annotations
 

@@ -40,7 +40,7 @@ def begin(session: SessionContext, statement: u.Begin) -> Result:
         apply_modes(session, statement.modes)
     except SqlError:
         if has_begun:
-            session.rollback()  # Who gets an error is in no block.
+            session.rollback()  # After the error the session is in no block.
         raise
     return Result("START TRANSACTION" if statement.start else "BEGIN")
 

@@ -22,9 +22,9 @@ Limits and differences: Statistics views
 * ``pg_stat_user_functions``: with ``track_functions``; SQL functions that are inlined do not count.
 * ``pg_stat_progress_copy``, ``_analyze``, ``_vacuum``, ``_create_index``: the phase, and for COPY
   and indexes how far it is; no blocks.
-* ``pg_relation_size`` and its family: bytes of committed keys and values in one replica, rounded up
-  to 8 kB; beyond about a thousand rows from a sample. A primary key has size 0: it is the table.
-  ``pg_table_size`` adds long values. While a group does not answer they warn, and a
+* ``pg_relation_size`` and related functions: bytes of committed keys and values in one replica,
+  rounded up to 8 kB; beyond about a thousand rows from a sample. A primary key has size 0: it is
+  the table. ``pg_table_size`` adds long values. While a group does not answer they warn, and a
   ``pg_relation_size`` that would be 0 fails with 57P03.
 * ``relpages``: estimated from ANALYZE's row count and widths; 0 for indexes.
 * ``age(datfrozenxid)``, ``age(relfrozenxid)``, ``mxid_age``: 0: nothing wraps around.

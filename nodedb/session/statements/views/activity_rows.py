@@ -1,7 +1,7 @@
 """pg_stat_activity: what each session does, and what it waits for.
 
-Shape: PostgreSQL's columns. Who may not read another role's statistics sees that the session is
-there, and no more. A session waits in one of these ways:
+Shape: PostgreSQL's columns. A role that may not read another role's statistics sees that the
+session is there, and no more. A session waits in one of these ways:
 
     Lock / transactionid, tuple, relation, object, advisory   as pg_locks says
     IO / WALSync          its commit is being made durable
@@ -65,7 +65,7 @@ def as_seen_by(session: SessionContext, found: list[ActivityRow]) -> list[Activi
 
 
 async def _with_lock_waits(session: SessionContext, rows: list[ActivityRow]) -> list[ActivityRow]:
-    """Add the waits that only a row's leader, or the book, knows of."""
+    """Add the waits that only a row's leader, or the global lock manager, knows of."""
     if not any(each.state == "active" and each.pid != session.process_id for each in rows):
         return rows
     waits, names = await waits_of(session)
@@ -161,7 +161,7 @@ def _activity(
 
 
 def _hidden(activity: ActivityRow) -> ActivityRow:
-    """Return what everybody may see of a session."""
+    """Return what any role may see of a session."""
     return activity._replace(
         client_addr=None,
         client_port=None,

@@ -1,8 +1,8 @@
 """The SHOW statements about the node and its cluster, and the rows of ``nodedb_internal``'s views.
 
-Everything but the load of RANGES is asked of the node's ``ClusterView`` in the turn in which the
-statement runs, so the figures are live and cost no message; a node by itself is a cluster of one.
-Requests are counted where they are served, so RANGES asks the other nodes
+Everything but the load of RANGES is asked of the node's ``ClusterView`` in the event-loop iteration
+in which the statement runs, so the figures are live and cost no message; a standalone node is a
+cluster of one. Requests are counted where they are served, so RANGES asks the other nodes
 (``nodedb.session.context.reports``). Columns stand in ``sql.system_catalogs.cluster_views``. All
 need a superuser or pg_monitor but those of ``_FOR_EVERYBODY``. What is unknown is NULL, not zero.
 """
@@ -157,7 +157,7 @@ def _addresses(view: ClusterView) -> dict[int, str]:
 
 
 def _nodes(session: SessionContext) -> list[Row]:
-    """List the machines, then who was refused lately, with the sentence that said why."""
+    """List the nodes, then those that were refused lately, each with the reason."""
     view = session.node.cluster
     rows: list[Row] = [
         (

@@ -1,6 +1,6 @@
 """SHOW NODE HEALTH and SHOW ALERTS: each node's vitals, and what follows from them.
 
-A row is a machine: the figures of its processes are added up. A node that does not answer has a
+A row is a node: the figures of its processes are added up. A node that does not answer has a
 row that says so.
 """
 

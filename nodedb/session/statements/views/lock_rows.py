@@ -1,9 +1,9 @@
-"""pg_locks: who holds and who awaits which lock, as PostgreSQL shows it.
+"""pg_locks: the holders and waiters of each lock, as PostgreSQL shows it.
 
 Shape: PostgreSQL's columns. Locks of rows are not listed, there and here: a transaction that has
-changed or locked any row holds its own ``transactionid``, and whoever wants one of the rows waits
-for that, or in line for the ``tuple`` (``nodedb.kv.locks.waits``). Pages and tuple numbers stand
-for keys and mean nothing beyond being the same for the same row.
+changed or locked any row holds its own ``transactionid``, and a transaction that wants one of the
+rows waits for that, or in line for the ``tuple`` (``nodedb.kv.locks.waits``). Pages and tuple
+numbers stand for keys and mean nothing beyond being the same for the same row.
 
 Differs from PostgreSQL: no locks of indexes, none of the session's own reading of catalogs, and
 never ``fastpath``.
@@ -118,7 +118,7 @@ async def waits_of(session: SessionContext) -> tuple[dict[int, list[LockRequest]
 async def blocker_rows(session: SessionContext) -> list[Row]:
     """Return each waiting session's process id, and a function that gives those in its way.
 
-    These are who has the lock and who is in line before it: of all at once that is too much.
+    These are the lock's holders and the waiters ahead of it: of all at once that is too much.
     """
     waits, names = await waits_of(session)
 

@@ -1,4 +1,4 @@
-"""SHOW NODE HISTORY and SHOW EVENTS: what the nodes have kept, put together.
+"""SHOW NODE HISTORY and SHOW EVENTS: the merged histories and event logs of all nodes.
 
 Samples are added up where they are kept, so that only the rows that are shown travel.
 """

@@ -1,4 +1,4 @@
-"""``nodedb_internal.node_settings``: with what each node was started, as it is in force."""
+"""``nodedb_internal.node_settings``: the start settings that are in force at each node."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The sums of what all nodes have counted of statements.
+"""Sums the statement statistics of all nodes.
 
 They are the views of the extension pg_stat_statements, and ``nodedb_internal.statements``.
 """
@@ -27,9 +27,9 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 _Parts = list[tuple[int, CountedText]]
-"""What the processes have counted of one statement, each with its machine."""
+"""What the processes have counted of one statement, each with its node."""
 _SLICE_STATEMENTS: Final = 1000
-"""Described in one turn of the loop: a few milliseconds."""
+"""Described in one event-loop iteration: a few milliseconds."""
 _NO_TIMES: Final = StatementTimes(0, 0.0, 0.0, 0.0, 0.0)
 
 

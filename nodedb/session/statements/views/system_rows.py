@@ -136,7 +136,7 @@ def _start_time(session: SessionContext) -> list[Row]:
 
 
 def _ddl_audit(session: SessionContext) -> list[Row]:
-    """Return who committed which catalog changes, oldest first; for superusers."""
+    """Return which role committed which catalog changes, oldest first; for superusers."""
     if not session.catalog().is_superuser:
         raise InsufficientPrivilege("permission denied for view nodedb_ddl_audit")
     return [

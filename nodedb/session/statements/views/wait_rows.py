@@ -1,7 +1,7 @@
-"""SHOW LOCK WAITS: who waits for whom, with what an operator must know to end the right one.
+"""SHOW LOCK WAITS: blocked sessions and their blockers, so an operator can end the right one.
 
 Every process is asked for its own lock tables, so no leader is needed. Of other roles' sessions
-everybody sees what pg_stat_activity shows him.
+each role sees what pg_stat_activity shows it.
 """
 
 from __future__ import annotations

@@ -97,8 +97,8 @@ def test_levels_come_and_go_once_each(
     told = [record.getMessage() for record in caplog.records]
     assert len(told) == 4
     assert "getting short" in told[0]
-    assert "no room is left" in told[1]
-    assert "there is room again" in told[3]
+    assert "no free space is left" in told[1]
+    assert "there is free space again" in told[3]
     assert monitor.report() == {
         "level": "ample",
         "left_bytes": 500 * MIB,

@@ -20,7 +20,7 @@ export function open() {
     const info = await get("join");
     if (info.seeds === undefined) {
       content.replaceChildren(
-        h("p", {}, "This node is by itself: it was started without ", h("code", {}, "--join"), ", and others cannot join it."),
+        h("p", {}, "This node is standalone: it was started without ", h("code", {}, "--join"), ", and others cannot join it."),
       );
       return;
     }

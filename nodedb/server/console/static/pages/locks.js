@@ -81,7 +81,7 @@ export function open({ visitor }) {
     elements: [cards.element, h("details", {}, h("summary", {}, "All locks"), table.element)],
     tables: { lock_waits: cards, locks: table },
     show: {
-      // In a queue everybody blocks all behind him; its head is what matters.
+      // In a queue each session blocks all behind it; its head is what matters.
       lock_waits: (rows) => cards.update(blockersOf(rows).slice(0, WAITERS_MAX)),
       // Two locks may differ in nothing that is shown.
       locks: (rows) => table.update(rows.map((row, place) => ({ ...row, key: place }))),

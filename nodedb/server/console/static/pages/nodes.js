@@ -108,7 +108,7 @@ export function open({ visitor }) {
   const text = (row) => (row.node_id ? `${row.state} ${row.liveness === "dead"}` : "");
   const actions = { name: "actions", label: "Actions", isFixed: true, text, node: nodeActions };
   const table = new Table({
-    caption: `As node ${visitor.node_id} sees them, and who was refused in the last minutes`,
+    caption: `As node ${visitor.node_id} sees them, and those that were refused in the last minutes`,
     columns: visitor.is_superuser ? [...columns, actions] : columns,
     key: (row) => row.node_id ?? `${row.address} ${row.last_error}`,
     sort: "node_id",

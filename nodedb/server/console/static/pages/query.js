@@ -1,6 +1,6 @@
 // Statements that the visitor types, with their rows, their plan or their error.
 //
-// Nothing here is ever taken from the address: a link of somebody else's must not put a statement before the visitor.
+// Nothing here is ever taken from the address: a link from another site must not put a statement before the visitor.
 
 import { h, milliseconds, number, plural } from "../format.js";
 import { choice, databaseChoice } from "../parts.js";

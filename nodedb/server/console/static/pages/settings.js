@@ -13,7 +13,7 @@ export function open() {
       { name: "value", label: "Value", node: (row, text) => changed(row.value, row.default_value)(text) },
       { name: "default_value", label: "Default" },
       { name: "node_id", label: "Only node" },
-      { name: "fixed", label: "Fixed", text: (row) => (row.fixed ? "when founded" : "") },
+      { name: "fixed", label: "Fixed", text: (row) => (row.fixed ? "at bootstrap" : "") },
       { name: "description", label: "Meaning", className: "wide" },
     ],
     key: (row) => `${row.name} ${row.node_id}`,

@@ -1,4 +1,4 @@
-"""Opening a file, and failing in words that the node passes on."""
+"""Opens a file, and turns failures into errors that the node passes on."""
 
 from __future__ import annotations
 

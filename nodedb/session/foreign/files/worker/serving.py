@@ -1,4 +1,4 @@
-"""The process: it answers the node's requests, one after the other."""
+"""The main loop of a file reader process: it answers the node's requests in order."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """SD and GD, which outlast the process as far as their entries can be pickled.
 
-Each entry is pickled by itself: an open file among them is left out and the rest is kept, so
+Each entry is pickled separately: an open file among them is left out and the rest is kept, so
 ``if "file" not in SD`` opens it again.
 """
 

@@ -1,4 +1,4 @@
-"""The Python process's life: tied to its node's, it answers requests until it is killed."""
+"""The Python process's main loop: it answers requests until it is killed or its node ends."""
 
 from __future__ import annotations
 

@@ -1,9 +1,9 @@
 """``COPY nodedb_internal.backup TO STDOUT``: the whole cluster as of one timestamp.
 
-Catalog, sequences and snapshot are taken in one turn of the loop, with every table locked ACCESS
-SHARE: so nobody is amid a change that replaces or removes rows, and what the catalog says is what
-the rows are. Each table is unlocked once its rows have been sent; until then DDL that needs it for
-itself waits. Who only reads and writes rows does not notice.
+Catalog, sequences and snapshot are taken in one event-loop iteration, with every table locked
+ACCESS SHARE: so nobody is amid a change that replaces or removes rows, and what the catalog says is
+what the rows are. Each table is unlocked once its rows have been sent; until then DDL that needs it
+for itself waits. Sessions that only read and write rows do not notice.
 
 As a statement under READ COMMITTED it keeps its snapshot however long it takes.
 
@@ -125,10 +125,10 @@ def _result(session: SessionContext, out: _TablesOut) -> Result:
 
 
 async def _lock_all(session: SessionContext) -> tuple[CatalogSnapshot, int]:
-    """Lock all tables; returns the newest catalog in a turn in which nobody is changing it.
+    """Lock all tables; returns the newest catalog in an iteration in which no DDL changes it.
 
     Where every process coordinates, it stays the newest until ``CATALOG_COMMIT`` is released. With
-    one group it comes with that turn's timestamp, unless the disk is too full to give one.
+    one group it comes with that iteration's timestamp, unless the disk is too full to give one.
     """
     transaction = session.block.ensure_transaction(session.query_start)
     manager = session.node.transactions
@@ -154,7 +154,7 @@ async def _lock_all(session: SessionContext) -> tuple[CatalogSnapshot, int]:
         )
         if held is None:
             return snapshot, now or 0
-        # Who waits with nothing in hand is in nobody's way, and part of no deadlock.
+        # A waiter that holds no locks blocks no other transaction, and so cannot deadlock.
         manager.locks.release_since(transaction, 0)
         manager.table_locks.follow(transaction)
         await manager.table_locks.take(transaction, held, ACCESS_SHARE)

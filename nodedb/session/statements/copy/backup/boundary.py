@@ -1,4 +1,4 @@
-"""A timestamp with all catalog changes at or below it applied here, and none above it yet.
+"""Finds a timestamp such that exactly the catalog changes at or below it are applied here.
 
 A backup is of one, and a segment of the archived log ends at one: so the log goes on where a backup
 ends, with nothing twice and nothing missing (ADR 0086).
@@ -39,7 +39,7 @@ async def take_boundary(session: SessionContext) -> int:
             return manager.recent_timestamp()
         now = quiet_timestamp(manager)
         if now is not None:
-            now = now or manager.group.last_timestamp  # To read on is what makes room.
+            now = now or manager.group.last_timestamp  # To read on is what frees space.
             await settle(session, now)
             return now
         await manager.pause(PAUSE_SECONDS)
@@ -47,7 +47,7 @@ async def take_boundary(session: SessionContext) -> int:
 
 
 def quiet_timestamp(manager: TransactionManager) -> int | None:
-    """Return one of this turn, for the one coordinator; None: ask again, 0: there is none."""
+    """Return one of this iteration, for the one coordinator; None: ask again, 0: there is none."""
     in_flight = manager.replicator.in_flight(METADATA_GROUP)
     is_changing = any(isinstance(value, CatalogCommand) for value in in_flight)
     if is_changing or manager.change_count or manager.finishing_count:
@@ -58,7 +58,7 @@ def quiet_timestamp(manager: TransactionManager) -> int | None:
 
 
 async def settle(session: SessionContext, timestamp: int) -> None:
-    """Wait for the commits up to a timestamp of this turn. LeaderChanged (40001)."""
+    """Wait for the commits up to a timestamp of this iteration. LeaderChanged (40001)."""
     manager = session.node.transactions
     term = manager.leader_term
     await manager.settle_at(timestamp, session.interrupts)

@@ -1,4 +1,4 @@
-"""What a change of the catalog has done, in the words of ``nodedb backup changes``."""
+"""Describes the objects that a catalog change affected, for ``nodedb backup changes``."""
 
 from __future__ import annotations
 

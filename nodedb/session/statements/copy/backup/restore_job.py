@@ -1,4 +1,4 @@
-"""A restore as SHOW BACKUP JOBS and SHOW EVENTS tell of it: by the requests that come by."""
+"""Tracks a restore by its requests, for SHOW BACKUP JOBS and SHOW EVENTS."""
 
 from __future__ import annotations
 

@@ -89,5 +89,5 @@ def unbuilt_lines(snapshot: CatalogSnapshot, tables: Iterable[Table]) -> Iterato
             yield (
                 f"INVALID: index {name} in database {quote_identifier(database.name)}: "
                 f"{index.fault}. No query uses it{effect}. "
-                f"When that is mended: REINDEX INDEX {name}"
+                f"When that is fixed: REINDEX INDEX {name}"
             )

@@ -1,4 +1,4 @@
-"""Rows of a backup that hold numbers which mean something else in the target.
+"""Translates stored numbers in a backup's rows that mean something else in the target cluster.
 
 Those are the ids of users' text search configurations, and the labels of an enum that was made
 anew. The staged copy of such an object tells both numbers: it is called ``OLD`` and has the new id,

@@ -186,7 +186,7 @@ async def _load(session: SessionContext, request: LoadRows) -> None:
         if manager.locks.holds(transaction, table.id, ACCESS_EXCLUSIVE):
             break
         await manager.table_locks.take(transaction, table.id, ACCESS_EXCLUSIVE)
-    # In a turn in which this node may serve.
+    # In an iteration in which this node may serve.
     context = await admission.new_context(session, (), None)
     with as_owner_of(session, table):  # Its indexes may name the types of the staging database.
         access = table_access(session.catalog(), table)

@@ -418,7 +418,7 @@ class _TablesStep:
                 self._report.faults.append(
                     f"DETACHED: {self._link_name(link)} is not restored: "
                     f"{fault_text(failure.error)}. It is a table by itself. "
-                    "When that is mended: ALTER TABLE ... ATTACH PARTITION"
+                    "When that is fixed: ALTER TABLE ... ATTACH PARTITION"
                 )
             except SqlError as error:
                 if not error.sqlstate.startswith(_DOES_NOT_FIT):

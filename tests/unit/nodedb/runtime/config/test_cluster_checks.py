@@ -131,7 +131,7 @@ def test_nothing_is_looked_at_without_join() -> None:
         ),
         (
             {"role": "replica"},
-            "--role replica: 127.0.0.1:9400 is the smallest address of --join, which founds the "
+            "--role replica: 127.0.0.1:9400 is the smallest address of --join, which bootstraps the "
             "cluster, and a replica cannot",
         ),
     ],
