@@ -27,7 +27,7 @@ def switched(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Cluster
         load = begin(cluster)
         try:
             query(cluster.nodes[1], "ALTER GROUP 1 SPLIT")
-            wait_for(lambda: cluster.logs().count("(life ") >= 3, SECONDS, "three lives")
+            wait_for(lambda: cluster.logs().count("(epoch ") >= 3, SECONDS, "three epochs")
             go_on(load)
         finally:
             load.stop()

@@ -51,7 +51,7 @@ def some_node(
             yield node
     else:
         with running_cluster(tmp_path_factory.mktemp("nodes"), 3, "--num-groups", "3") as cluster:
-            wait_for(lambda: cluster.logs().count("(life ") >= 3, 60, "three lives")
+            wait_for(lambda: cluster.logs().count("(epoch ") >= 3, 60, "three epochs")
             yield cluster.nodes[1]
 
 

@@ -1,7 +1,8 @@
-"""Proxies: the book's strong table locks in one process's lock table, where the weak ones are.
+"""Cached locks: copies of strong table locks in the lock table where a process grants weak ones.
 
-While an entry waits in the book its proxy only keeps a place in the queue, so that readers who come
-later are served later, as on one node. When it is the entry's turn the proxy takes the lock.
+While a request waits at the server, its cached lock only keeps a place in the local queue. Readers
+that arrive later are then served later, as on a standalone node. When it is the request's turn at
+the server, the cached lock acquires the lock.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ if TYPE_CHECKING:
 
 
 class StandIn:
-    """The owner of one lock in a table other than its session's own, or on its way there."""
+    """Stands in for a session as the owner of one lock, in another lock table than its own."""
 
     def __init__(self, name: EntryName, want: WantLock) -> None:
         self.name = name
@@ -30,7 +31,7 @@ class StandIn:
 
 
 class CachedLocks:
-    """All of one process; ``tell`` reaches the keeper."""
+    """All cached locks of one process. ``tell`` sends a message to the server."""
 
     def __init__(self, locks: LockTable, tell: Callable[[CachedLockOutcome], object]) -> None:
         self._locks = locks
@@ -38,15 +39,16 @@ class CachedLocks:
         self._cached_locks: dict[EntryName, StandIn] = {}
         self._places: dict[EntryName, LockRequest] = {}
         self._attempts: dict[EntryName, int] = {}
-        """Of the proxies that the present keeper has named."""
+        """The attempt number of each cached lock that the current server has placed."""
 
     def place(self, message: PlaceCachedLock) -> None:
-        """Bring a proxy into the state that the keeper names."""
+        """Bring a cached lock into the state that the server asks for."""
         name, want = message.name, message.want
         cached = self._cached_locks.setdefault(name, StandIn(name, want))
         self._attempts[name] = message.attempt
         if want.is_granted:
-            # If it is new, so is this life: who has the table here cannot commit any more.
+            # If this cached lock is new here, this process's epoch is new too. Local holders of the
+            # table belong to the ended epoch and cannot commit, so it need not wait.
             self._locks.impose(cached, want.resource, want.mode)
             self._leave_queue(cached)
             return
@@ -56,7 +58,7 @@ class CachedLocks:
             self._take(cached, message.attempt)
 
     def drop(self, name: EntryName) -> None:
-        """Remove a proxy, if there is one."""
+        """Remove a cached lock, if it exists."""
         cached = self._cached_locks.pop(name, None)
         if cached is not None:
             self._attempts.pop(name, None)
@@ -64,16 +66,16 @@ class CachedLocks:
             self._locks.release_all(cached)
 
     def begin_listing(self) -> None:
-        """Keep all until a new keeper has said which are still needed."""
+        """Start over with a new server. Cached locks stay until it has listed those it needs."""
         self._attempts.clear()
 
     def end_listing(self) -> None:
-        """Remove those that were not named since ``begin_listing``."""
+        """Remove the cached locks that the server has not placed since ``begin_listing``."""
         for name in sorted(self._cached_locks.keys() - self._attempts.keys()):
             self.drop(name)
 
     def awaited_epochs(self) -> set[int]:
-        """Return the lives whose proxies are in somebody's way."""
+        """Return the epochs whose cached locks block a session of this process."""
         awaited = {request.lock.resource for request in self.waiting_sessions()}
         return {
             epoch
@@ -82,13 +84,13 @@ class CachedLocks:
         }
 
     def waiting_sessions(self) -> list[LockRequest]:
-        """Return the requests of this process's own sessions for tables that have a proxy."""
+        """Return the waiting requests of local sessions for tables that have a cached lock."""
         tables = {each.want.resource for each in self._cached_locks.values()}
         requests = (each for each in self._locks.waiting() if each.lock.resource in tables)
         return [each for each in requests if not isinstance(each.owner, StandIn)]
 
     def _step_back(self, cached: StandIn) -> None:
-        """Only keep a place: the last one, or the first if it was the proxy's turn already."""
+        """Only keep a place in the queue: the last, or the first if it had its turn already."""
         locks, want = self._locks, cached.want
         is_first = bool(cached.held) or cached.waiting is not None
         place = locks.keep_place(cached, want.resource, want.mode, is_first=is_first)

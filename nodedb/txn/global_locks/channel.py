@@ -1,6 +1,6 @@
-"""Notes that arrive once and in order, over letters that may be lost, late or doubled.
+"""Delivers messages once and in order, in envelopes that may be lost, delayed or duplicated.
 
-The notes of one turn of the loop share a letter. A channel with nothing to say has no timer.
+The messages of one event-loop iteration share an envelope. An idle channel has no timer.
 """
 
 from __future__ import annotations
@@ -17,11 +17,11 @@ if TYPE_CHECKING:
 ENVELOPE_MESSAGES_MAX: Final = 2000
 REPEAT_SECONDS: Final = 0.2
 RECEIPT_SECONDS: Final = 0.02
-"""How long a receipt waits for a note to travel with."""
+"""How long an acknowledgement waits for a message with which it can share an envelope."""
 
 
 class GlobalLockChannel:
-    """One end, for one edition of the book and one life."""
+    """One end of the channel between the server of one term and the client of one epoch."""
 
     def __init__(
         self,
@@ -36,7 +36,7 @@ class GlobalLockChannel:
         self.server_term = server_term
         self.confirmed_count = 0
         self.silent_seconds = 0.0
-        """For how long notes have been repeated in vain."""
+        """How long messages have been resent without an acknowledgement."""
         self._timers = timers
         self._send = send
         self._catalog_index = catalog_index
@@ -50,13 +50,16 @@ class GlobalLockChannel:
         self._is_watching = False
 
     def post(self, message: LockMessage) -> int:
-        """Send a note at the end of the turn; returns the ``confirmed_count`` that includes it."""
+        """Queue a message for the end of this event-loop iteration.
+
+        Returns the value that ``confirmed_count`` reaches when the message is acknowledged.
+        """
         self._unconfirmed.append(message)
         self._flush_soon()
         return self.confirmed_count + len(self._unconfirmed)
 
     def receive(self, envelope: LockEnvelope) -> list[LockMessage]:
-        """Return those notes of a letter that are next."""
+        """Take an envelope's acknowledgement, and return its messages that are next in order."""
         if envelope.received > self.confirmed_count:
             del self._unconfirmed[: envelope.received - self.confirmed_count]
             self.confirmed_count = envelope.received
@@ -73,7 +76,7 @@ class GlobalLockChannel:
         return messages
 
     def close(self) -> None:
-        """Send nothing more."""
+        """Stop sending."""
         self._is_closed = True
 
     def _flush_soon(self) -> None:

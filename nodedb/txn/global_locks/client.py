@@ -1,10 +1,12 @@
-"""One life's side of the book: what its sessions hold and want, and the proxies of all.
+"""The global lock client of one epoch: its sessions' locks and requests, and the cached locks.
 
-A granted lock also stands in the process's own lock table, under its real owner. So savepoints and
-the end of a transaction release it like any other, and ``follow`` tells the keeper.
+A granted lock is also entered in the process's own lock table, under its real owner. A rollback to
+a savepoint or the end of the transaction therefore releases it like any other lock, and ``follow``
+then tells the server.
 
-A keeper's notes are heard only once the catalog here is as new as the keeper's was: nobody gets a
-lock, or gets past a proxy, before it knows what the last holder has changed.
+The client acts on a server's message only once the local catalog is as new as the server's was. A
+session thus cannot get a lock, or get past a cached lock, before its process knows what the
+previous holder changed.
 """
 
 from __future__ import annotations
@@ -30,11 +32,11 @@ if TYPE_CHECKING:
     from nodedb.runtime.timers import Timers
 
 SILENT_SECONDS_MAX: Final = 10.0
-"""How long requests wait for a keeper that does not answer."""
+"""How long requests wait for a server that does not answer, before they fail with 57P03."""
 
 
 class GlobalLockRequest(NamedTuple):
-    """A request of this process."""
+    """A request of this process that waits for the server's verdict."""
 
     owner: LockOwner
     want: m.WantLock
@@ -42,9 +44,10 @@ class GlobalLockRequest(NamedTuple):
 
 
 class GlobalLockClient:
-    """``send(node, envelope)`` reaches a keeper.
+    """Asks the server for locks on behalf of this process's sessions.
 
-    ``releasing`` counts by session what was given back and may still stand in the book.
+    ``send(node, envelope)`` sends to the server on that node. ``releasing`` counts, by session, the
+    locks that were released here and that the server may still list as held.
     """
 
     def __init__(
@@ -58,7 +61,7 @@ class GlobalLockClient:
     ) -> None:
         self.epoch = epoch
         self.read: Waiter[None] = Waiter()
-        """Done when the process has all proxies, and may serve (PROTOCOL rule 74)."""
+        """Done when the process has all cached locks, and so may serve (PROTOCOL rule 74)."""
         self.granted: dict[LockOwner, dict[tuple[m.GlobalResource, int], m.WantLock]] = {}
         self._locks = locks
         self._timers = timers
@@ -66,7 +69,7 @@ class GlobalLockClient:
         self._catalog_index = catalog_index
         self._releasing = releasing
         self._given_back: deque[tuple[int, int]] = deque()
-        """(position in the channel, session)."""
+        """Releases that the server has not acknowledged: (position in the channel, session)."""
         self._channel: GlobalLockChannel | None = None
         self._inbox: deque[tuple[int, m.LockMessage]] = deque()
         self._cached_locks = CachedLocks(locks, self._post)
@@ -87,7 +90,7 @@ class GlobalLockClient:
         now_us: int,
         overtakes: bool = False,
     ) -> GlobalLockRequest:
-        """Ask for a lock. Who stops waiting for the verdict calls ``withdraw``."""
+        """Request a lock. A caller that stops waiting for the verdict must call ``withdraw``."""
         want = m.WantLock(
             number=next(self._numbers),
             resource=resource,
@@ -99,24 +102,24 @@ class GlobalLockClient:
             waits=waits,
             since_us=now_us,
         )
-        booked = self._wanted[want.number] = GlobalLockRequest(owner, want, Waiter())
+        pending = self._wanted[want.number] = GlobalLockRequest(owner, want, Waiter())
         self._post(want)
-        return booked
+        return pending
 
-    def withdraw(self, booked: GlobalLockRequest) -> None:
-        """Take a request back, unless it has its verdict."""
-        if self._wanted.pop(booked.want.number, None) is not None:
-            self._give_back(booked.want)
-            self._cached_locks.drop((self.epoch, booked.want.number))
+    def withdraw(self, pending: GlobalLockRequest) -> None:
+        """Cancel a request, unless its verdict has arrived."""
+        if self._wanted.pop(pending.want.number, None) is not None:
+            self._give_back(pending.want)
+            self._cached_locks.drop((self.epoch, pending.want.number))
 
     def follow(self, owner: LockOwner) -> None:
-        """Give back what an owner no longer has in this process's lock table."""
+        """Release at the server the locks that an owner no longer has in the local lock table."""
         for resource, mode in list(self.granted.get(owner, ())):
             if not self._locks.holds(owner, resource, mode):
                 self.release(owner, resource, mode)
 
     def release(self, owner: LockOwner, resource: m.GlobalResource, mode: int) -> None:
-        """Give one lock back, if it is the book's."""
+        """Release one lock at the server, if the server granted it."""
         wants = self.granted.get(owner)
         if wants is not None and (want := wants.pop((resource, mode), None)) is not None:
             self._give_back(want)
@@ -124,7 +127,7 @@ class GlobalLockClient:
                 del self.granted[owner]
 
     def ask_ids(self, id_count: int) -> Waiter[int]:
-        """Ask for descriptor ids in a row; the waiter gets the first."""
+        """Request consecutive descriptor ids. The waiter gets the first of them."""
         want = m.WantIds(next(self._numbers), id_count)
         waiter: Waiter[int] = Waiter()
         self._wanted_ids[want.number] = want, waiter
@@ -134,7 +137,7 @@ class GlobalLockClient:
     # For the process
 
     def on_envelope(self, node_id: int, envelope: m.LockEnvelope) -> None:
-        """Hear a keeper."""
+        """Handle an envelope from a server. One of an earlier server term is ignored."""
         channel = self._channel
         if envelope.epoch != self.epoch or (
             channel is not None and envelope.server_term < channel.server_term
@@ -149,17 +152,17 @@ class GlobalLockClient:
         self.hear()
 
     def hear(self) -> None:
-        """Carry out the notes that the catalog is new enough for."""
+        """Act on the queued messages for which the local catalog is new enough."""
         while self._inbox and self._inbox[0][0] <= self._catalog_index():
             self._on_message(self._inbox.popleft()[1])
 
     @property
     def is_awaited(self) -> bool:
-        """Tell whether a session here needs the keeper to go on."""
+        """Tell whether a local session is blocked until the server sends something."""
         return bool(self._wanted or self._wanted_ids or self._cached_locks.waiting_sessions())
 
     def tick(self) -> None:
-        """Say who is waited for here, and give up on a keeper that is out of reach."""
+        """Report the epochs that block local sessions, or fail these if the server is silent."""
         channel = self._channel
         if channel is None or not self.is_awaited:
             return
@@ -171,11 +174,16 @@ class GlobalLockClient:
             self._post(m.StillWaiting(sorted(self._cached_locks.awaited_epochs())))
 
     def close(self) -> None:
-        """End with the life. The keeper frees its locks when the log says so, not before."""
+        """Stop, because the epoch has ended.
+
+        The server releases the epoch's locks when it applies the log entry that says so, not
+        before.
+        """
         self._leave_server()
         self.granted.clear()
         self._fail_requests(LeaderChanged)
-        self._timers.soon(self._cached_locks.end_listing)  # When those behind them have been told.
+        # Drop the cached locks only after the sessions queued behind them have got their errors.
+        self._timers.soon(self._cached_locks.end_listing)
         self.read.set_error(LeaderChanged())
 
     def _leave_server(self) -> None:
@@ -188,7 +196,7 @@ class GlobalLockClient:
             self._forget_given_back(self._given_back[-1][0])
 
     def _tell_all(self, node_id: int, server_term: int) -> GlobalLockChannel:
-        """Turn to a new keeper, and answer its survey."""
+        """Switch to a new server, and report to it every lock that is held or requested."""
         self._leave_server()
         channel = self._channel = GlobalLockChannel(
             self._timers,
@@ -201,8 +209,8 @@ class GlobalLockClient:
         for wants in self.granted.values():
             for want in wants.values():
                 channel.post(msgspec.structs.replace(want, is_granted=True))
-        for booked in self._wanted.values():
-            channel.post(booked.want)
+        for pending in self._wanted.values():
+            channel.post(pending.want)
         for ids, _ in self._wanted_ids.values():
             channel.post(ids)
         channel.post(m.AllTold(self._next_id))
@@ -210,8 +218,8 @@ class GlobalLockClient:
 
     def _on_message(self, message: m.LockMessage) -> None:
         match message:
-            case m.Verdict() if booked := self._wanted.get(message.number):
-                self._on_verdict(booked, message)
+            case m.Verdict() if pending := self._wanted.get(message.number):
+                self._on_verdict(pending, message)
             case m.PlaceCachedLock(name=(epoch, number)) if (
                 epoch != self.epoch or number in self._wanted
             ):
@@ -228,12 +236,12 @@ class GlobalLockClient:
                 self._cached_locks.end_listing()
                 self.read.set_result(None)
             case _:
-                pass  # The survey was answered as it came; the rest is about what is over.
+                pass  # ``_tell_all`` has answered a survey; the rest concerns finished requests.
 
-    def _on_verdict(self, booked: GlobalLockRequest, verdict: m.Verdict) -> None:
-        owner, want, waiter = booked
+    def _on_verdict(self, pending: GlobalLockRequest, verdict: m.Verdict) -> None:
+        owner, want, waiter = pending
         if waiter.done:
-            self.withdraw(booked)
+            self.withdraw(pending)
             return
         del self._wanted[want.number]
         if verdict.is_granted:
@@ -257,8 +265,8 @@ class GlobalLockClient:
 
     def _fail_requests(self, error: Callable[[], SqlError]) -> None:
         wanted_ids, self._wanted_ids = self._wanted_ids, {}
-        for booked in list(self._wanted.values()):
-            booked.verdict.set_error(error())
+        for pending in list(self._wanted.values()):
+            pending.verdict.set_error(error())
         for _, waiter in wanted_ids.values():
             waiter.set_error(error())
 

@@ -1,4 +1,7 @@
-"""What DDL asks of other processes, beside locks. ``nodedb.server.member.global_locks`` answers."""
+"""The requests other than for locks that DDL sends to other processes.
+
+``nodedb.server.member.global_locks`` answers them.
+"""
 
 from __future__ import annotations
 
@@ -22,30 +25,30 @@ class _Question(msgspec.Struct, frozen=True, array_like=True):
 
 
 class ProposeCommand(_Question, frozen=True, tag=1):
-    """Of the leader: order a command, of which a copy does no harm. Answer: its index."""
+    """Asks the metadata leader to log an idempotent command. The answer is its log index."""
 
     command: bytes
 
 
 class IsDeciding(_Question, frozen=True, tag=2):
-    """Answer: whether a transaction's commit with a catalog change is under way there."""
+    """Asks whether the process is committing this transaction, which changes the catalog."""
 
     transaction_id: int
 
 
 class WhoWrites(_Question, frozen=True, tag=3):
-    """Answer, once an entry is applied: (session, transaction) of all who write a table."""
+    """Asks for the (session, transaction) pairs that write a table, once ``index`` is applied."""
 
     table_id: int
     index: int
 
 
 class CountSessions(_Question, frozen=True, tag=4):
-    """Answer: how many there are in each database."""
+    """Asks how many sessions the process has in each database."""
 
 
 class ListBuilds(_Question, frozen=True, tag=5):
-    """Answer: the rows of ``pg_stat_progress_create_index``."""
+    """Asks for the process's rows of ``pg_stat_progress_create_index``."""
 
 
 CatalogQuestion = ProposeCommand | IsDeciding | WhoWrites | CountSessions | ListBuilds
@@ -57,15 +60,16 @@ questions: Final[msgspec.msgpack.Decoder[CatalogQuestion]] = msgspec.msgpack.Dec
 async def ask_everybody(
     liveness: Liveness, question: CatalogQuestion, kind: type[_Answer]
 ) -> list[_Answer]:
-    """Return the answers of all living processes, this one included."""
+    """Return the answers of all live processes, this one included."""
     answers = await liveness.ask_all(CATALOG, msgspec.msgpack.encode(question))
     return [msgspec.msgpack.decode(answer, type=kind) for answer in answers.values()]
 
 
 async def propose_by_leader(liveness: Liveness, command: Command) -> None:
-    """Return when a command, or a copy of it, is applied here.
+    """Have the metadata leader log a command, and wait until it is applied here.
 
-    After DiskFull (53100) it never will be, after other errors it may.
+    A retry may log the command twice. After DiskFull (53100) it will never be applied; after any
+    other error it still may be.
     """
     question = msgspec.msgpack.encode(ProposeCommand(encode_command(command)))
     unknown: StatementCompletionUnknown | None = None

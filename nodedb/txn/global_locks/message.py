@@ -1,6 +1,7 @@
-"""What a process and the book's keeper tell each other: notes, in order, in letters.
+"""The messages between a client and the server of the global lock manager, and their envelope.
 
-An entry of the book is named by its process's life and a number that the process gives it.
+An *entry* is one lock that is held or requested at the server. Its name is the epoch of its process
+and a number that the process chooses.
 """
 
 from __future__ import annotations
@@ -16,19 +17,19 @@ if TYPE_CHECKING:
     from collections.abc import Hashable
 
 GlobalResource = int | tuple[str | int, ...] | CatalogResource
-"""A relation, an advisory lock, or something of the catalog."""
+"""A relation id, the key of an advisory lock, or a resource of the catalog."""
 EntryName = tuple[int, int]
-"""(life, number)."""
+"""(epoch, number)."""
 
 CATALOG_COMMIT: Final = CatalogResource("commit", 0)
-"""Held from before a catalog change takes its timestamp until it is decided."""
+"""A catalog change holds this lock from before it takes its timestamp until it is decided."""
 NOTIFY_COMMIT: Final = CatalogResource("notify", 0)
-"""Held over a commit with notifications, until they are numbered."""
+"""A transaction with notifications holds this lock over its commit, until they are numbered."""
 COMMIT_MODE: Final = ACCESS_EXCLUSIVE
 
 
 def needs_cached_locks(resource: Hashable, mode: int) -> bool:
-    """Tell whether a lock conflicts with those that processes grant by themselves."""
+    """Tell whether a lock conflicts with the weak table locks that processes grant locally."""
     return isinstance(resource, int) and mode >= SHARE
 
 
@@ -36,14 +37,15 @@ class _LockMessage(msgspec.Struct, frozen=True, array_like=True):
     pass
 
 
-# From a process
+# From a client
 
 
 class WantLock(_LockMessage, frozen=True, tag=1):
-    """A session asks for a lock; to a new keeper, with ``is_granted``, it says that it has one.
+    """Requests a lock. With ``is_granted`` it tells a new server of a lock that is already held.
 
-    ``held`` are the modes in which the session has the resource already: it goes before those who
-    wait for these. A request that is to go before all who are in its way names its own mode too.
+    ``held`` has the modes in which the session already holds the resource. The request overtakes
+    the waiters that these modes block, which would otherwise deadlock with it. A request that must
+    overtake every conflicting waiter includes its own mode in ``held``.
     """
 
     number: int
@@ -59,19 +61,19 @@ class WantLock(_LockMessage, frozen=True, tag=1):
 
 
 class GiveBack(_LockMessage, frozen=True, tag=2):
-    """The entry is over, granted or not."""
+    """Releases a granted lock, or cancels a request that still waits."""
 
     number: int
 
 
 class AllTold(_LockMessage, frozen=True, tag=3):
-    """The answer to ``Survey`` is complete; the process may use descriptor ids below this one."""
+    """Ends the answer to ``Survey``. The process may be using descriptor ids below ``next_id``."""
 
     next_id: int
 
 
 class CachedLockOutcome(_LockMessage, frozen=True, tag=4):
-    """The proxy has the lock; or it has not, and was not to wait."""
+    """Reports that a cached lock is held, or that it is not free and the request does not wait."""
 
     name: EntryName
     attempt: int
@@ -79,7 +81,7 @@ class CachedLockOutcome(_LockMessage, frozen=True, tag=4):
 
 
 class StillWaiting(_LockMessage, frozen=True, tag=5):
-    """Sessions wait: for the book, or behind the proxies of these lives."""
+    """Reports that sessions wait, for the server or behind the cached locks of these epochs."""
 
     epochs: list[int]
 
@@ -91,27 +93,27 @@ class Echoed(_LockMessage, frozen=True, tag=6):
 
 
 class WantIds(_LockMessage, frozen=True, tag=7):
-    """A process asks for descriptor ids."""
+    """Requests ``count`` consecutive descriptor ids."""
 
     number: int
     count: int
 
 
-# From the keeper
+# From the server
 
 
 class Survey(_LockMessage, frozen=True, tag=11):
-    """A keeper's first note: say what you hold and want."""
+    """The server's first message, which asks the client what it holds and what it waits for."""
 
 
 class AllListed(_LockMessage, frozen=True, tag=12):
-    """All proxies were named that the process has to have."""
+    """Says that the server has now placed every cached lock that the process must have."""
 
 
 class Verdict(_LockMessage, frozen=True, tag=13):
-    """The lock is granted; or it is not free, and the session does not wait.
+    """Grants a lock, or refuses one that is not free to a request that does not wait.
 
-    What earlier holders in its way have done to the catalog is at or below ``changed_index``.
+    The catalog changes of earlier conflicting holders are at or below ``changed_index``.
     """
 
     number: int
@@ -120,7 +122,7 @@ class Verdict(_LockMessage, frozen=True, tag=13):
 
 
 class PlaceCachedLock(_LockMessage, frozen=True, tag=14):
-    """Have a proxy keep an entry's place in the queue, or with an ``attempt`` take the lock."""
+    """Has a cached lock keep a place in the queue or, with an ``attempt``, acquire the lock."""
 
     name: EntryName
     want: WantLock
@@ -128,13 +130,16 @@ class PlaceCachedLock(_LockMessage, frozen=True, tag=14):
 
 
 class DropCachedLock(_LockMessage, frozen=True, tag=15):
-    """The entry is over."""
+    """Removes the cached lock of an entry that was released, cancelled or refused."""
 
     name: EntryName
 
 
 class Echo(_LockMessage, frozen=True, tag=16):
-    """Answer, behind all that you have given back: an entry is about to be refused."""
+    """Asks for a reply, which arrives after every release that the client has sent so far.
+
+    The server sends it before it refuses a request, in case the conflicting lock is already free.
+    """
 
     name: EntryName
 
@@ -156,10 +161,10 @@ LockMessage = ClientLockMessage | ServerLockMessage
 
 
 class LockEnvelope(msgspec.Struct, frozen=True, array_like=True):
-    """Notes between the keeper of an ``server_term`` of the book and the process of a ``epoch``.
+    """A batch of messages between the server of ``server_term`` and the client of ``epoch``.
 
-    ``offset`` notes came before these, and ``received`` have arrived the other way. The sender
-    knows of a catalog change at ``catalog_index``.
+    The sender has sent ``offset`` messages before these, and has ``received`` that many from the
+    other end. ``catalog_index`` is the newest catalog change that the sender knows of.
     """
 
     is_for_server: bool

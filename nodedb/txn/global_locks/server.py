@@ -1,11 +1,12 @@
-"""One edition of the book: kept in the metadata leader's memory for as long as it leads.
+"""The global lock server, which lives in the metadata leader's memory for one term.
 
-An entry waits in a lock table of the book's own. When its turn has come, and if it conflicts with
-weak table locks, a proxy takes it in every living process; then it is granted.
+A request becomes an *entry*, and waits in the server's own lock table. When its turn comes it is
+granted. If it conflicts with weak table locks, a cached lock must first acquire it in every live
+process. An entry is removed when its client releases it or its epoch ends.
 
-A keeper grants nothing until every living process has said what it holds (PROTOCOL rule 74). It
-needs no lease: a process that has answered a later keeper hears no earlier one, and what it was
-granted before is in its answer. Entries go when they are given back or their life has ended.
+A new server grants nothing until every live process has reported what it holds (PROTOCOL rule 74).
+The server needs no lease: a client that has answered a later server ignores earlier ones, and its
+answer includes whatever they had granted.
 """
 
 from __future__ import annotations
@@ -28,23 +29,26 @@ if TYPE_CHECKING:
     from nodedb.runtime.timers import Timers
 
 RELEASES_MAX: Final = 10_000
-"""Of so many resources it is remembered when they were last given back."""
+"""For this many resources the server remembers the catalog index of the last release."""
 
 
 class GlobalLockEntry(StandIn):
-    """One lock that is held or wanted."""
+    """One lock that is held or requested."""
 
     def __init__(self, name: m.EntryName, want: m.WantLock) -> None:
         super().__init__(name, want)
         self.attempt = 0
-        """Names the present request to its proxies; 0 while it is not the entry's turn."""
+        """Identifies the current request to the cached locks; 0 until it is the entry's turn."""
         self.missing: set[int] = set()
-        """Lives whose answer it waits for: of a proxy, or without an ``attempt`` an echo."""
+        """The epochs that still owe a ``CachedLockOutcome``, or an echo if ``attempt`` is 0."""
         self.has_cached_locks = False
 
 
 class GlobalLockServer:
-    """``send`` takes a letter to the process of its life; later editions have higher numbers."""
+    """Grants global locks during one server term. Later terms have higher numbers.
+
+    ``send`` delivers an envelope to the process of the envelope's epoch.
+    """
 
     def __init__(
         self,
@@ -66,18 +70,18 @@ class GlobalLockServer:
         self._untold: set[int] = set()
         self._entries: dict[m.EntryName, GlobalLockEntry] = {}
         self._wanted: dict[m.EntryName, GlobalLockEntry] = {}
-        """Those that are not granted, in their order."""
+        """The entries that are not granted yet, in queue order."""
         self._attempts = count(1)
         self._awaited: set[int] = set()
         self._released: OrderedDict[Hashable, dict[int, int]] = OrderedDict()
-        """The catalog's index when a resource was last given back, by mode."""
+        """For each resource and mode, the catalog index at its last release."""
         self._released_floor = 0
         self._next_id = 0
         self._wanted_ids: list[tuple[int, m.WantIds]] = []
 
     @property
     def may_be_changing(self) -> bool:
-        """Tell whether a catalog change may have a timestamp, and not be applied here yet."""
+        """Tell whether a catalog change may have taken a timestamp but not be applied here yet."""
         return (
             not self.is_open
             or self._heard_index > self._applied_index()
@@ -85,7 +89,10 @@ class GlobalLockServer:
         )
 
     def follow_epochs(self, epochs: Collection[int]) -> None:
-        """Take note of who lives; by no entry after the one that a later keeper began with."""
+        """Open channels to new epochs, and release the locks of those that have ended.
+
+        ``epochs`` must not reflect any log entry after the one with which a later server began.
+        """
         for epoch in sorted(set(epochs) - self._channels.keys()):
             self._greet(epoch)
         for epoch in sorted(self._channels.keys() - set(epochs)):
@@ -93,12 +100,12 @@ class GlobalLockServer:
         self._maybe_open()
 
     def close(self) -> None:
-        """Leave the book to the next keeper."""
+        """Stop sending. The next server rebuilds the state from the clients."""
         for channel in self._channels.values():
             channel.close()
 
     def on_envelope(self, envelope: m.LockEnvelope) -> None:
-        """Hear a process."""
+        """Handle an envelope from a client."""
         channel = self._channels.get(envelope.epoch)
         if channel is not None and envelope.server_term == self._server_term:
             self._heard_index = max(self._heard_index, envelope.catalog_index)
@@ -106,14 +113,15 @@ class GlobalLockServer:
                 self._on_message(envelope.epoch, message)
 
     def take_awaited_epochs(self) -> set[int]:
-        """Return the lives that somebody waits for, or has since this was last asked."""
+        """Return the epochs that block a request now, or were reported to since the last call."""
         awaited, self._awaited = self._awaited | self._untold, set()
         for entry in self._wanted.values():
             awaited |= entry.missing
         for lock in {request.lock for request in self.locks.waiting()}:
             owners = (*lock.holders, *(request.owner for request in lock.queue))
             awaited |= _epochs_of(owners)
-        # Reads on followers wait for a catalog change that is under way, listeners for a commit.
+        # These two locks block work that does not queue for them: follower reads wait for a catalog
+        # change that is under way, and listeners wait for a commit with notifications.
         for turn in (m.CATALOG_COMMIT, m.NOTIFY_COMMIT):
             awaited |= _epochs_of(self.locks.holders(turn, m.COMMIT_MODE))
         return awaited
@@ -142,9 +150,9 @@ class GlobalLockServer:
                 self._wanted_ids.append((epoch, message))
                 self._give_ids()
             case _:
-                pass  # About an entry that is over.
+                pass  # It concerns an entry that has been removed.
 
-    # Lives
+    # Epochs
 
     def _greet(self, epoch: int) -> None:
         channel = self._channels[epoch] = GlobalLockChannel(
@@ -188,7 +196,8 @@ class GlobalLockServer:
         wanted, self._wanted = self._wanted, {}
         line = sorted(wanted.values(), key=lambda each: each.want.since_us)
         for entry in line:
-            self._place_cached_locks(entry)  # Whose turn it was under the last keeper steps back.
+            # An entry that had its turn under the last server returns to the queue.
+            self._place_cached_locks(entry)
         self._post_all(m.AllListed())
         for entry in line:
             self._on_want(entry)
@@ -208,7 +217,7 @@ class GlobalLockServer:
             self._wanted[entry.name] = entry
 
     def _admit(self, entry: GlobalLockEntry, *, is_sure: bool) -> None:
-        """Put an entry in line: before those that wait for its session, or it would for them."""
+        """Queue an entry, ahead of those that wait for its session: behind them it deadlocks."""
         overtaken = self._overtaken_by(entry.want)
         for each in reversed(overtaken):
             had_turn, each.attempt, each.missing = each.attempt, 0, set()
@@ -244,7 +253,11 @@ class GlobalLockServer:
             self._refuse(entry)
 
     def _ask_for_echoes(self, entry: GlobalLockEntry) -> bool:
-        """Ask who is in the way: its client may have been told already that the lock is free."""
+        """Ask the conflicting processes for an echo, and return whether there are any.
+
+        A holder may have told its SQL client that the lock is free while its ``GiveBack`` is still
+        in flight. Refusing the request now would contradict that.
+        """
         want = entry.want
         waiting = (each for each in self._wanted.values() if each.want.resource == want.resource)
         others = (*self.locks.holders(want.resource, want.mode), *waiting)
@@ -255,7 +268,7 @@ class GlobalLockServer:
 
     def _on_turn(self, entry: GlobalLockEntry) -> None:
         if not entry.held or entry.attempt or entry.name not in self._wanted:
-            return  # It was overtaken, or removed, since the lock table let it in.
+            return  # The entry was overtaken or removed since the lock table admitted it.
         if not m.needs_cached_locks(entry.want.resource, entry.want.mode):
             self._grant(entry)
             return

@@ -1,7 +1,7 @@
-"""Calls between processes that name the caller's life; a process calls itself without a message.
+"""Calls between processes that carry the caller's epoch. A call to oneself sends no message.
 
-Shape: ``life:8 | payload``; an answer is ``0 | payload``, or ``1 | MessagePack`` of an error that
-is meant for the caller's client.
+A request is ``epoch:8 | payload``. An answer is ``0 | payload``, or ``1 | MessagePack`` of an error
+that is meant for the caller's client.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from nodedb.runtime.timers import Timers
 
 EpochHandler = Callable[[int, int, bytes], Awaitable[bytes]]
-"""Answers (caller's node, its life, payload). It raises RemoteError to be asked again."""
+"""Takes the caller's node id, its epoch and the payload. Raises RemoteError to request a retry."""
 CALL_SECONDS: Final = 10.0
 LOOK_SECONDS: Final = 0.1
 RETRY_SECONDS: Final = 0.05
@@ -33,7 +33,7 @@ _Result = TypeVar("_Result")
 
 
 class EpochCalls:
-    """Both ends. A call is given up as soon as its caller has no use for the answer."""
+    """Makes and answers such calls. A call is abandoned once its caller no longer wants it."""
 
     def __init__(
         self,
@@ -58,7 +58,10 @@ class EpochCalls:
     async def call(
         self, node_id: int, epoch: int, method: int, payload: bytes, is_wanted: Callable[[], bool]
     ) -> bytes:
-        """Ask once. Raises TransportError, and the handler's SqlError."""
+        """Make one attempt at a call, which is abandoned when ``is_wanted`` turns false.
+
+        Raises TransportError, or the SqlError that the handler raised.
+        """
         answer = started(self._send(node_id, epoch, method, payload))
         if answer.done:
             return await answer
@@ -74,7 +77,7 @@ class EpochCalls:
             return await self._handlers[method](node_id, epoch, payload)
         address = self._address_of(node_id) if node_id else None
         if address is None:
-            raise PeerUnavailable("it is not known")
+            raise PeerUnavailable("its address is not known")
         named = epoch.to_bytes(_EPOCH_BYTES, "big") + payload
         answer = await self._transport.call(address, method, named, CALL_SECONDS)
         if answer[:1] == _FAILED:
@@ -82,7 +85,7 @@ class EpochCalls:
         return answer[1:]
 
     def drop_unwanted(self) -> None:
-        """Give up the calls that nobody has use for any more."""
+        """Fail the open calls whose callers no longer want the answer."""
         for answer, is_wanted in list(self._open.items()):
             if not answer.done and not is_wanted():
                 answer.set_error(CallUnanswered("it does not answer"))
@@ -98,14 +101,14 @@ class EpochCalls:
         self.drop_unwanted()
 
     async def pause(self, seconds: float = RETRY_SECONDS) -> None:
-        """Let time pass."""
+        """Sleep for a while, by default for the time between two retries."""
         waiter: Waiter[None] = Waiter()
         self._timers.later(seconds, partial(_wake, waiter))
         await waiter
 
 
 def started(work: Awaitable[_Result]) -> Waiter[_Result]:
-    """Begin something beside the caller, who may await its end."""
+    """Start ``work`` concurrently with the caller, and return a waiter for its result."""
     result: Waiter[_Result] = Waiter()
 
     async def run() -> None:
@@ -120,7 +123,10 @@ def started(work: Awaitable[_Result]) -> Waiter[_Result]:
 
 
 def in_background(work: Awaitable[object]) -> None:
-    """Begin what nobody awaits; if it is refused, whoever needs it done asks again."""
+    """Start ``work`` without awaiting it.
+
+    SqlError and RemoteError are ignored: code that needs the work done requests it again.
+    """
 
     async def run() -> None:
         await work
@@ -144,7 +150,7 @@ async def _answer(handler: EpochHandler, peer: Peer, named: bytes) -> bytes:
 
 
 def error_of(sqlstate: str, message: str, detail: str = "", hint: str = "") -> errors.SqlError:
-    """Return the error that another process has told of; without a SQLSTATE, LeaderChanged."""
+    """Rebuild an error that another process reported. An empty SQLSTATE means LeaderChanged."""
     if not sqlstate:
         return LeaderChanged()
     for kind in vars(errors).values():

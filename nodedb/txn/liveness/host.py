@@ -1,4 +1,4 @@
-"""What lives need of the member that they run in."""
+"""What the liveness code needs from the member in which it runs."""
 
 from __future__ import annotations
 
@@ -13,36 +13,36 @@ if TYPE_CHECKING:
 
 
 class MetadataAccess(Protocol):
-    """The metadata group at this process: its replica, and its lead."""
+    """This process's replica of the metadata group, and its leadership of that group."""
 
     leader_term: int
-    """In which this process is the metadata leader, 0 if it is not."""
+    """The term in which this process is the metadata leader, or 0 if it is not."""
     vacant_since: float
-    """Nobody has served as the leader between then and that term."""
+    """No process served as the metadata leader between this time and the start of that term."""
     on_begin: list[Callable[[], None]]
     on_end: list[Callable[[], None]]
 
     @property
     def cluster(self) -> ClusterState:
-        """What this process has applied."""
+        """The cluster state that this process has applied."""
 
     @property
     def applied_index(self) -> int:
-        """Up to which entry."""
+        """The index of the last metadata entry that this process has applied."""
 
     @property
     def leader_id(self) -> int:
-        """Who leads, 0 if that is not known."""
+        """The node id of the metadata leader, or 0 if it is not known."""
 
     @property
     def may_serve(self) -> bool:
-        """Tell whether this process leads for sure, in this very step; asks a quorum if not."""
+        """Tell whether this process has the leader lease now. If it has lapsed, start renewing."""
 
     def changed(self) -> Waiter[None]:
-        """Return a waiter that is done as soon as that may have changed."""
+        """Return a waiter that is done as soon as ``may_serve`` may have changed."""
 
     def propose(self, command: Command) -> Awaitable[int]:
-        """Have a command applied, as the leader."""
+        """Propose a command as the leader. The result is its log index, once it is applied."""
 
     def doubt_leader(self) -> None:
-        """Wake the groups of a leader that does not answer: those that sleep elect nobody."""
+        """Wake the groups of a leader that does not answer: quiescent groups hold no elections."""

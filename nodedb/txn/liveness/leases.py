@@ -1,8 +1,9 @@
-"""Who gets a lease, and whose life is to end: the metadata leader's decisions in one term.
+"""The metadata leader's decisions in one term: which epochs get a lease, and which must end.
 
-A life ends only when its lease is over (PROTOCOL rule 73), and only after the process has left a
-probe unanswered: for ``SILENCE_SECONDS`` if somebody waits for it, else for much longer. A lease
-that lapses is by itself no harm, so an idle cluster sleeps and a busy machine loses no sessions.
+An epoch ends only when its lease has expired (PROTOCOL rule 73) and its process has left a probe
+unanswered: for ``SILENCE_SECONDS`` if another process waits for it, and otherwise for
+``UNAWAITED_SILENCE_SECONDS``. A lapsed lease alone does no harm. An idle cluster therefore needs no
+messages, and an overloaded node that renews late loses no sessions.
 """
 
 from __future__ import annotations
@@ -11,20 +12,23 @@ from dataclasses import dataclass
 from typing import Final
 
 LEASE_SECONDS: Final = 2.0
-"""From when the process asked. A new leader waits for as long before it ends any life."""
+"""Counted from when the process asked. A new leader waits this long before it ends any epoch."""
 DRIFT_SECONDS: Final = 0.2
-"""So much longer a lease lasts for the leader: what two clocks may differ by meanwhile."""
+"""The leader treats a lease as this much longer, because two clocks may run at different rates."""
 SILENCE_SECONDS: Final = 3.0
 UNAWAITED_SILENCE_SECONDS: Final = 30.0
 DOUBT_SECONDS: Final = 1.0
-"""Who is awaited and silent for so long gets no more leases: it may be heard, and hear nothing."""
+"""An awaited process that has been silent for this long gets no more leases.
+
+Otherwise a process that can send but not receive would renew its lease for ever.
+"""
 STEP_SECONDS_MAX: Final = 0.5
-"""Of a longer step no more counts as silence: it was the leader that stood still."""
+"""A longer gap between two checks counts as only this much silence: the leader itself stalled."""
 
 
 @dataclass(slots=True, eq=False)
 class Silence:
-    """A probe that has no answer yet, and for how long."""
+    """An unanswered probe of one epoch, and how long it has been unanswered."""
 
     epoch: int
     is_awaited: bool
@@ -32,12 +36,16 @@ class Silence:
 
     @property
     def seconds_left(self) -> float:
-        """Until the life is to end."""
+        """How much more silence is allowed before the epoch must end."""
         return (SILENCE_SECONDS if self.is_awaited else UNAWAITED_SILENCE_SECONDS) - self.seconds
 
 
 class EpochLeases:
-    """``now`` is from after the end of every earlier leader's own lease."""
+    """The leases and unanswered probes of all epochs, as one leader knows them.
+
+    ``now`` must be after the leader lease of every earlier leader has expired. The epoch leases
+    that those leaders granted are unknown, so every epoch is assumed to have got one at ``now``.
+    """
 
     def __init__(self, now: float) -> None:
         self._inherited_until = now + LEASE_SECONDS + DRIFT_SECONDS
@@ -47,7 +55,7 @@ class EpochLeases:
         self._counted_at = now
 
     def grant(self, epoch: int, now: float) -> bool:
-        """Give a life a lease, unless it is about to end."""
+        """Grant an epoch a lease and return True, unless the epoch is about to be ended."""
         doubted = SILENCE_SECONDS - DOUBT_SECONDS
         if epoch in self._ending or any(each.seconds_left < doubted for each in self._of(epoch)):
             return False
@@ -55,34 +63,34 @@ class EpochLeases:
         return True
 
     def probed(self, silence: Silence, now: float) -> None:
-        """Begin to count."""
+        """Start counting the silence of a probe that is being sent."""
         self._count(now)
         if silence.is_awaited:
             self.note_awaited(silence.epoch)
         self._silences.append(silence)
 
     def answered(self, silence: Silence) -> None:
-        """Stop counting."""
+        """Stop counting the silence of a probe that was answered or abandoned."""
         self._silences.remove(silence)
 
     def is_probed(self, epoch: int) -> bool:
-        """Tell whether a probe is open."""
+        """Tell whether a probe of this epoch is unanswered."""
         return bool(self._of(epoch))
 
     def note_awaited(self, epoch: int) -> None:
-        """Have the silence so far count against a life that somebody waits for by now."""
+        """Record that a process waits for this epoch, so that the shorter limit applies."""
         for silence in self._of(epoch):
             silence.is_awaited = True
 
     def overdue(self, now: float) -> list[int]:
-        """Return the lives to end; they get no lease any more."""
+        """Return the epochs that must be ended. They get no further lease."""
         self._count(now)
         silent = (each.epoch for each in self._silences if each.seconds_left <= 0)
         self._ending.update(epoch for epoch in silent if self._is_lease_over(epoch, now))
         return sorted(self._ending)
 
     def forget(self, epoch: int) -> None:
-        """Drop a life that has ended."""
+        """Forget an epoch that has ended."""
         self._until.pop(epoch, None)
         self._ending.discard(epoch)
 

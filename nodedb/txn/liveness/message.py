@@ -1,4 +1,4 @@
-"""What processes and the metadata leader say to each other of lives. Form: tagged MessagePack."""
+"""The liveness messages between processes and the metadata leader, as tagged MessagePack."""
 
 from __future__ import annotations
 
@@ -8,50 +8,50 @@ import msgspec
 
 
 class _LivenessMessage(msgspec.Struct, frozen=True, gc=False, array_like=True):
-    """An array that begins with its tag."""
+    """A message that is encoded as an array, with its tag first."""
 
 
 class RenewLease(_LivenessMessage, frozen=True, tag=1):
-    """To the leader: a lease for this run of the sender, and a life if it has none."""
+    """To the leader: grant this incarnation of the sender a lease, and an epoch if it has none."""
 
     incarnation: int
 
 
 class Resign(_LivenessMessage, frozen=True, tag=2):
-    """To the leader: the sender has ended its life, and uses its lease no more."""
+    """To the leader: end this epoch. The sender has stopped using it and its lease."""
 
     epoch: int
 
 
 class SuspectEpoch(_LivenessMessage, frozen=True, tag=3):
-    """To the leader: somebody waits for this life."""
+    """To the leader: a process waits for this epoch, so probe it."""
 
     epoch: int
 
 
 class AwaitApplied(_LivenessMessage, frozen=True, tag=4):
-    """To the leader: answer when all who live have applied this entry of the metadata group."""
+    """To the leader: answer when all live processes have applied this metadata entry."""
 
     index: int
 
 
 class AskHorizon(_LivenessMessage, frozen=True, tag=5):
-    """To the leader: the oldest timestamp that any living process reads at."""
+    """To the leader: report the oldest timestamp at which any live process reads."""
 
 
 class ProbeEpoch(_LivenessMessage, frozen=True, tag=6):
-    """From the leader: answer when this entry is applied, if this is your life."""
+    """From the leader: if this is your epoch, answer once you have applied this entry."""
 
     epoch: int
     index: int
 
 
 class LivenessReply(msgspec.Struct, frozen=True, gc=False, array_like=True):
-    """The answer to each of them, with what it has asked for."""
+    """The reply to every request above. Only the fields that the request asks for are set."""
 
     epoch: int = 0
     index: int = 0
-    """The lease counts once this entry is applied."""
+    """The process may use the lease once it has applied this metadata entry."""
     oldest_snapshot: int = 0
 
 

@@ -1,10 +1,13 @@
-"""A process's own life, and its way to the metadata leader and to all who live (PROTOCOL rule 73).
+"""A process's own epoch, and its calls to the metadata leader and to all live processes.
 
-A life is an entry of the metadata log. Statements begin only under its lease, which is renewed for
-as long as there are any. The leader ends a life after its lease; each process that applies that
-entry *bars* it: frees what it held, and takes nothing of it any more. What was on its way cannot
-commit later, for a timestamp is used only once the entries before it are applied, and the life is
-looked at then.
+An epoch begins with an entry of the metadata log. The process begins statements only under the
+epoch's lease, which it renews for as long as statements arrive. The leader ends an epoch only after
+its lease has expired. Each process that applies that entry *fences* the epoch: it releases the
+epoch's locks and refuses its later requests (PROTOCOL rule 73).
+
+A request that was already in flight cannot commit afterwards either. A process uses a commit
+timestamp only once it has applied the metadata entries that preceded it, and it checks the
+coordinator's epoch at that point.
 """
 
 from __future__ import annotations
@@ -35,15 +38,18 @@ if TYPE_CHECKING:
 
 _LOGGER: Final = logging.getLogger("nodedb.lives")
 FRESH_SECONDS: Final = 0.5
-"""A statement that finds the lease older than this has it renewed."""
+"""A statement that finds the lease older than this starts a renewal."""
 PATIENCE_SECONDS: Final = 0.25
-"""After so long without an answer a process is suspected, and not more often."""
+"""A process that has not answered for this long is suspected, at most once in this period."""
 RESIGN_SECONDS: Final = 1.0
 HORIZON_SECONDS: Final = 3.0
 
 
 class Liveness:
-    """``oldest_snapshot`` gives the oldest timestamp at which this process may still read."""
+    """This process's epoch and lease, and its view of the other processes' epochs.
+
+    ``oldest_snapshot`` returns the oldest timestamp at which this process may still read.
+    """
 
     def __init__(
         self,
@@ -57,17 +63,17 @@ class Liveness:
     ) -> None:
         self.node_id = node_id
         self.epoch = 0
-        """This process's own, from before it serves; 0 for none."""
+        """This process's epoch, or 0. It is set before the process begins to serve in it."""
         self.is_on = False
-        """Every process coordinates."""
+        """Whether distributed coordination has started in this process."""
         self.before_serving: list[Callable[[int], Awaitable[None]]] = []
-        """Awaited with a new life; all of them again if one raises an SqlError."""
+        """Awaited with each new epoch before it serves. If one raises SqlError, all run again."""
         self.on_begin: list[Callable[[], None]] = []
         self.on_end: list[Callable[[], None]] = []
         self.on_lease: list[Callable[[], None]] = []
-        """Called when there is a lease again."""
+        """Called when the process gets a lease after a time without one."""
         self.on_fenced: list[Callable[[int, int], None]] = []
-        """Called with the node and the life of any process, this one too, that has ended."""
+        """Called with the node id and the epoch when any epoch ends, this process's included."""
         self.on_call = calls.on_call
         self._incarnation = incarnation
         self._host = host
@@ -84,7 +90,7 @@ class Liveness:
         self._applying: list[tuple[int, Waiter[None]]] = []
 
     def start(self) -> None:
-        """Begin to live; between two terms of this process as the leader."""
+        """Start distributed coordination. This process must not be in a leader term now."""
         self.is_on = True
         self.on_call(LIVENESS, self._answer)
         self._host.on_begin.insert(0, self._start_server)
@@ -92,30 +98,34 @@ class Liveness:
         self.on_cycle()
         self._renew_soon()
 
-    # Who lives
+    # Live epochs
 
     def live_epochs(self) -> dict[int, int]:
-        """Return the lives by node, as far as this process has applied them."""
+        """Return the live epochs by node id, as far as this process has applied the log."""
         return {node_id: each.epoch for node_id, each in sorted(self._host.cluster.epochs.items())}
 
     def has_ended(self, epoch: int) -> bool:
-        """Tell whether a life is known to be over."""
+        """Tell whether this process knows that an epoch has ended."""
         cluster = self._host.cluster
-        return epoch not in cluster.live_epochs and cluster.has_ended(epoch)  # Each request asks.
+        return epoch not in cluster.live_epochs and cluster.has_ended(epoch)  # A hot path.
 
     @property
     def knows_leader(self) -> bool:
-        """Tell whether there seems to be a metadata leader."""
+        """Tell whether this process knows of a metadata leader."""
         return self._host.leader_id != 0
 
     def on_applied(self) -> None:
-        """End this process's life with the entry that does, before anybody hears of that."""
+        """End this process's epoch if the entry just applied ends it, before other code reacts."""
         if self.epoch and self.has_ended(self.epoch):
-            _LOGGER.warning("this process was barred: its transactions end (life %d)", self.epoch)
+            _LOGGER.warning(
+                "the cluster has fenced this process (epoch %d); its open transactions fail "
+                "with 40001 and can be retried",
+                self.epoch,
+            )
             self._end()
 
     def on_cycle(self) -> None:
-        """Follow the metadata group, after a turn of the replicator."""
+        """Fence ended epochs and wake the callers of ``applied``, after a replication cycle."""
         cluster = self._host.cluster
         if cluster.epochs_version != self._known_version and self.is_on:
             self.on_applied()
@@ -139,7 +149,7 @@ class Liveness:
             callback(record.node_id, record.epoch)
 
     def applied(self, index: int) -> Waiter[None]:
-        """Return what is done once this process has applied an entry of the metadata group."""
+        """Return a waiter that is done once this process has applied a metadata entry."""
         waiter: Waiter[None] = Waiter()
         if self._host.applied_index >= index:
             waiter.set_result(None)
@@ -151,7 +161,7 @@ class Liveness:
 
     @property
     def may_serve(self) -> bool:
-        """Tell whether a statement may begin in this very step; being asked renews the lease."""
+        """Tell whether a statement may begin right now, and start to renew an ageing lease."""
         if self._now() < self._fresh_until:
             return True
         self._renew_soon()
@@ -159,7 +169,7 @@ class Liveness:
 
     @property
     def has_lease(self) -> bool:
-        """Tell the same, and wake nobody."""
+        """Tell whether the lease is valid right now, without renewing it."""
         return self._now() < self._lease_until
 
     def _renew_soon(self) -> None:
@@ -168,7 +178,7 @@ class Liveness:
             in_background(self._renew())
 
     async def _renew(self) -> None:
-        await self._calls.pause(0.0)  # Not amid whatever has asked.
+        await self._calls.pause(0.0)  # Do not run inside the caller of ``may_serve``.
         try:
             while not self._has_resigned:
                 with contextlib.suppress(SqlError, TransportError):
@@ -206,7 +216,7 @@ class Liveness:
             if self.epoch != epoch:
                 return
         self._has_begun = True
-        _LOGGER.info("this process coordinates its clients' transactions (life %d)", epoch)
+        _LOGGER.info("this process coordinates its clients' transactions (epoch %d)", epoch)
         for callback in self.on_begin:
             callback()
 
@@ -217,28 +227,29 @@ class Liveness:
             callback()
 
     def give_up(self) -> None:
-        """End this process's life, and whatever of it is on its way; a new one follows."""
+        """End this epoch, so that its requests in flight cannot take effect, and get a new one."""
         if self.epoch:
             self._given_up = self.epoch
             self._end()
             self._renew_soon()
 
     async def resign(self) -> None:
-        """End this process's life for good, so that nobody has to wait for its lease."""
+        """End this epoch for good, so that the others need not wait for its lease to expire."""
         epoch, self._has_resigned = self.epoch, True
         if epoch:
             self._end()
             with contextlib.suppress(SqlError):
                 await self._ask_server(m.Resign(epoch), RESIGN_SECONDS)
 
-    # Asking the leader
+    # Calls to the metadata leader
 
     async def ask_leader(
         self, method: int, payload: bytes, seconds: float = CALL_SECONDS, *, is_once: bool = False
     ) -> bytes:
-        """Have the metadata leader answer, whoever that is or will be; 57P03 after ``seconds``.
+        """Call the metadata leader, retrying across leader changes; 57P03 after ``seconds``.
 
-        It may hear the question several times. Not if it ``is_once``: no answer is 40003 then.
+        The handler may run more than once. With ``is_once``, a call that may have arrived is not
+        repeated, and a missing answer raises 40003.
         """
         epoch, deadline = self.epoch, self._now() + seconds
         while True:
@@ -274,36 +285,37 @@ class Liveness:
         return m.replies.decode(await self.ask_leader(LIVENESS, m.encode(request), seconds))
 
     async def all_applied(self, index: int, seconds: float = CALL_SECONDS) -> None:
-        """Return when all who live have applied an entry of the metadata group. Raises 57P03."""
+        """Wait until all live processes have applied a metadata entry. Raises 57P03."""
         await self._ask_server(m.AwaitApplied(index), seconds)
 
     async def horizon(self) -> int:
-        """Return the oldest timestamp at which any living process reads. Raises 57P03."""
+        """Return the oldest timestamp at which any live process reads. Raises 57P03."""
         return (await self._ask_server(m.AskHorizon(), HORIZON_SECONDS)).oldest_snapshot
 
     def suspect(self, epoch: int) -> None:
-        """Say that somebody waits for a life, which is ended if its process is silent."""
+        """Tell the leader that an epoch is awaited. The leader ends it if its process is silent."""
         is_due = self._now() > self._suspected_at.get(epoch, -math.inf) + PATIENCE_SECONDS
         if is_due and epoch != self.epoch and epoch in self._known:
             self._suspected_at[epoch] = self._now()
             in_background(self._ask_server(m.SuspectEpoch(epoch), 2 * PATIENCE_SECONDS))
 
-    # Asking those who live
+    # Calls to live processes
 
     async def ask(self, node_id: int, method: int, payload: bytes) -> bytes | None:
-        """Ask a process until it answers; None if it has no life, or that ends first.
+        """Call a process until it answers. Return None if it has no epoch, or that ends first.
 
-        LeaderChanged (40001) when the term ends in which the leader asks, or another asker's life.
+        Raises LeaderChanged (40001) when the caller's authority ends: its term if it is the
+        metadata leader, and otherwise its epoch.
         """
         record = self._host.cluster.epochs.get(node_id)
         if record is None:
             return None
-        keeper, epoch, suspect_at = self._server, self.epoch, self._now() + PATIENCE_SECONDS
+        server, epoch, suspect_at = self._server, self.epoch, self._now() + PATIENCE_SECONDS
 
         def is_wanted() -> bool:
             if self._now() > suspect_at:
                 self.suspect(record.epoch)
-            is_asking = self.epoch == epoch if keeper is None else self._server is keeper
+            is_asking = self.epoch == epoch if server is None else self._server is server
             return is_asking and not self.has_ended(record.epoch)
 
         while is_wanted():
@@ -316,7 +328,7 @@ class Liveness:
         return None
 
     async def ask_all(self, method: int, payload: bytes) -> dict[int, bytes]:
-        """Do as ``ask`` with all who live now, this process too; returns the answers by node."""
+        """Call every live process, this one included, as ``ask`` does. Return answers by node."""
         asked = {
             node_id: started(self.ask(node_id, method, payload)) for node_id in self.live_epochs()
         }
@@ -326,7 +338,7 @@ class Liveness:
     # Answering
 
     def on_leader_call(self, method: int, handler: EpochHandler) -> None:
-        """Set a handler that begins under the leader's lease; an ended life gets 40001 instead."""
+        """Set a handler that starts only under the leader lease. An ended epoch gets 40001."""
         self.on_call(method, partial(self._answer_as_leader, handler))
 
     async def _answer_as_leader(
@@ -338,29 +350,29 @@ class Liveness:
         return await handler(node_id, epoch, payload)
 
     async def _lead(self) -> LivenessServer:
-        """Return in a step in which this process is the leader for sure. Raises RemoteError."""
+        """Return the server while this process has the leader lease. Raises RemoteError."""
         if self._server is not None and not self._host.may_serve:
-            await self._host.changed()  # The groups slept.
+            await self._host.changed()  # The lease lapsed while the groups were quiescent.
         if self._server is None or not self._host.may_serve:
-            raise RemoteError("", "it does not lead for sure")
+            raise RemoteError("", "it does not hold the metadata leader's lease")
         return self._server
 
     async def _answer(self, node_id: int, _epoch: int, payload: bytes) -> bytes:
         request = m.requests.decode(payload)
         if isinstance(request, m.ProbeEpoch):
             return m.encode(await self._answer_probe(request))
-        keeper, reply = await self._lead(), m.LivenessReply()
+        server, reply = await self._lead(), m.LivenessReply()
         match request:
             case m.RenewLease():
-                reply = await keeper.renew(node_id, request.incarnation)
+                reply = await server.renew(node_id, request.incarnation)
             case m.Resign():
                 await self._host.propose(EndEpoch(request.epoch))
             case m.SuspectEpoch():
-                keeper.suspect(request.epoch, is_awaited=True)
+                server.suspect(request.epoch, is_awaited=True)
             case m.AwaitApplied():
-                await keeper.all_applied(request.index)
+                await server.all_applied(request.index)
             case m.AskHorizon():
-                reply = m.LivenessReply(oldest_snapshot=await keeper.oldest_snapshot())
+                reply = m.LivenessReply(oldest_snapshot=await server.oldest_snapshot())
             case _ as unreachable:
                 assert_never(unreachable)
         return m.encode(reply)
@@ -370,10 +382,10 @@ class Liveness:
         record = self._host.cluster.live_epochs.get(probe.epoch)
         own = self.node_id, self._incarnation
         if record is None or (record.node_id, record.incarnation) != own or self._has_resigned:
-            raise RemoteError("", "that is not the life of this process")
+            raise RemoteError("", "that epoch does not belong to this process")
         return m.LivenessReply(oldest_snapshot=self._oldest_snapshot())
 
-    # As the leader
+    # As the metadata leader
 
     def _start_server(self) -> None:
         self._server = LivenessServer(self._host, self._calls, self._now)
@@ -385,10 +397,10 @@ class Liveness:
         self._server = None
 
     def tick(self, is_live: Callable[[int], bool]) -> None:
-        """Look after those whom the failure detector misses, and those who are probed."""
-        keeper = self._server
-        if keeper is not None:
+        """As the leader, probe processes that the failure detector misses; end overdue epochs."""
+        server = self._server
+        if server is not None:
             for node_id, epoch in self.live_epochs().items():
                 if not is_live(node_id):
-                    keeper.suspect(epoch, is_awaited=False)
-            keeper.tick()
+                    server.suspect(epoch, is_awaited=False)
+            server.tick()
