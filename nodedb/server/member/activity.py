@@ -1,10 +1,9 @@
-"""Asking all nodes what they are doing, and answering when they ask.
+"""Asking all members what they are doing, for the system views, and answering their questions.
 
-One call to each member that may be alive, all at once, with one short deadline. Who does not answer
-by then is told to the statement with the reason; a minority gets its answer as well.
+A statement calls every member that may be alive, concurrently and with one short deadline. It is
+told which members did not answer and why, so the views also work in a minority.
 
-A node that is being drained says so to all members, once; they show it as ``draining`` until it has
-left.
+A node that is being drained tells all members once. They show it as ``draining`` until it has left.
 """
 
 from __future__ import annotations
@@ -54,14 +53,14 @@ if TYPE_CHECKING:
 DEADLINE_SECONDS: Final = 1.0
 GRACE_SECONDS: Final = 0.05
 SILENCE_SECONDS: Final = 10.0
-"""An older silence says nothing: by then the node is taken for dead, or is back."""
+"""An older missed answer is ignored: by then the node is considered dead, or is back."""
 TRY_PERIOD_SECONDS: Final = 1.0
 _UNKNOWN_SUBJECT: Final = "0A000"
 _DRAINING: Final = b"draining"
 
 
 class Activity:
-    """One node's side. Implements ``nodedb.session.context.reports.Colleagues``."""
+    """Asks and answers for one node. Implements ``nodedb.session.context.reports.Colleagues``."""
 
     def __init__(
         self,
@@ -70,16 +69,16 @@ class Activity:
         address_of: Callable[[int], str | None],
         leaving: dict[int, int],
     ) -> None:
-        """Connect a node's sessions with those of the others.
+        """Connect a node's sessions with those of the other members.
 
-        ``leaving``: incarnations of nodes that are being drained, by id; kept up to date here.
+        ``leaving`` maps the id of each draining node to its incarnation. This class updates it.
         """
         self._node = node
         self._transport = transport
         self._address_of = address_of
         self._leaving = leaving
         self._silent: dict[int, tuple[float, str]] = {}
-        """Who has not answered the last quick question: when, and why."""
+        """The nodes that did not answer the last ``ask_quickly``, with the time and the reason."""
         transport.on_call(STATUS, self._on_call)
         node.signals = Signals(transport, address_of, lambda signal: deliver_signal(node, signal))
         node.colleagues = self
@@ -87,7 +86,7 @@ class Activity:
     async def ask(
         self, subject: Subject, interrupts: Interrupts, arguments: tuple[int, ...] = ()
     ) -> list[PeerAnswer]:
-        """Ask the other members; who has left in order has nothing to tell."""
+        """Ask the other members, except those that have left in an orderly way."""
         payload = ":".join((subject, *map(str, arguments))).encode()
         calls = []
         for node_id, address in self._members():
@@ -105,9 +104,9 @@ class Activity:
     async def ask_quickly(
         self, subject: Subject, interrupts: Interrupts, arguments: tuple[int, ...] = ()
     ) -> list[PeerAnswer]:
-        """Ask as ``ask`` does, but give the dead and the silent only ``GRACE_SECONDS``.
+        """Ask as ``ask`` does, but wait only ``GRACE_SECONDS`` for dead and silent nodes.
 
-        Their calls go on, and an answer that comes later gets them the whole deadline again.
+        Their calls continue. A node whose answer arrives late gets the full deadline next time.
         """
         payload = ":".join((subject, *map(str, arguments))).encode()
         dead = {each.node_id for each in self._node.cluster.nodes() if each.liveness == "dead"}
@@ -143,7 +142,7 @@ class Activity:
         waiter.set_result(answer)
 
     def _members(self) -> list[tuple[int, str]]:
-        """Return id and address of the others, without those that have left in order."""
+        """Return the id and address of each other member that has not left the cluster."""
         node = self._node
         return [
             (member.node_id, self._address_of(member.node_id) or member.rpc_address)
@@ -154,10 +153,10 @@ class Activity:
         ]
 
     def try_lost_peers(self) -> None:
-        """Ping the peers whose connection was lost, if they are thought to live.
+        """Ping the peers whose connection was lost, unless they are considered dead.
 
-        Two followers may have nothing to say to each other for days: what is shown of the peer, the
-        reason for the loss included, would stay as it was.
+        Two followers may exchange no message for days. Without a ping, the views would go on
+        showing the lost connection and its error.
         """
         lost = {
             peer.address
@@ -171,12 +170,12 @@ class Activity:
                 begin_call(self._transport.call(address, PING, ping, DEADLINE_SECONDS))
 
     def tell_draining(self, incarnation: int) -> None:
-        """Tell everybody, this node included, that it is being drained."""
+        """Tell all members, this one included, that this node is being drained."""
         node_id = self._node.node_id
         self._leaving[node_id] = incarnation
         for _, address in self._members():
             call = self._transport.call(address, STATUS, _DRAINING, DEADLINE_SECONDS)
-            begin_call(call)  # Whoever cannot be reached will see it leave.
+            begin_call(call)  # A member that misses this will see the node leave.
 
     async def _on_call(self, peer: Peer, payload: bytes) -> bytes:
         if payload == _DRAINING:
@@ -204,13 +203,13 @@ async def _report_snapshot(node: SessionManager, key: tuple[int, ...]) -> object
 
 
 async def _report_catalog(node: SessionManager, arguments: tuple[int, ...]) -> object:
-    """Answer for a snapshot's key, which the version of the importer's catalog follows."""
+    """Return an exported snapshot's catalog, given its key and the importer's schema version."""
     found = node.transactions.exported.find(arguments[:-1], node.transactions.epoch)
     return None if found is None else catalog_for_importer(found.catalog, arguments[-1])
 
 
 async def _report_databases(node: SessionManager, arguments: tuple[int, ...]) -> object:
-    """Leave the last fields out for a node of an earlier release, which sends no argument."""
+    """Report on databases. An older node sends no argument and gets two fields fewer."""
     found = await database_rows.report_databases(node)
     return found if arguments else [each[:-2] for each in found]
 

@@ -1,4 +1,4 @@
-"""Taking nodes in: the leader's answer to who asks to join (``cluster.membership.admission``)."""
+"""The metadata leader's answer to a node that asks to join (``cluster.membership.admission``)."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ POLL_SECONDS: Final = 0.02
 
 
 class Admission:
-    """One member's part; any but the leader sends on to it."""
+    """Answers join requests at one member. A follower redirects them to the leader."""
 
     def __init__(
         self,
@@ -55,7 +55,7 @@ class Admission:
         place: Callable[[], None],
         view: LiveClusterView,
     ) -> None:
-        """``place`` takes the next step of placement, ``view`` shows refusals to operators."""
+        """Wire it up: ``place`` takes a placement step, ``view`` shows refusals to operators."""
         self._replicator = replicator
         self._metadata = metadata
         self._clock = clock
@@ -66,8 +66,8 @@ class Admission:
         self._view = view
 
     async def answer(self, peer: Peer, request: JoinRequest) -> JoinResponse:
-        """Take a node in, or say why not."""
-        # What the certificate says counts, not what the request does.
+        """Admit a node, or answer why it is not admitted."""
+        # Trust the key in the peer's certificate, not the one that the request names.
         request = msgspec.structs.replace(request, spki_pin=bytes.fromhex(peer.spki_pin))
         refusal = ""
         for _ in range(2):
@@ -78,7 +78,7 @@ class Admission:
                 return await self._welcome(verdict.node_id)
             if not isinstance(verdict, Admit):
                 sentence = getattr(verdict, "sentence", "")
-                # Who does not lead has not judged the node: it only tells it to ask again.
+                # A follower has not judged the node, and only tells it to ask again.
                 if sentence and leader.leader_id == leader.self_id:
                     self._note_refusal(request.address, sentence)
                 return refusal_response(verdict)
@@ -113,7 +113,7 @@ class Admission:
         )
 
     async def _welcome(self, node_id: int) -> JoinResponse:
-        """Answer with the state once the node has a replica of the metadata group."""
+        """Answer with the cluster's state, once the node is in the metadata group or after 5 s."""
         deadline = self._replicator.now() + JOIN_SECONDS_MAX
         core = self._replicator.replicas[METADATA_GROUP].core
         while self._replicator.now() < deadline:

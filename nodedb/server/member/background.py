@@ -1,4 +1,4 @@
-"""The end of what a member does for its data groups while nobody waits for it."""
+"""Error handling for the background tasks that a member runs for its data groups."""
 
 import logging
 from typing import Final
@@ -10,6 +10,10 @@ _LOGGER: Final = logging.getLogger("nodedb.groups")
 
 
 def heard(error: BaseException | None) -> None:
-    """Note what went wrong in the background: whoever needs it done asks again."""
+    """Log an unexpected error of a background task.
+
+    SQL errors and unanswered requests are expected: code that needs the work done requests it
+    again.
+    """
     if error is not None and not isinstance(error, (SqlError, r.Unanswered)):
         _LOGGER.error("a task of the data groups failed", exc_info=error)

@@ -1,4 +1,4 @@
-"""Transactions that the metadata group's log decides, as the data groups learn of them."""
+"""Telling the data groups the outcome of transactions that the metadata log decides."""
 
 from __future__ import annotations
 
@@ -23,7 +23,10 @@ FINISH_SECONDS: Final = 60.0
 
 
 class DecidedChanges:
-    """The leader finishes what its predecessor, or a barred process, had decided (rule 20)."""
+    """Answers groups that ask for an outcome, and finishes orphaned decisions (rule 20).
+
+    The metadata leader finishes those that its predecessor or a fenced process left behind.
+    """
 
     def __init__(
         self, member: ClusterMember, transactions: TransactionManager, metadata: MetadataState
@@ -33,7 +36,7 @@ class DecidedChanges:
         self._metadata = metadata
 
     def attach(self, router: Router) -> None:
-        """Begin: there are several groups."""
+        """Start; called once the cluster has several data groups."""
         self._router = router
         self._member.leadership.on_begin.append(self._finish_changes)
         liveness, transactions = self._member.liveness, self._transactions
@@ -51,7 +54,7 @@ class DecidedChanges:
         return self._transactions.recent_timestamp()
 
     async def status(self, request: r.Status) -> r.Answer:
-        """Tell a group what has become of a transaction."""
+        """Tell a group whether a transaction committed, aborted or is still undecided."""
         if not self._member.leadership.may_serve:
             return r.Refused(r.NOT_SERVED)
         decisions = self._metadata.cluster.decisions
@@ -64,7 +67,10 @@ class DecidedChanges:
             return r.Refused(r.NOT_SERVED, detail=error.message)
 
     async def _settle(self, transaction_id: int) -> int:
-        """Return the outcome of what any process may be deciding (PROTOCOL rule 77)."""
+        """Return a transaction's outcome; abort it if no process is deciding it.
+
+        See PROTOCOL rule 77.
+        """
         liveness = self._member.liveness
         if transaction_id not in self._metadata.cluster.decisions:
             if any(await ask_everybody(liveness, IsDeciding(transaction_id), bool)):
@@ -76,12 +82,12 @@ class DecidedChanges:
         return outcome
 
     async def _await_definitions(self) -> None:
-        """Let no rows show to a process that lacks the definitions which came with them."""
+        """Wait until all live processes have the catalog that the committed rows depend on."""
         if self._transactions.is_distributed:
             await self._member.liveness.all_applied(self._metadata.cluster.catalog_order.index)
 
     def _finish_changes(self) -> None:
-        """Tell all groups what earlier leaders have decided with a change of the catalog."""
+        """Tell all groups the outcomes of the decisions that the metadata group still records."""
         if self._metadata.cluster.decisions and self._transactions.leader_term:
             Runner(self._finish_all(dict(self._metadata.cluster.decisions)), heard).step()
 
@@ -92,7 +98,8 @@ class DecidedChanges:
         for transaction_id, timestamp in decisions.items():
             request = r.Finish(transaction_id, timestamp)
             answers = [await ask(g, request, FINISH_SECONDS) for g in self._router.routing.groups]
-            # Forgotten too early, a group that asks would be told that it was not committed.
+            # Keep the decision until all groups confirm it. Otherwise a group that asks later would
+            # be told that the transaction did not commit.
             if all(answer == r.Ended(timestamp) for answer, _ in answers):
                 confirmed.append(transaction_id)
         if confirmed:

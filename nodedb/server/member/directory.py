@@ -1,7 +1,7 @@
-"""Where the groups are and who leads them, also those of which this process has no replica.
+"""Where each group's replicas are and which leads, including groups without a local replica.
 
-``GroupDirectory`` answers from the replicas here and from the others' bulletins
-(``cluster.membership.gossiped_status``); ``StatusExchange`` keeps those coming and going.
+``GroupDirectory`` answers from the local replicas and from the other processes' gossiped status
+(``cluster.membership.gossiped_status``). ``StatusExchange`` sends and receives that status.
 """
 
 from __future__ import annotations
@@ -34,12 +34,12 @@ if TYPE_CHECKING:
 RETRY_SECONDS: Final = 0.5
 RATE_SECONDS: Final = 1.0
 RATE_MIN: Final = 10
-"""Fewer statements a second count as none, so that a quiet cluster has no news."""
+"""A lower statement rate is reported as 0, so that a quiet cluster sends no updates."""
 _UNKNOWN: Final = (0, 0)
 
 
 class GroupDirectory:
-    """What one process knows; asking costs no message."""
+    """What this process knows about the groups. A lookup sends no message."""
 
     def __init__(self, replicator: Replicator, metadata: MetadataState) -> None:
         self.board = StatusBoard()
@@ -49,7 +49,7 @@ class GroupDirectory:
         self._metadata = metadata
 
     def leader_of(self, group_id: int) -> int:
-        """Return who leads a group as far as is known, 0 for nobody."""
+        """Return the node id of a group's leader, or 0 if none is known."""
         term, leader_id = self._leaders.get(group_id, _UNKNOWN)
         replica = self._replicas.get(group_id)
         if replica is None:
@@ -57,19 +57,20 @@ class GroupDirectory:
         core = replica.core
         if core.term < term:
             return leader_id
-        # Only a voter that knows no leader has a reason: others may just not have been told.
+        # If a voter knows no leader, there probably is none. Another replica may just not have been
+        # told, so it goes by the gossiped status.
         return core.leader_id or (
             0 if self._node_id in self.configuration_of(group_id).voters else leader_id
         )
 
     def term_of(self, group_id: int) -> int:
-        """Return the newest term of a group that is known."""
+        """Return the newest known term of a group."""
         replica = self._replicas.get(group_id)
         term, _ = self._leaders.get(group_id, _UNKNOWN)
         return term if replica is None else max(term, replica.core.term)
 
     def configuration_of(self, group_id: int) -> Configuration:
-        """Return a group's members."""
+        """Return a group's voters and learners."""
         replica = self._replicas.get(group_id)
         if replica is not None and self.is_everywhere(group_id):
             return replica.core.configuration
@@ -80,7 +81,7 @@ class GroupDirectory:
         return Configuration(record.voters, record.learners) if record else Configuration((), ())
 
     def is_everywhere(self, group_id: int) -> bool:
-        """Tell whether every process is to have a replica of a group."""
+        """Tell whether every process must have a replica of a group."""
         return group_id <= FIRST_DATA_GROUP or not self._metadata.cluster.is_distributed
 
     def is_member(self, group_id: int) -> bool:
@@ -91,7 +92,7 @@ class GroupDirectory:
         return self._node_id in configuration.voters or self._node_id in configuration.learners
 
     def member_groups(self) -> tuple[MemberGroup, ...]:
-        """Return all groups, as a node that joins or starts again is told of them."""
+        """Return all groups, in the form that a joining or restarting node is given."""
         return tuple(
             MemberGroup(group_id, self.leader_of(group_id), members.voters, members.learners)
             for group_id in sorted({*self._replicas, *self._metadata.cluster.groups})
@@ -99,9 +100,10 @@ class GroupDirectory:
         )
 
     def reason_to_remove(self, group_id: int) -> EntryId | None:
-        """Return a committed entry as of which the replica here is no member, if there is one.
+        """Return a committed entry as of which the local replica is not a member, or None.
 
-        None too while its log goes beyond that entry: it may have been taken in again.
+        The result is also None if the replica's log goes beyond that entry, because the replica may
+        have been added again.
         """
         told, replica = self.board.members.get(group_id), self._replicas[group_id]
         if told is None or self.is_member(group_id) or replica.is_installing:
@@ -109,7 +111,7 @@ class GroupDirectory:
         return told.as_of if replica.core.last_promised() <= told.as_of else None
 
     def space_shortage(self) -> str:
-        """Say why some group with rows can take no more of them, "" if all can."""
+        """Return why some group with vshards cannot take more rows, or "" if all can."""
         full = self.board.full
         for group_id in {each.group_id for each in self._metadata.cluster.vshards} if full else ():
             voters = self.configuration_of(group_id).voters
@@ -120,7 +122,7 @@ class GroupDirectory:
 
 
 def own_lack(replicator: Replicator) -> str:
-    """Say why this process's store takes no more rows, "" if it does."""
+    """Return why this process's store cannot take more rows, or "" if it can."""
     try:
         replicator.ensure_free_space(0)
     except DiskFull as error:
@@ -129,10 +131,10 @@ def own_lack(replicator: Replicator) -> str:
 
 
 class StatusExchange:
-    """Brings this process's bulletin to all others, which answer with theirs.
+    """Sends this process's gossiped status to all others, which answer with theirs.
 
-    ``call(node_id, payload)`` has that node's ``answer`` called; ``statement_count`` is how many
-    this process's clients have sent so far.
+    ``call(node_id, payload)`` invokes ``answer`` on that node. ``statement_count`` returns how many
+    statements this process's clients have sent so far.
     """
 
     def __init__(
@@ -151,14 +153,14 @@ class StatusExchange:
         self._statement_count = statement_count
         self._own = GossipedStatus(incarnation)
         self._news_number = 0
-        """Of the last bulletin that concerns everybody."""
+        """The number of the last status that every process needs, not just the metadata leader."""
         self._delivered: dict[int, int] = {}
         self._calling: set[int] = set()
         self._retry_at: dict[int, float] = {}
         self._counted = replicator.now(), 0
 
     def publish(self, plan: PlacementPlan | None) -> None:
-        """Bring the bulletin up to date, and send it to whoever lacks it."""
+        """Update this process's status, and send it to the processes that lack it."""
         own, now = self._own, self._replicator.now()
         news = replace(own, led=self._led(), plan=plan, space_shortage=own_lack(self._replicator))
         if news != own:
@@ -180,13 +182,13 @@ class StatusExchange:
             ):
                 self._calling.add(node_id)
                 answer = self._call(node_id, encode_status(own))
-                if answer.done:  # Refused at once: the peer is taken for unreachable.
+                if answer.done:  # Refused at once: the peer is considered unreachable.
                     self._on_answer(node_id, own.number, answer)
                 else:
                     answer.on_done(partial(self._on_answer, node_id, own.number, answer))
 
     def answer(self, sender: int, payload: bytes) -> bytes:
-        """Take another process's bulletin, and return that of this one."""
+        """Record another process's status, and return this one's."""
         self._take(sender, payload)
         return encode_status(self._own)
 
@@ -202,7 +204,8 @@ class StatusExchange:
         status, known = decode_status(payload), self._board.statuses.get(sender)
         self._board.take(sender, status)
         if known is None or known.incarnation < status.incarnation:
-            # A learner that has started while its group slept would never hear of a leader.
+            # Wake the groups of a process that has restarted. A learner that starts while its group
+            # is quiescent would otherwise never hear from the leader.
             for group_id, replica in self._replicator.replicas.items():
                 if replica.core.is_quiescent and sender in replica.core.progress:
                     self._replicator.read_index(group_id)
@@ -215,7 +218,8 @@ class StatusExchange:
             if group_id <= FIRST_DATA_GROUP or not core.is_leader:
                 continue
             led, configuration = before.get(group_id), core.applied_configuration
-            # An entry of this very term is beyond all that removed replicas have of earlier ones.
+            # An entry of the current term is beyond any entry that a removed replica has from an
+            # earlier term.
             if led is None or led.as_of.term != core.term or led.configuration is not configuration:
                 index = core.applied_index
                 as_of = EntryId(replica.log.term_at(index) or 0, index)

@@ -1,4 +1,4 @@
-"""The data groups that a cluster is founded with, and their first voters."""
+"""The data groups with which a cluster is bootstrapped, and their initial voters."""
 
 from __future__ import annotations
 
@@ -15,11 +15,12 @@ if TYPE_CHECKING:
 
 
 def first_groups(config: NodeConfig, *, has_rows: bool) -> range:
-    """Return those that get vshards; ``has_rows``: the founder has run by itself before.
+    """Return the ids of the groups that get vshards at bootstrap.
 
-    Where the number is left open, each seed is expected to be a machine like this one. Then nothing
-    has to move while the first clients work; if others come,
-    ``nodedb.session.statements.admin.rebalancing`` follows.
+    ``has_rows`` says that the bootstrap node has run standalone before. If the number of groups is
+    not configured, each seed is expected to be a node like this one, so that no vshard has to move
+    while the first clients work. If other nodes join,
+    ``nodedb.session.statements.admin.rebalancing`` adjusts the groups.
     """
     if has_rows:
         goal = GroupGoal(1, FIRST_DATA_GROUP)
@@ -37,9 +38,9 @@ def first_groups(config: NodeConfig, *, has_rows: bool) -> range:
 
 
 def initial_configuration(started: Started) -> Configuration:
-    """Return the configuration of a replica that is new: its founder votes alone.
+    """Return the configuration of a new replica. On the bootstrap node it is the only voter.
 
-    Any other one knows nobody until the log, or a snapshot, tells it the group's members.
+    On other nodes it is empty until the log or a Raft snapshot names the group's members.
     """
     identity = started.identity
     return Configuration((identity.node_id,) if identity.is_bootstrap_node else (), ())

@@ -1,4 +1,4 @@
-"""The book at a member, and what else DDL needs where every process coordinates."""
+"""Connects a member to the global lock manager, and answers the requests of others' DDL."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ TICK_SECONDS: Final = 0.25
 
 
 class Booking:
-    """Has a client for each life of this process, and a keeper for each term that it leads in."""
+    """Runs a lock client for each epoch of this process, and a server for each leader term."""
 
     def __init__(self, member: ClusterMember, sessions: SessionManager) -> None:
         self._member = member
@@ -41,12 +41,12 @@ class Booking:
         self._locks = sessions.transactions.table_locks
         self._temporary = TemporarySchemas(sessions)
         self._early: tuple[int, LockEnvelope] | None = None
-        """A keeper's first letter to a life that this process had not heard of yet."""
+        """A server's first envelope for an epoch that this process did not know of yet."""
         self._epochs_version = 0
         self._catalog_fence = (0, 0)
 
     def attach(self) -> None:
-        """Follow lives and leaders from now on."""
+        """Start following changes of epoch and of leader."""
         liveness, leadership = self._liveness, self._member.leadership
         self._locks.liveness = liveness
         liveness.before_serving.append(self._join_global_locks)
@@ -65,7 +65,7 @@ class Booking:
         self._member.tasks.repeat("global locks", TICK_SECONDS, self._tick)
         self._temporary.run()
 
-    # This process's life
+    # This process's epoch
 
     async def _join_global_locks(self, epoch: int) -> None:
         if self._locks.global_client is None:
@@ -93,12 +93,12 @@ class Booking:
         if self._locks.global_server is not None:
             self._sessions.schema_changes.resume()
 
-    # As the leader
+    # As the metadata leader
 
     def _start_server(self) -> None:
         if self._liveness.is_on:
             global_server = self._locks.global_server = GlobalLockServer(
-                self._metadata.cluster.applied_index,  # Each leader begins with an entry.
+                self._metadata.cluster.applied_index,  # Each leader starts with a new entry.
                 self._timers,
                 self._send_to_epoch,
                 self._catalog_index,
@@ -123,7 +123,7 @@ class Booking:
             self._timers.soon(self._follow_epochs)
 
     def _follow_epochs(self) -> None:
-        # A life that began under a later leader must not read this one's book.
+        # An epoch that began under a later leader must not become a client of this server.
         if (
             self._locks.global_server is not None
             and self._metadata.cluster.fence == self._catalog_fence
@@ -134,13 +134,13 @@ class Booking:
         if self._locks.global_client is not None:
             self._locks.global_client.tick()
         if self._locks.global_client is not None and self._locks.global_client.is_awaited:
-            # Asking renews the lease, by which a silent leader of sleeping groups is found out.
+            # This renews the epoch lease, which exposes a silent leader of quiescent groups.
             _ = self._liveness.may_serve
         if self._locks.global_server is not None:
             for epoch in sorted(self._locks.global_server.take_awaited_epochs()):
                 self._liveness.suspect(epoch)
 
-    # Letters
+    # Envelopes
 
     def _catalog_index(self) -> int:
         return self._metadata.catalog.schema_version
@@ -172,7 +172,7 @@ class Booking:
         elif not envelope.offset:
             self._early = node_id, envelope
 
-    # Questions
+    # Requests of DDL
 
     async def _on_question(self, _node_id: int, _epoch: int, payload: bytes) -> bytes:
         return msgspec.msgpack.encode(await self._answer(q.questions.decode(payload)))

@@ -27,7 +27,10 @@ TIMESTAMP_SECONDS: Final = 2.0
 
 
 class GroupTimestamps:
-    """Both ends of the way to the oracle. Implements ``nodedb.txn.timestamp_batches.OracleWay``."""
+    """Requests timestamps from the oracle, and serves such requests at the metadata leader.
+
+    Implements ``nodedb.txn.timestamp_batches.OracleWay``.
+    """
 
     def __init__(
         self,
@@ -46,7 +49,7 @@ class GroupTimestamps:
         self.flush_soon = calls.flush_soon
 
     def attach(self, router: Router) -> None:
-        """Begin to answer."""
+        """Start answering other processes."""
         self._router = router
         self._transport.on_call(TIMESTAMPS, self._on_timestamps)
         self._batches = BatchedTimestamps(self, router.coordinator, self._transactions.timers)
@@ -55,15 +58,15 @@ class GroupTimestamps:
         self._calls.serve(r.TakeTimestamps, self._on_take)
 
     def allocate(self) -> Awaitable[int]:
-        """Ask for a fresh timestamp. Awaiting it raises Unanswered."""
+        """Request a fresh timestamp. Awaiting the result may raise Unanswered."""
         return (
             self._batches.allocate() if self._transactions.is_distributed else self._allocate_one()
         )
 
-    # Where every process coordinates
+    # Distributed coordination
 
     def sample(self, count: int) -> int:
-        """Return the first of so many timestamps if this process gives them just now, else 0."""
+        """Return the first of ``count`` timestamps, or 0 if this process cannot give any now."""
         if not self._transactions.leader_term or not self._leadership.may_serve:
             return 0
         return self._transactions.timestamps.give(count)
@@ -73,7 +76,7 @@ class GroupTimestamps:
         self._calls.send(METADATA_GROUP, request, on_answer)
 
     def applied_index(self) -> int:
-        """Return how far the metadata group is applied here."""
+        """Return the index of the last metadata entry that this process has applied."""
         return self._replicator.applied_index(METADATA_GROUP)
 
     def _on_take(self, request: r.TakeTimestamps, _epoch: int) -> r.Answer | Waiter[r.Answer]:
@@ -88,7 +91,10 @@ class GroupTimestamps:
         return r.GivenTimestamps(first, index)
 
     async def _give_later(self, count: int) -> r.Answer:
-        """Wait for the lease, the window or the clock: being asked has set about the first two."""
+        """Retry until the lease, the timestamp window and the clock allow an answer.
+
+        The failed first attempt has already started to renew the lease and the window.
+        """
         pause = POLL_SECONDS / 2
         while self._transactions.leader_term and pause < TIMESTAMP_SECONDS / 4:
             await self._transactions.pause(pause)
@@ -97,13 +103,13 @@ class GroupTimestamps:
             pause *= 2
         return r.Refused(r.NOT_SERVED)
 
-    # Where one does
+    # Central coordination
 
     async def _allocate_one(self) -> int:
         leadership = self._member.leadership
         if leadership.leader_term:
             if not leadership.may_serve:
-                raise r.Unanswered("this node does not lead for sure")
+                raise r.Unanswered("this node does not hold the leader lease")
             return await self._router.allocate()
         address = leadership.leader_address
         if address is None:

@@ -1,7 +1,8 @@
-"""Handing a data group to another leader at a moment when that costs no transaction anything.
+"""Transferring a data group's leadership at a moment when no transaction loses a lock.
 
-Row locks end with their leader's term. So newcomers are kept out for a moment while those who have
-locks finish. If one of them does not, the group opens again, and is tried ever more rarely.
+Row locks end with their leader's term. The leader therefore keeps new transactions out for a moment
+while those that hold locks finish. If one does not finish in time, the group opens again, and
+further attempts come at growing intervals.
 """
 
 from __future__ import annotations
@@ -25,18 +26,18 @@ REST_SECONDS_MAX: Final = 30.0
 
 
 class LockedGroup(Protocol):
-    """A group's leader, as far as it has row locks."""
+    """What a hand-over needs to know about the row locks at a group's leader."""
 
     is_handing_over: bool
 
     @property
     def is_in_use(self) -> bool:
-        """Tell whether a transaction would lose something with this leader."""
+        """Tell whether a transaction would lose something if the leader changed now."""
 
 
 @dataclass(slots=True)
 class _Wish:
-    """Since when somebody wants the leader of a term to go, and when that is tried next."""
+    """A pending hand-over in one term: since when it is wanted, and when it is tried next."""
 
     term: int
     since: float
@@ -45,10 +46,11 @@ class _Wish:
 
 
 class HandOvers:
-    """Those of one process. ``transfer(group_id, node_id)`` is Raft's, and may do nothing.
+    """The hand-overs of one process.
 
-    ``write_back(group_id)`` proposes what the leader has only in memory, and tells whether there
-    was any. It is called once in an attempt, when nobody has locks any more.
+    ``transfer(group_id, node_id)`` starts Raft's leadership transfer, and may do nothing.
+    ``write_back(group_id)`` proposes the state that the leader has only in memory, and tells
+    whether there was any. It is called once in each attempt, when no locks are left.
     """
 
     def __init__(
@@ -68,9 +70,9 @@ class HandOvers:
         self._wishes: dict[int, _Wish] = {}
 
     def ask(self, group_id: int, successor: int, patience_seconds: float) -> None:
-        """Have a group handed over; called again and again until it is.
+        """Try to hand a group over. The caller repeats this until the leader has changed.
 
-        After ``patience_seconds`` of that it is done whoever has locks.
+        After ``patience_seconds`` the group is transferred even if transactions hold locks.
         """
         leader, core, now = self._leader_of(group_id), self._replicas[group_id].core, self._now()
         wish = self._wishes.get(group_id)
@@ -80,7 +82,8 @@ class HandOvers:
         if leader is None or waited >= patience_seconds:
             self._transfer(group_id, successor)
         elif not leader.is_handing_over and (now >= wish.try_at or not leader.is_in_use):
-            # Of two groups that are closed together, each may keep out who has locks in the other.
+            # Stagger the attempts. If two groups close together, each may keep out a transaction
+            # that holds locks in the other.
             stagger = group_id % STAGGERED_GROUPS * CLOSED_SECONDS_MAX
             wish.try_at = now + min(REST_SECONDS_MIN + waited, REST_SECONDS_MAX) + stagger
             leader.is_handing_over = True
@@ -98,7 +101,7 @@ class HandOvers:
         is_in_time = core.is_leader and not core.transferring_to and self._now() < deadline
         is_awaited = is_in_time and leader.is_in_use
         if is_in_time and not is_awaited:
-            # A leader that transfers takes no proposals, so they get a turn of their own first.
+            # A leader accepts no proposals during a transfer, so these go one poll earlier.
             if not has_written and self._write_back(core.group_id):
                 is_awaited = has_written = True
             else:

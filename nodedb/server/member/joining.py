@@ -1,4 +1,4 @@
-"""How a node becomes a member: its transport, its identity, and the way into the cluster."""
+"""How a node becomes a member: it opens its transport, finds the cluster and gets its identity."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ _LOGGER: Final = logging.getLogger("nodedb.member")
 
 
 class Addresses(NamedTuple):
-    """What a node tells others about where it is; "" for what it does not know yet."""
+    """The addresses that a node advertises. One that it does not know yet is ""."""
 
     rpc: str
     sql: str
@@ -45,7 +45,7 @@ class Addresses(NamedTuple):
 
 
 class Entrance:
-    """The part of a member that exists before it is one. ``find`` ends with its membership."""
+    """The state that a node needs before it is a member. ``find`` makes it one."""
 
     def __init__(
         self,
@@ -59,9 +59,9 @@ class Entrance:
         alone: Identity | None = None,
         wall_ms: Callable[[], int] = int,
     ) -> None:
-        """Read the files; ValueError and CredentialsError for what cannot be used.
+        """Read the node's files. Raises ValueError or CredentialsError if one is unusable.
 
-        ``alone``: who the store was until now, if it has the rows of a node that ran by itself.
+        ``alone`` is the store's identity so far, if it holds the rows of a standalone node.
         """
         self._config = config
         self._store = store
@@ -71,10 +71,10 @@ class Entrance:
         self.alone = alone
         self._wall_ms = wall_ms
         if alone is not None:
-            self.file.forget()  # What an attempt has left that was cut short.
+            self.file.forget()  # Discard what an interrupted attempt has left.
         self.incarnation = self.file.raise_incarnation()
         self.secret = _read_secret(config)
-        # A cluster that is there already must hear that this node belongs to none, to answer it.
+        # An existing cluster answers this node only if the node claims to belong to none.
         saved = None if alone is not None else self.file.load().identity
         self.identity = LocalIdentity(
             node_id=0 if saved is None else saved.node_id,
@@ -98,12 +98,12 @@ class Entrance:
 
     @property
     def group_ids(self) -> tuple[int, ...]:
-        """The groups that a founder makes."""
+        """The groups that this node creates if it bootstraps the cluster."""
         last = first_groups(self._config, has_rows=self.alone is not None)[-1]
         return tuple(range(METADATA_GROUP, last + 1))
 
     def addresses(self, sql_port: int = 0, http_port: int = 0) -> Addresses:
-        """Return the advertised addresses; a port that the system chooses is known later."""
+        """Return the advertised addresses. Pass the ports that the system has chosen, if any."""
         config = self._config
         sql = config.advertise_sql or Address(
             config.sql_addr.host, sql_port or config.sql_addr.port

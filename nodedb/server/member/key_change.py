@@ -1,10 +1,11 @@
-"""A node gets a new key while it runs.
+"""Replacing the key of a node's certificate while the node runs.
 
-Each node is known to the others by the key of its certificate, and none lets in another one under
-its id. So the cluster is told of the new key first, over connections that the old one has made, and
-only then the node shows it. Whatever fails before leaves the old key in force. Those connections
-stand until the others have heard: one that has not would refuse the node, which may be the only one
-that can tell it.
+The members know each node by its key, and refuse any other key under that node id. The node
+therefore first announces the new key over connections made with the old one, and only then presents
+it. If the announcement fails, the old key stays in force.
+
+The old connections stay open until the other members know the new key. A member that does not know
+it would refuse the node, which may be the only one that can tell it.
 """
 
 from __future__ import annotations
@@ -28,18 +29,18 @@ if TYPE_CHECKING:
 _LOGGER: Final = logging.getLogger("nodedb.member")
 _LOOK_SECONDS: Final = 0.25
 _LOOKS_MAX: Final = 120
-"""A member that is away for longer hears of the key from the others."""
+"""A member that is unreachable for longer learns the key from the others."""
 
 
 def is_new_key(member: ClusterMember, credentials: Credentials) -> bool:
-    """Tell whether the cluster expects another key of this node than that of the credentials."""
+    """Tell whether the credentials have another key than the one that this node uses now."""
     return member.transport.spki_pin != credentials.certificates[0].spki_pin
 
 
 async def change_key(
     member: ClusterMember, metadata: MetadataState, credentials: Credentials
 ) -> None:
-    """Have the cluster expect the new key, then show it."""
+    """Record the new key in the metadata group, and then start presenting it."""
     record = metadata.cluster.nodes[member.node_id]
     known = {name: getattr(record, name) for name in NodeUpdate.__struct_fields__}
     pin = bytes.fromhex(credentials.certificates[0].spki_pin)

@@ -1,4 +1,4 @@
-"""Processes ask each other whether they have changed keys (``nodedb.txn.key_changes``)."""
+"""Asking all processes whether they have updated primary keys (``nodedb.txn.key_changes``)."""
 
 from __future__ import annotations
 
@@ -21,7 +21,10 @@ _PERHAPS, _NO = b"perhaps", b""
 
 
 class KeyChangeCalls:
-    """Both ends. The metadata leader asks round: it knows best whose lives have ended."""
+    """Asks and answers that question.
+
+    It goes through the metadata leader, which has the newest knowledge of ended epochs.
+    """
 
     def __init__(self, liveness: Liveness, metadata: MetadataState, router: Router) -> None:
         self._liveness = liveness
@@ -31,7 +34,7 @@ class KeyChangeCalls:
         self._epochs_version = 0
 
     def attach(self) -> None:
-        """Begin: every process coordinates."""
+        """Start; called when distributed coordination begins."""
         self._router.may_keys_have_changed = self._ask
         self._liveness.on_leader_call(CHANGED_KEYS, self._ask_round)
         self._liveness.on_call(CHANGED_KEYS_HERE, self._answer)
@@ -52,7 +55,7 @@ class KeyChangeCalls:
             answers = await self._liveness.ask_all(CHANGED_KEYS_HERE, question)
         except LeaderChanged as error:
             raise RemoteError("", error.message) from error
-        # Last of all this one, for lives that have ended meanwhile.
+        # Check this process again last, to account for epochs that have ended meanwhile.
         return _PERHAPS if any(answers.values()) else await self._answer(node_id, epoch, question)
 
     async def _answer(self, _node_id: int, _epoch: int, question: bytes) -> bytes:

@@ -1,18 +1,24 @@
-"""Leading the data: when this node may run statements, and what taking over and losing it means.
+"""The leader term: when this node may act as the leader of groups 0 and 1, and how it takes over.
 
-A node serves strong statements while it leads both the data group and the metadata group under
-leases: the rows, and with the metadata group the timestamp oracle and the catalog. The metadata
-group follows the data group (``followed_leader``), or the data group goes where that can be
-(``better_leader``), so the two part only for moments.
+A node serves as the leader while it holds the leader leases of both the first data group and the
+metadata group, which brings the timestamp oracle and the catalog. The metadata group's leadership
+follows that of the data group (``followed_leader``), or the data group moves to a node that can
+lead both (``better_leader``). The two therefore have different leaders only briefly.
 
-Taking over, in order: both groups' own empty entries are applied (PROTOCOL rule 4); the *fence*,
-this node's term, is applied in the metadata group, after which no catalog change of an earlier
-leader takes effect; a new oracle starts above the replicated window (rule 40); transactions that
-were left prepared are finished or dropped; sequences are read anew. Only then the *leader's term*
-begins. It ends with Raft's term or the lead of either group: running transactions are told (40001).
+A new leader takes over in this order:
 
-In a cluster with lives this is the *metadata leader*. Statements then run in every process
-(``nodedb.server.member.serving``), and the end of the term ends no transaction.
+1. It applies its own empty entry in both groups (PROTOCOL rule 4).
+2. It logs a *fence* with its term in the metadata group. No catalog change of an earlier leader
+   takes effect after that.
+3. It starts a new oracle above the replicated timestamp window (rule 40).
+4. It finishes or aborts the transactions that were left prepared.
+5. It reads the sequences anew.
+
+Only then does the *leader term* begin. It ends with the Raft term, or when the node stops leading
+either group. Without distributed coordination, running transactions then fail with 40001.
+
+Under distributed coordination this node is the *metadata leader*. Statements then run in every
+process (``nodedb.server.member.serving``), and the end of the term ends no epoch.
 """
 
 from __future__ import annotations
@@ -41,16 +47,16 @@ if TYPE_CHECKING:
 
 _LOGGER: Final = logging.getLogger("nodedb.leadership")
 HEARD_HEARTBEATS_MAX: Final = 2.5
-"""So many heartbeats ago a node must have answered to count as there."""
+"""A node counts as reachable if it answered within this many heartbeat intervals."""
 RETRY_SECONDS: Final = 0.2
-"""How long after a take-over that was given up the next one begins."""
+"""The pause between a failed takeover and the next attempt."""
 
 
 class DataLeadership:
-    """The data group's leadership on a member. Implements ``nodedb.txn.leadership``.
+    """Tracks this member's leadership of groups 0 and 1. Implements ``nodedb.txn.leadership``.
 
-    ``on_begin`` and ``on_end`` are called when a leader's term begins, before anybody is served,
-    and when it ends.
+    ``on_begin`` is called when a leader term begins, before any statement is served in it, and
+    ``on_end`` when it ends.
     """
 
     def __init__(
@@ -67,7 +73,7 @@ class DataLeadership:
         self.on_end: list[Callable[[], None]] = []
         self.leader_term_count = 0
         self.vacant_since = 0.0
-        """Nobody has served as the leader between then and this node's term."""
+        """No node served as the leader between this time and the start of this node's term."""
         self._elected_in = 0
         self._replicator = replicator
         self._transactions = transactions
@@ -85,31 +91,31 @@ class DataLeadership:
         self._waiting: list[Waiter[None]] = []
         self._is_confirming = False
         self._was_serving = False
-        """When somebody last began to wait, or was told."""
+        """Whether this node could serve when a waiter last began to wait or was woken."""
         self._retry_at = -math.inf
 
     # For the statement path
 
     @property
     def may_serve(self) -> bool:
-        """Tell whether this node may run a strong statement that begins in this very turn."""
+        """Tell whether this node may begin a strong statement right now."""
         if self.has_lease:
             return True
         if not self.leader_term or self._transactions.finishing_count:
             return False
-        # Groups that slept have let their leases run out: being asked is what renews them.
+        # Quiescent groups let their leases expire, and renew them on demand.
         self._confirm()
         return False
 
     @property
     def has_lease(self) -> bool:
-        """Tell the same, and wake nobody."""
+        """Tell the same as ``may_serve``, without waking a quiescent group."""
         return (
             bool(self.leader_term) and not self._transactions.finishing_count and self._has_leases()
         )
 
     def _has_leases(self) -> bool:
-        """Tell whether both groups are led here at this very moment (PROTOCOL rule 37)."""
+        """Tell whether this node has both groups' leader leases now (PROTOCOL rule 37)."""
         now = self._now()
         return self._data.may_serve(now) and self._meta.may_serve(now)
 
@@ -121,7 +127,7 @@ class DataLeadership:
 
     @property
     def awaited(self) -> str:
-        """Whom this node has to reach."""
+        """What a waiting statement needs to reach, for its error message."""
         return GROUP_WITH_THE_ROWS
 
     @property
@@ -133,10 +139,10 @@ class DataLeadership:
         )
 
     def changed(self) -> Waiter[None]:
-        """Return a waiter that is done as soon as something may have changed, in a later turn.
+        """Return a waiter that is done, in a later iteration, once something may have changed.
 
-        A leader whose leases have lapsed, because its groups slept or a quorum was out of reach,
-        asks for them now.
+        If this node leads but its leases have lapsed, because its groups were quiescent or a quorum
+        was unreachable, it starts to renew them.
         """
         waiter: Waiter[None] = Waiter()
         self._waiting.append(waiter)
@@ -155,7 +161,7 @@ class DataLeadership:
         ]
         if all(waiter.done for waiter in waiters):
             self._is_confirming = False
-            return  # Refused: the next turn says why.
+            return  # Refused; the next replication cycle shows why.
         remaining = [waiter for waiter in waiters if not waiter.done]
 
         def confirmed() -> None:
@@ -168,12 +174,12 @@ class DataLeadership:
             waiter.on_done(confirmed)
 
     def notify(self) -> None:
-        """Have all who wait for a change look again."""
+        """Wake everything that waits on ``changed``."""
         waiting, self._waiting = self._waiting, []
         for waiter in waiting:
             waiter.set_result(None)
 
-    # For lives; implements ``nodedb.txn.liveness.host.MetadataAccess``
+    # For liveness; implements ``nodedb.txn.liveness.host.MetadataAccess``
 
     @property
     def cluster(self) -> ClusterState:
@@ -182,16 +188,16 @@ class DataLeadership:
 
     @property
     def applied_index(self) -> int:
-        """Up to which entry."""
+        """The index of the last metadata entry that this node has applied."""
         return self._replicator.applied_index(METADATA_GROUP)
 
     @property
     def leader_id(self) -> int:
-        """Who leads the first data group, which the metadata group follows; 0: not known."""
+        """The leader of the first data group, which the metadata group follows; 0 if unknown."""
         return self._data.leader_id
 
     def propose(self, command: Command) -> Waiter[int]:
-        """Have a command applied, as the leader."""
+        """Propose a command as the leader. The result is its log index, once it is applied."""
         return self._replicator.propose(METADATA_GROUP, encode_command(command), command)
 
     def doubt_leader(self) -> None:
@@ -202,7 +208,7 @@ class DataLeadership:
     # For the member
 
     def on_cycle(self) -> None:
-        """Look at both groups after a turn of the replicator, and once in each tick."""
+        """Begin or end the leader term as needed, after each replication cycle and tick."""
         data, meta = self._data, self._meta
         leads = self._leads()
         if data.is_leader and data.term != self._elected_in:
@@ -219,7 +225,7 @@ class DataLeadership:
                 self._take_over(data.term)
             else:
                 self._confirm()
-        # Looks only: asking ``may_serve`` in each turn would keep the groups from ever sleeping.
+        # Do not use ``may_serve`` here: called in every cycle, it would prevent quiescence.
         is_serving = (
             bool(self._waiting)
             and self.leader_term > 0
@@ -236,8 +242,8 @@ class DataLeadership:
         return (
             self._data.is_leader
             and self._meta.is_leader
-            # Else its transactions know of one data group only
-            # (``nodedb.server.member.data_groups``).
+            # A node must not lead while its transactions still assume one data group, or one
+            # coordinator (``nodedb.server.member.data_groups``).
             and (
                 self._transactions.router is not None
                 or not self._metadata.cluster.has_several_groups
@@ -246,10 +252,11 @@ class DataLeadership:
         )
 
     def followed_leader(self) -> int:
-        """Return whom this node should hand the metadata group to, 0 for nobody.
+        """Return the node to which this one should transfer the metadata group, or 0.
 
-        The leader of the data group, if it votes in both, this node leads only the metadata group,
-        and the other one has just been heard: a transfer to a node that is gone blocks the group.
+        That is the data group's leader, provided that this node leads only the metadata group and
+        that the other votes in both and has just answered. A transfer to a node that is gone would
+        block the group.
         """
         leader = self._data.leader_id
         if not self._meta.is_leader or self._data.is_leader or not leader:
@@ -257,17 +264,18 @@ class DataLeadership:
         return leader if self._may_lead(self._meta, leader) else 0
 
     def better_leader(self) -> int:
-        """Return whom this node should hand the data group to, 0 for nobody.
+        """Return the node to which this one should transfer the data group, or 0.
 
-        To lead both one has to vote in both, and this node has no vote in the metadata group. Who
-        leads that comes first.
+        A node must vote in both groups to lead both, so one without a vote in the metadata group
+        gives the data group away. The metadata group's leader is the first choice.
         """
         voters = self._meta.configuration.voters
         if not self._data.is_leader or self._meta.is_leader or not voters:
             return 0
         if self._node_id in voters:
-            # Who leads the metadata hands them over, if it knows this leader. A replica without a
-            # vote that has started while the group slept does not: nobody has told it.
+            # The metadata group's leader will transfer that group here, if it knows that this node
+            # leads the data group. A learner that started while the group was quiescent does not
+            # know, so wake the group.
             if self._data.is_quiescent:
                 self._replicator.read_index(FIRST_DATA_GROUP)
             return 0
@@ -276,10 +284,10 @@ class DataLeadership:
         return leader if leader in successors else next(iter(successors), 0)
 
     def _may_lead(self, group: RaftCore, node_id: int) -> bool:
-        """Tell whether a node votes in a group led here, and has just been heard.
+        """Tell whether a node votes in a group led here, and has just answered.
 
-        In a group that sleeps nobody is. It is woken, for while the two are led apart no statement
-        can do that.
+        No follower answers in a quiescent group, so this wakes the group. No statement would do so
+        while the two groups have different leaders.
         """
         progress = group.progress.get(node_id)
         if progress is None or node_id not in group.configuration.voters:
@@ -301,7 +309,7 @@ class DataLeadership:
                 self._retry_at = self._now() + RETRY_SECONDS
             if isinstance(error, SqlError):
                 _LOGGER.info(
-                    "taking over in term %d was given up: %s", term, error, extra={"term": term}
+                    "gave up taking over in term %d: %s", term, error, extra={"term": term}
                 )
             elif error is not None:
                 _LOGGER.error("taking over in term %d failed", term, exc_info=error)
@@ -310,13 +318,13 @@ class DataLeadership:
         self._runner.step()
 
     async def _become_leader(self, term: int) -> None:
-        """Take over; returns without a leader's term when another node has meanwhile."""
+        """Take over. Returns without a leader term if another node has taken over meanwhile."""
         manager, metadata = self._transactions, self._metadata
         index = await self.propose(CatalogFence(term, self._node_id))
         outcome = metadata.outcome(index)
         refusal = outcome.reason if isinstance(outcome, CommandRefused) else ""
         if refusal or not self._leads_in(term):
-            _LOGGER.info("not taking over in term %d: %s", term, refusal or "the lead is lost")
+            _LOGGER.info("not taking over in term %d: %s", term, refusal or "no longer leader")
             return
         window = max(metadata.timestamp_window, manager.group.last_timestamp, pack_timestamp(1))
         manager.begin_leader_term(term, TimestampOracle(window))
@@ -329,11 +337,11 @@ class DataLeadership:
             return
         self.leader_term = term
         self.leader_term_count += 1
-        _LOGGER.info("this node leads the data from term %d on", term, extra={"term": term})
+        _LOGGER.info("this node leads groups 0 and 1 from term %d on", term, extra={"term": term})
         for callback in self.on_begin:
             callback()
         self.notify()
-        # Nothing is left prepared: whatever was decided has taken effect (PROTOCOL rule 20).
+        # Nothing is left prepared, so every decision has taken effect (PROTOCOL rule 20).
         if metadata.cluster.decisions and manager.router is None:
             manager.forget_decisions(metadata.cluster.decisions)
 
@@ -342,7 +350,9 @@ class DataLeadership:
 
     def _end(self) -> None:
         extra = {"term": self.leader_term}
-        _LOGGER.info("this node no longer leads the data (term %d)", self.leader_term, extra=extra)
+        _LOGGER.info(
+            "this node no longer leads groups 0 and 1 (term %d)", self.leader_term, extra=extra
+        )
         self.leader_term, self.vacant_since = 0, self._now()
         self._transactions.end_leader_term()
         for callback in self.on_end:

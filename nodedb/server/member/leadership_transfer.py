@@ -1,11 +1,12 @@
-"""Having other nodes lead: what this one can hand over, for as long as there is a reason.
+"""Transferring a node's leaderships to other nodes, for as long as it should not lead.
 
-Reasons are an operator's (``ALTER NODE n SET may_lead = off``) and the node's own (``say``), such
-as a disk that is nearly full. A node that yields still votes, replicates and answers clients. It
-hands each data group to a voter that does not yield itself, and goes on leading where there is
-none; the metadata group follows the data by itself (``nodedb.server.member.leadership``). The
-others hear of a node's own reason through the metadata group, or they would hand leads back to
-spread them.
+The reason is either an operator's (``ALTER NODE n SET may_lead = off``) or the node's own
+(``say``), such as a nearly full disk. Such a node still votes, replicates and answers clients. It
+transfers each data group to a voter that may lead, and keeps leading where there is none. The
+metadata group follows the first data group (``nodedb.server.member.leadership``).
+
+The node records its own reason in the metadata group. Otherwise the others would transfer groups
+back to it to even out the leaders.
 """
 
 from __future__ import annotations
@@ -28,19 +29,19 @@ if TYPE_CHECKING:
 _LOGGER: Final = logging.getLogger("nodedb.placing")
 STEP_SECONDS: Final = 0.25
 TRANSACTIONS_SECONDS_MAX: Final = 10.0
-"""So long a hand-over waits for a moment without locks: it costs their holders 40001."""
+"""How long a transfer waits for a moment without locks. After that their holders get 40001."""
 REPEAT_SECONDS: Final = 2.0
 
 
 def avoids_leading(cluster: ClusterState, node_id: int) -> bool:
-    """Tell whether a node would rather have others lead."""
+    """Tell whether other nodes should lead instead of this one."""
     said_of = node_id if (node_id, "may_lead") in cluster.settings else cluster.machine_of(node_id)
     may_lead = value_of("may_lead", cluster.setting("may_lead", said_of))
     return not may_lead or bool(cluster.setting(AVOIDS_LEADING_BECAUSE, node_id))
 
 
 class LeadershipTransfers:
-    """One node's reasons, and the hand-overs that follow from them."""
+    """Keeps this node's own reason not to lead, and transfers its groups while any applies."""
 
     def __init__(
         self,
@@ -61,15 +62,16 @@ class LeadershipTransfers:
         self._waits_since: float | None = None
 
     def say(self, reason: str) -> None:
-        """Have others lead because of this; "" when there is no reason any more."""
+        """Set the reason why this node should not lead, or clear it with ""."""
         if reason != self._reason:
             self._reason = reason
-            _LOGGER.info("others are to lead: %s", reason) if reason else _LOGGER.info(
-                "this node may lead again"
-            )
+            if reason:
+                _LOGGER.info("this node transfers its leaderships to others: %s", reason)
+            else:
+                _LOGGER.info("this node may lead again")
 
     def step(self) -> Setting | None:
-        """Hand over what can be; returns what the metadata group is to be told, if anything."""
+        """Transfer what is possible, and return the setting to log if the reason has changed."""
         node_id, cluster = self._replicator.node_id, self._metadata.cluster
         if self._reason or avoids_leading(cluster, node_id):
             self._hand_over()
@@ -96,7 +98,8 @@ class LeadershipTransfers:
         if self._waits_since is None:
             self._waits_since = now
         is_late = now - self._waits_since >= TRANSACTIONS_SECONDS_MAX
-        # With lives, ``transfer`` knows better who has locks: they are the group's own.
+        # Under distributed coordination the locks are at each group, and ``transfer`` waits for
+        # them.
         if (
             len(self._transactions.locks)
             and not is_late
@@ -107,10 +110,10 @@ class LeadershipTransfers:
             self._transfer(group_id, successor)
 
     def _successor(self, group_id: int) -> int:
-        """Return the live voter that has most of a group and may lead it for good, 0 for none."""
+        """Return the most up-to-date live voter that may keep leading a group, or 0."""
         core = self._replicator.replicas[group_id].core
         voters = set(core.configuration.voters)
-        if group_id == FIRST_DATA_GROUP:  # Who leads it has to lead the metadata group too.
+        if group_id == FIRST_DATA_GROUP:  # Its leader must lead the metadata group too.
             voters &= set(self._replicator.replicas[METADATA_GROUP].core.configuration.voters)
         successors = [
             (progress.match_index, peer)

@@ -1,6 +1,6 @@
-"""Raft messages to and from the peers: node ids become addresses, batches become frames.
+"""Carries Raft messages between peers: node ids become addresses, and batches become frames.
 
-What cannot be sent is dropped: Raft repeats itself, and is told who is out of reach.
+A message that cannot be sent is dropped. Raft retries, and is told which peers are unreachable.
 """
 
 from __future__ import annotations
@@ -26,11 +26,11 @@ if TYPE_CHECKING:
 
 _LOGGER: Final = logging.getLogger("nodedb.links")
 BATCH_BYTES: Final = 8 * 1024 * 1024
-"""Payload of the entries in a frame; a longer entry (``REPLICATED_ENTRY_BYTES_MAX``) is alone."""
+"""The most entry payload in a frame. A longer entry (``REPLICATED_ENTRY_BYTES_MAX``) goes alone."""
 
 
 class RaftLinks:
-    """The replicator's way to its peers. Implements its ``Outside``."""
+    """Connects the replicator to its peers. Implements the replicator's ``Outside``."""
 
     def __init__(
         self, transport: Transport, address_of: Callable[[int], str | None], node_id: int
@@ -41,12 +41,12 @@ class RaftLinks:
         self._replicator: Replicator | None = None
         self.on_cycles: list[Callable[[], None]] = []
         self.start_snapshot: Callable[[int, int], None] = _refuse_snapshot
-        """Called with (group, node) that needs one."""
+        """Called with the group and the node that needs a Raft snapshot of it."""
         self.unsent_count = 0
         self.misdirected_count = 0
 
     def attach(self, replicator: Replicator) -> None:
-        """Begin to hand over what peers send."""
+        """Start passing the peers' messages to the replicator."""
         self._replicator = replicator
         self._transport.on_message(RAFT, self._on_batch)
         self._transport.on_message(NODE_BEAT, self._on_beat)
@@ -54,35 +54,35 @@ class RaftLinks:
     # Out
 
     def send(self, node_id: int, messages: list[Message]) -> None:
-        """Send a turn's messages to a peer."""
+        """Send the messages of one replication cycle to a peer."""
         address = self._address_of(node_id)
         for batch in _batches(messages):
             if address is None or not self._transport.send(address, RAFT, encode_messages(batch)):
                 self.unsent_count += len(batch)
 
     def send_beat(self, node_id: int, beat: Beat) -> None:
-        """Send a sign of life to a peer."""
+        """Send a peer the beat that stands in for the heartbeats of quiescent groups."""
         address = self._address_of(node_id)
         if address is not None:
             self._transport.send(address, NODE_BEAT, encode_beat(beat))
 
     def send_snapshot(self, group_id: int, node_id: int) -> None:
-        """Bring a peer up to date that is behind the log."""
+        """Send a Raft snapshot to a peer that needs entries which the log no longer has."""
         self.start_snapshot(group_id, node_id)
 
     def on_cycle(self) -> None:
-        """Tell whoever looks at the groups after each turn."""
+        """Run the callbacks that follow each replication cycle."""
         for callback in self.on_cycles:
             try:
                 callback()
             except Exception:
-                # The groups' turns go on, whatever a session makes of the end of its leader.
-                _LOGGER.exception("looking at the groups after a turn failed")
+                # Replication must go on, even if a session fails over the loss of its leader.
+                _LOGGER.exception("a callback after a replication cycle failed")
 
     # In
 
     def _on_batch(self, peer: Peer, payload: bytes) -> None:
-        """Take a batch. A message for or from somebody else is a stale address: dropped."""
+        """Receive a batch. A message to or from another node used a stale address: drop it."""
         try:
             messages = decode_messages(payload)
         except BadMessage as error:
@@ -108,7 +108,7 @@ class RaftLinks:
 
 
 def _batches(messages: list[Message]) -> list[list[Message]]:
-    """Cut a turn's messages so that no frame is longer than the transport carries."""
+    """Split messages into batches that each fit into one frame of the transport."""
     if len(messages) == 1:
         return [messages]
     batches: list[list[Message]] = []
@@ -127,4 +127,6 @@ def _batches(messages: list[Message]) -> list[list[Message]]:
 
 
 def _refuse_snapshot(group_id: int, node_id: int) -> None:
-    _LOGGER.warning("group %d: node %d needs a snapshot, too early", group_id, node_id)
+    _LOGGER.warning(
+        "group %d: node %d needs a snapshot, but it is too early to send one", group_id, node_id
+    )

@@ -1,7 +1,8 @@
 """One member of a cluster: wires transport, failure detector, groups, placement and health.
 
-``Entrance`` (``joining``) has found the membership; ``ClusterMember`` lives from then until the
-node stops. The protocols' decisions are in ``cluster``; what is here connects them to this node.
+``joining.Entrance`` establishes the membership, and ``ClusterMember`` exists from then until the
+node stops. The protocols make their decisions in ``cluster``; this module connects them to the
+node.
 """
 
 from __future__ import annotations
@@ -79,14 +80,14 @@ PAUSE_SECONDS_MAX: Final = 0.5
 UPDATE_PERIOD_SECONDS: Final = 0.5
 CATALOG_SECONDS_MAX: Final = 60.0
 LONELY_SECONDS: Final = 3.0
-"""How often a node without a leader asks whether it is a member at all."""
+"""How often a node that sees no leader asks whether it is still a member."""
 LIVENESS_SECONDS: Final = 0.2
 LEAVING_SECONDS: Final = 0.25
 DRAIN_PATIENCE_SECONDS: Final = 2.0
-"""So long a drain waits for other processes' transactions that have locks here."""
+"""How long a drain waits for other processes' transactions that hold locks here."""
 PROBE_SECONDS_MAX: Final = 5.0
 DATA_VOTERS: Final = 3
-"""The first so many nodes of a cluster vote in its data group."""
+"""This many nodes, the first to join, vote in a cluster's data group."""
 
 
 class _Proposed(msgspec.Struct, array_like=True):
@@ -119,7 +120,7 @@ class ClusterMember:
         on_decommissioned: Callable[[], None],
         trouble: Callable[[], str] = str,
     ) -> None:
-        """``trouble`` says what this process lacks, "" for nothing."""
+        """Wire the member. ``trouble`` describes a lack of processor time, or returns ""."""
         self._trouble = trouble
         self._config = config
         self._neighbours = dict(config.neighbours)
@@ -224,7 +225,7 @@ class ClusterMember:
     # Addresses
 
     def address_of(self, node_id: int) -> str | None:
-        """Return a member's rpc address: as the metadata group says, or was last known."""
+        """Return a member's rpc address, from the metadata group or the last known topology."""
         if node_id in self._neighbours:
             return self._neighbours[node_id]
         record = self._metadata.cluster.nodes.get(node_id)
@@ -243,9 +244,9 @@ class ClusterMember:
         return 0
 
     def _on_adopted(self, topology: Topology) -> None:
-        """Keep a topology that a peer has pushed: the metadata group may not reach this node.
+        """Adopt a topology that a peer has pushed, in case the metadata log does not arrive.
 
-        It does not when this node has just been decommissioned: then its work is done.
+        That happens when this node has just been decommissioned, and the node then stops.
         """
         self._topology = topology
         self._pin_keys(topology)
@@ -255,11 +256,14 @@ class ClusterMember:
             self._on_decommissioned()
 
     def _pin_keys(self, topology: Topology) -> None:
-        """Go by a pushed topology too: the log cannot tell of a new key that its leader has."""
+        """Accept the keys of a topology, which may have been pushed by a peer.
+
+        The log cannot deliver its own leader's new key, because this node would refuse that leader.
+        """
         self.transport.set_pins({n.node_id: n.spki_pin.hex() for n in topology.nodes if n.spki_pin})
 
     def _on_cluster_change(self) -> None:
-        """Follow the metadata group: topology and pins take effect on the running node."""
+        """Apply the metadata group's topology, key pins and Raft settings to the running node."""
         cluster = self._metadata.cluster
         self._window.follow(cluster)
         if cluster.topology_version <= self._topology_written:
@@ -283,7 +287,7 @@ class ClusterMember:
     # Start
 
     async def start(self) -> None:
-        """Take part: messages, ticks, probes, placement. Raises OSError for the UDP port."""
+        """Start messages, ticks, probes and placement. Raises OSError for the UDP port."""
         self._links.start_snapshot = self.snapshots.start
         watchers = self.leadership, self.liveness, self.follower_reads, self.newest_reads
         self._links.on_cycles += [each.on_cycle for each in watchers]
@@ -314,10 +318,10 @@ class ClusterMember:
         self.tasks.repeat("leaving", LEAVING_SECONDS, self._ask_whether_gone)
 
     async def catalog_is_there(self) -> None:
-        """Wait until this node knows the catalog and who leads, so that clients may come.
+        """Wait until this node knows the catalog and a leader, so that it can accept clients.
 
-        A node that restarts in a minority goes on without a leader after a while: what it can
-        answer by itself it does. Raises CannotConnectNow (57P03) for a newcomer that hears nothing.
+        A node that restarts in a minority goes on without a leader after a while, and answers what
+        it can by itself. A new node that hears nothing raises CannotConnectNow (57P03).
         """
         deadline = self._replicator.now() + CATALOG_SECONDS_MAX
         restart_deadline = self._replicator.now() + JOIN_SECONDS_MAX
@@ -345,10 +349,10 @@ class ClusterMember:
             await asyncio.sleep(POLL_SECONDS)
 
     def _votes_as_it_should(self) -> bool:
-        """Tell whether this node counts for the cluster's safety as its settings let one expect.
+        """Tell whether this node has the votes that its settings lead an operator to expect.
 
-        A joiner of a cluster of three or more seeds waits a moment for its promotion: whoever sees
-        all of them ready may lose one.
+        A node that joins a cluster of three or more seeds waits briefly for its promotion. An
+        operator who sees all nodes ready can then rely on surviving the loss of one.
         """
         if self._started.kind != "join" or self._config.role != "voter" or self._config.machine_id:
             return True
@@ -360,7 +364,7 @@ class ClusterMember:
         return self.placing.has_its_votes()
 
     def serve(self, addresses: Addresses) -> None:
-        """Answer joins, and tell the cluster where this node is."""
+        """Start answering join requests, and tell the cluster this node's addresses."""
         self.addresses = addresses
         self._is_serving = True
         driver = self._entrance.driver
@@ -394,28 +398,26 @@ class ClusterMember:
                     index = await loop_result(self.propose_metadata(update))
                     refusal = self._metadata.refusal(index)
                     if refusal:
-                        _LOGGER.error(
-                            "the cluster does not take this node's addresses: %s", refusal
-                        )
+                        _LOGGER.error("the cluster refuses this node's addresses: %s", refusal)
                         return
             await asyncio.sleep(UPDATE_PERIOD_SECONDS)
 
     def _has_metadata(self) -> bool:
-        """Tell whether this node is in the metadata group, as far as it was told."""
+        """Tell whether this node is in the metadata group, as far as it knows."""
         configuration = self._replicator.replicas[METADATA_GROUP].core.configuration
         return self.node_id in (*configuration.voters, *configuration.learners)
 
     def _ask_whether_gone(self) -> Work | None:
-        """Learn soon that a decommission has ended: clients here wait for leaders in vain."""
+        """Check often whether a decommission has ended: local clients would wait in vain."""
         known = self._metadata.cluster.nodes.get(self.node_id)
         is_leaving = known is not None and known.state == "draining" and not self._has_metadata()
         return self._ask_whether_forgotten() if is_leaving else None
 
     async def _ask_whether_forgotten(self) -> None:
-        """Stop if the cluster has removed this node meanwhile: nobody would ever talk to it.
+        """Stop if the cluster has removed this node, which no member would ever tell it.
 
-        Asked for as long as the metadata group seems to have no leader: one that has this node
-        among its replicas would have been heard.
+        The node asks for as long as it sees no leader of the metadata group. A leader that counted
+        this node among its replicas would have contacted it.
         """
         if self._replicator.replicas[METADATA_GROUP].core.leader_id and self._has_metadata():
             return
@@ -427,14 +429,14 @@ class ClusterMember:
             return
         known = self._metadata.cluster.nodes.get(self.node_id)
         if self._is_serving and known is not None and known.state == "draining":
-            self._on_decommissioned()  # The last that its own replica was told is how it began.
+            self._on_decommissioned()  # Its replica saw the decommission begin, but not end.
         else:
             self._on_foreign(f"the cluster refuses this node: {sentence}")
 
-    # Liveness
+    # Failure detection
 
     def _on_liveness(self, node_id: NodeId, old: MemberState | None, new: MemberState) -> None:
-        """Wake the groups of a node that is suspected: its hints as a leader are worth nothing."""
+        """Wake the quiescent groups of a suspected node, so that they can elect new leaders."""
         if new is not MemberState.ALIVE:
             _LOGGER.info("node %d is %s", node_id, new.name.lower())
             self._replicator.on_node_suspected(node_id)
@@ -449,7 +451,7 @@ class ClusterMember:
             self._replicator.on_node_suspected(node_id)
 
     def liveness_of(self, node_id: int) -> str:
-        """Return SWIM's word about a node, "" while it knows none."""
+        """Return a node's state according to SWIM, or "" if SWIM does not know the node."""
         member = self.swim.member(NodeId(node_id))
         return "" if member is None else member.state.name.lower()
 
@@ -457,7 +459,7 @@ class ClusterMember:
         return self.liveness_of(node_id) in ("alive", "")
 
     def subsystems(self) -> list[tuple[str, bool, str]]:
-        """Return (name, is running, detail) of each."""
+        """Return (name, is running, detail) for each subsystem."""
         failed = self.tasks.last_failure
         quorum = self.view.has_quorum()
         return [
@@ -471,10 +473,10 @@ class ClusterMember:
     # Metadata proposals
 
     async def propose_metadata(self, command: Command) -> int:
-        """Have a command ordered by whoever leads the metadata group; its index, applied here.
+        """Have the metadata leader log a command, and return its index once it is applied here.
 
-        Raises CannotConnectNow (57P03) when nobody leads within the budget, 40003 when the outcome
-        is unknown.
+        Raises CannotConnectNow (57P03) if no leader is found in ``PROPOSE_ATTEMPTS`` attempts, and
+        40003 if the outcome is unknown.
         """
         core = self._replicator.replicas[METADATA_GROUP].core
         for attempt in range(PROPOSE_ATTEMPTS):
@@ -493,7 +495,7 @@ class ClusterMember:
         )
 
     async def _propose_at(self, address: str, command: Command) -> int:
-        """Return the entry's index, 0 if there surely is none."""
+        """Propose at another node. Return the entry's index, or 0 if it surely was not logged."""
         payload = encode_command(command)
         try:
             answer = await self.transport.call(
@@ -515,7 +517,7 @@ class ClusterMember:
         return await self.propose_as_leader(command)
 
     async def _on_propose(self, peer: Peer, payload: bytes) -> bytes:
-        """Order a member's command; index 0: this node does not lead."""
+        """Log another member's command. Index 0 in the answer means that this node is no leader."""
         del peer
         if not self._replicator.replicas[METADATA_GROUP].core.is_leader:
             return msgspec.msgpack.encode(_Proposed(0))
@@ -528,14 +530,15 @@ class ClusterMember:
     # Leading, drain and stop
 
     def let_others_lead(self, reason: str) -> None:
-        """Hand over what others can lead, now and for as long as there is a reason; "" ends it.
+        """Transfer this node's leaderships for as long as there is a reason; "" ends that.
 
-        Harmless when repeated. Say what is wrong with this node: "its disk is nearly full".
+        Calling it again is harmless. The reason says what is wrong with this node, for example "its
+        disk is nearly full".
         """
         self.leadership_transfers.say(reason)
 
     def _tell_trouble(self) -> Work | None:
-        """Have all nodes show that this one lacks processor time; figures are the node's own."""
+        """Record for all nodes that this one lacks processor time. The figures stay local."""
         wanted = self._trouble().partition(":")[0]
         told = self._metadata.cluster.settings.get((self.node_id, LACKS_PROCESSOR)) or ""
         if wanted == told:
@@ -547,12 +550,12 @@ class ClusterMember:
         return None if told is None else self._tell(told)
 
     async def _tell(self, setting: Setting) -> None:
-        """Try once: the next step sees whether it has arrived."""
+        """Propose a setting once. The next periodic step checks whether it was applied."""
         with contextlib.suppress(TransportError, SqlError):
             await loop_result(self.propose_metadata(setting))
 
     def hand_over(self) -> None:
-        """Give the groups led here to other voters; called again while one is left."""
+        """Transfer the groups led here to other voters. A drain repeats this until none is left."""
         self.placing.is_handing_over = True
         data = self._replicator.replicas[FIRST_DATA_GROUP].core
         for group_id in (FIRST_DATA_GROUP, *sorted(self._replicator.replicas)):
@@ -568,8 +571,8 @@ class ClusterMember:
                 continue
             successor = max(successors)[1]
             if group_id == METADATA_GROUP:
-                # Statements run where both are led: one node gets both, and nobody waits for a
-                # second transfer.
+                # One node must lead both groups. Give both to the same successor, so that
+                # statements need not wait for a second transfer.
                 data_successor = data.transferring_to or data.leader_id
                 successor = (
                     data_successor
@@ -591,7 +594,7 @@ class ClusterMember:
         return count
 
     async def stop(self) -> None:
-        """Leave in order: the others hear of it, then everything ends."""
+        """Tell the other members that this one leaves, and stop all subsystems."""
         with contextlib.suppress(OSError):
             await self.swim.leave()
         driver = self._entrance.driver

@@ -1,4 +1,4 @@
-"""When the metadata leader moves vshards, and which ones next."""
+"""Decides when the metadata leader moves vshards, and which ones it moves next."""
 
 from __future__ import annotations
 
@@ -19,14 +19,17 @@ if TYPE_CHECKING:
     from nodedb.txn.router import Router
 
 MOVE_PAUSE_SECONDS: Final = 0.5
-"""Clients are left alone for so long after a step that they may have waited for."""
+"""The pause after a step that may have made clients wait."""
 FULL_PAUSE_SECONDS: Final = 30.0
 STEP_BYTES: Final = 256 << 20
-"""So much is copied before a cut, if it is several vshards: a lost leader has it begin again."""
+"""The most that a step of several vshards copies before its cutover.
+
+A change of leader restarts the copy, so this bounds the work that is lost.
+"""
 
 
 class VshardMover:
-    """Takes one step at a time."""
+    """Moves vshards towards the groups where they are wanted, one step at a time."""
 
     def __init__(
         self,
@@ -44,18 +47,18 @@ class VshardMover:
         self._groups = groups
         self._is_moving = False
         self._move_at = 0.0
-        """When vshards are moved next."""
+        """The earliest time of the next step."""
         self._wanted: dict[int, int] = {}
-        """As of the last tick."""
+        """The target group of each vshard that has to move, as of the last tick."""
         self._pair = 0, 0
         self._last_vshard = -1
-        """Where the last step ended."""
+        """The last vshard of the previous step."""
 
     def attach(self) -> None:
-        """Begin: there are several groups."""
+        """Start; called once the cluster has several data groups."""
 
     def tick(self) -> None:
-        """Take the next step towards where vshards are wanted (``nodedb.txn.relocation``)."""
+        """Start the next step, if one is due (``nodedb.txn.relocation``)."""
         cluster, leadership = self._metadata.cluster, self._member.leadership
         before, self._wanted = self._wanted, dict(cluster.wanted)
         if not cluster.wanted or self._is_moving or self._replicator.now() < self._move_at:
@@ -70,14 +73,14 @@ class VshardMover:
             Runner(work, self._end_step).step()
 
     async def _move_by_copy(self, before: dict[int, int]) -> None:
-        """Move what was wanted a tick ago: commits that did not know of it are over by now."""
+        """Move vshards that were wanted a tick ago: commits unaware of that have ended by now."""
         router = self._router
         pairs: dict[tuple[int, int], list[int]] = {}
         for vshard, target in sorted(before.items() & self._wanted.items()):
             pairs.setdefault((router.routing.group_at(vshard), target), []).append(vshard)
         if not pairs:
             return
-        # In turns, so that what cannot move holds nothing else up.
+        # Take the pairs of groups in rotation, so that a stuck move does not block the others.
         self._pair = min((pair for pair in pairs if pair > self._pair), default=min(pairs))
         source, target = self._pair
         sizes = await router.relocation.ask(source, VshardSizes())
@@ -88,7 +91,7 @@ class VshardMover:
 
     async def _move_by_transaction(self) -> None:
         wanted, replicas = self._wanted, self._replicator.replicas
-        # One that was founded a moment ago may have no leader yet.
+        # A group that was just bootstrapped may have no leader yet.
         led = {g for g in wanted.values() if g in replicas and replicas[g].core.leader_id}
         found = next_step(
             {vshard: group_id for vshard, group_id in wanted.items() if group_id in led},
@@ -111,12 +114,12 @@ class VshardMover:
 
 
 def _first_of(vshards: list[int], byte_counts: list[int], *, behind: int) -> list[int]:
-    """Return the vshards of one copy, at least one, beginning behind another one."""
+    """Choose the vshards of one step, at least one, starting after the vshard ``behind``."""
     chosen: list[int] = []
-    room = STEP_BYTES
+    bytes_left = STEP_BYTES
     for vshard in sorted(vshards, key=lambda vshard: vshard <= behind):
-        room -= byte_counts[vshard]
-        if chosen and room < 0:
+        bytes_left -= byte_counts[vshard]
+        if chosen and bytes_left < 0:
             break
         chosen.append(vshard)
     return chosen

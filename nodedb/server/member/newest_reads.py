@@ -1,13 +1,14 @@
-"""The newest rows from this node's own replica: the leader only says how far it has to be.
+"""Strong reads from a follower's own replica, in a cluster with one data group.
 
-A query at a node that does not lead need not travel. The node asks the leader for a read point: a
-timestamp above all that was acknowledged, and the entries that must be applied to read there. When
-its replica has them it answers by itself. That is Raft's ReadIndex (thesis, section 6.4) with a
-timestamp beside the index, because rows have versions.
+A query at a follower need not be forwarded. The node asks the leader for a *read point*: a
+timestamp above every acknowledged commit, and the log entries that must be applied to read at it.
+Once its replica has applied them, the node runs the query itself. This is Raft's ReadIndex (thesis,
+section 6.4) with a timestamp added, because rows have versions.
 
-One ask is under way at a time, and serves all queries that came before it left; so the leader's
-part does not grow with their number. Where the point takes longer than ``POINT_SECONDS``, the query
-goes to the leader as any other batch, and for ``PAUSE_SECONDS`` so do those after it.
+One request is in flight at a time, and serves all queries that arrived before it was sent. The
+leader's work therefore does not grow with the number of queries. If the read point takes longer
+than ``POINT_SECONDS``, the query is forwarded like any other batch, and so are all later ones for
+``PAUSE_SECONDS``.
 """
 
 from __future__ import annotations
@@ -36,9 +37,9 @@ PAUSE_SECONDS: Final = 0.5
 
 
 class ReadPoint(msgspec.Struct, frozen=True, gc=False, array_like=True):
-    """At ``timestamp`` a replica that has applied these entries shows all that is acknowledged.
+    """A replica that has applied these entries shows every acknowledged commit at ``timestamp``.
 
-    Timestamp 0: there is no such point now.
+    Timestamp 0 means that the leader cannot give a read point now.
     """
 
     timestamp: int = 0
@@ -47,7 +48,7 @@ class ReadPoint(msgspec.Struct, frozen=True, gc=False, array_like=True):
 
 
 class _Reached(NamedTuple):
-    """A point that this node's replica is not at yet, and who waits for it."""
+    """A read point that the local replica has yet to reach, and the queries that wait for it."""
 
     point: ReadPoint
     waiters: list[Waiter[int]]
@@ -60,7 +61,7 @@ _point: Final = msgspec.msgpack.Decoder(ReadPoint)
 
 
 class NewestReads:
-    """One member's part, at either end. Implements ``nodedb.txn.stale_reads.NewestSource``."""
+    """Requests and provides read points. Implements ``nodedb.txn.stale_reads.NewestSource``."""
 
     def __init__(
         self,
@@ -80,27 +81,27 @@ class NewestReads:
         self._tasks = tasks
         self._now = replicator.now
         self._coming: list[Waiter[int]] = []
-        """For the next ask."""
+        """The queries that the next request will serve."""
         self._is_asking = False
         self._behind: list[_Reached] = []
         self._paused_until = -math.inf
 
     def attach(self) -> None:
-        """Begin to answer."""
+        """Start answering other nodes."""
         self._transport.on_call(READ_POINT, self._on_call)
 
     # Asking
 
     @property
     def is_open(self) -> bool:
-        """Tell whether it is worth while to ask."""
+        """Tell whether it is worth asking the leader for a read point."""
         leader_id = self._replicator.replicas[FIRST_DATA_GROUP].core.leader_id
         return leader_id not in (0, self._replicator.node_id) and self._now() >= self._paused_until
 
     def reach(self, *, to_write: bool = False) -> Waiter[int]:
-        """Return the timestamp of a point from after this call, once the replica is there; or 0.
+        """Return the timestamp of a fresh read point once the replica has reached it, or 0.
 
-        With one data group its leader alone writes.
+        A writer always gets 0, because with one data group only the leader writes.
         """
         waiter: Waiter[int] = Waiter()
         if to_write:
@@ -113,7 +114,7 @@ class NewestReads:
         return waiter
 
     async def _ask(self) -> None:
-        """Ask for as long as somebody waits."""
+        """Request read points for as long as queries wait."""
         try:
             while self._coming:
                 waiters, self._coming = self._coming, []
@@ -152,7 +153,7 @@ class NewestReads:
         )
 
     def on_cycle(self) -> None:
-        """Look whether the replica has come to where somebody wants to read."""
+        """Wake the queries whose read point the replica has reached, or whose time is up."""
         if not self._behind:
             return
         now = self._now()
@@ -177,10 +178,11 @@ class NewestReads:
         return _encode(self._own_point())
 
     def _own_point(self) -> ReadPoint:
-        """Return the point of this very moment, if this node leads and nothing stands in the way.
+        """Return a read point as of now, if this node leads and one exists.
 
-        What commits later is above the timestamp, by the oracle and by what is on its way; what was
-        acknowledged is applied here, and must not be above (PROTOCOL rules 37, 39, 44).
+        Every later commit must be above its timestamp, which the oracle and the proposals in flight
+        therefore bound. Every acknowledged commit is applied here, and must not be above it
+        (PROTOCOL rules 37, 39, 44).
         """
         manager = self._transactions
         if manager.router is not None or not self._leadership.may_serve:

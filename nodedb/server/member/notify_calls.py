@@ -1,13 +1,15 @@
-"""Notifications where every process coordinates: all listeners hear them in the order of commits.
+"""NOTIFY under distributed coordination: all listeners get notifications in commit order.
 
-A transaction with notifications holds a lock in the book from before its commit until they have
-reached every living process. The metadata leader numbers them and sends them round. A process takes
-nothing that is numbered below what it has, which is late, and nothing twice, which a sender has
-repeated to another leader.
+A transaction with notifications holds a global lock from before its commit until they have reached
+every live process. The metadata leader numbers them and broadcasts them. A process ignores an
+announcement with a lower number than its last one, which is late, and one that it already has,
+which the sender repeated to a new leader.
 
-They are in no log. So before the commit every process is told on which channels some may come, and
-one that begins a life asks. If the sender's life ends before it has said the rest, or it does not
-know the commit's outcome, those who listen there lose their connections (PROTOCOL rule 86).
+Notifications are not logged, so a crash can lose them. Before the commit, every process is
+therefore told on which channels to expect some, and a process that begins an epoch asks for the
+latest announcement. If the sender's epoch ends before it has sent them all, or it does not know the
+outcome of its commit, the sessions that listen on those channels are disconnected (PROTOCOL rule
+86).
 """
 
 from __future__ import annotations
@@ -33,16 +35,16 @@ if TYPE_CHECKING:
 
 _LOGGER: Final = logging.getLogger("nodedb.member")
 SENT_AT_ONCE: Final = 100
-"""Notifications in one message: less than 1 MiB."""
+"""The most notifications in one message, which keeps it below 1 MiB."""
 CHANNELS_MAX: Final = 1000
-"""A transaction with more is taken to notify on all."""
+"""A transaction with more channels is treated as notifying on all channels."""
 SEND_SECONDS: Final = 60.0
 BACKLOG_SECONDS: Final = 0.25
-"""How often a sender asks again while notifications wait in another process."""
+"""How often a sender checks again while another process has undelivered notifications."""
 
 
 class _Announcement(msgspec.Struct, frozen=True, array_like=True):
-    """Notifications of one transaction; ``serial`` grows within the sender's life."""
+    """Some notifications of one transaction. ``serial`` increases within the sender's epoch."""
 
     epoch: int
     serial: int
@@ -52,7 +54,7 @@ class _Announcement(msgspec.Struct, frozen=True, array_like=True):
     commit: int
     """The serial of the transaction's first announcement."""
     coming: list[str] | None
-    """The channels on which more is to come; None: any."""
+    """The channels on which more notifications will follow. None means any channel."""
 
 
 _announcements: Final = msgspec.msgpack.Decoder(_Announcement)
@@ -63,9 +65,10 @@ _encode: Final = msgspec.msgpack.encode
 
 
 class NotifyCalls:
-    """Sender, leader and receiver. Implements ``nodedb.session.context.notifications.Announcer``.
+    """Sends, numbers and receives notifications.
 
-    ``on_lost(database, channels)`` ends the sessions that listen there.
+    Implements ``nodedb.session.context.notifications.Announcer``. ``on_lost(database, channels)``
+    ends the sessions that listen on those channels.
     """
 
     def __init__(
@@ -85,11 +88,11 @@ class NotifyCalls:
         self._serial = self._number = 0
         self._heard_number, self._heard_last = (0, 0), _NOTHING
         self._informed_epoch = -1
-        """The life in which this process has caught up with the announcements."""
+        """The epoch in which this process last caught up with the announcements."""
         self._heard_serials: dict[int, int] = {}
 
     def attach(self) -> None:
-        """Begin to send and to hear."""
+        """Start sending and receiving."""
         self._hub.announcer = self
         self._liveness.on_leader_call(NOTIFY, self._send_round)
         self._liveness.on_call(NOTIFY_DELIVER, self._hear)
@@ -106,17 +109,17 @@ class NotifyCalls:
     def news_of(
         self, database_id: int, process_id: int, notifications: list[tuple[str, str]]
     ) -> _News:
-        """Return what brings a transaction's notifications to all processes."""
+        """Return the object that delivers a transaction's notifications to all processes."""
         whole = _Announcement(0, 0, database_id, process_id, notifications, 0, [])
         return _News(self, self._liveness, whole)
 
     def next_serial(self) -> int:
-        """Return the number of one more announcement."""
+        """Return the serial for the next announcement."""
         self._serial += 1
         return self._serial
 
     async def send(self, announcement: _Announcement, seconds: float) -> None:
-        """Return when all who live have it. Raises 40001, 57P03."""
+        """Wait until all live processes have an announcement. Raises 40001 or 57P03."""
         answers = await self._liveness.ask_leader(NOTIFY, _encode(announcement), seconds)
         self._note_backlogs(msgspec.msgpack.decode(answers, type=dict[int, bytes]))
 
@@ -147,7 +150,8 @@ class NotifyCalls:
             announcement.epoch,
             announcement.serial,
         ):
-            # A stray of an earlier try: a process that has started since would take it for news.
+            # This is a late copy of an earlier attempt. A process that has started since then would
+            # deliver it as new.
             return _encode({})
         return _encode(await self._ask_all(NOTIFY_DELIVER, _encode(numbered)))
 
@@ -176,7 +180,7 @@ class NotifyCalls:
             heard.epoch, 0
         )
 
-    # What may be lost
+    # Lost notifications
 
     def _check_sender(self) -> None:
         if self._liveness.has_ended(self._heard_last.epoch):
@@ -204,7 +208,7 @@ class NotifyCalls:
 
 
 class _News:
-    """One transaction's. Implements ``nodedb.session.context.block.CommitNews``."""
+    """One transaction's notifications. Implements ``nodedb.session.context.block.CommitNews``."""
 
     def __init__(self, calls: NotifyCalls, liveness: Liveness, whole: _Announcement) -> None:
         self._calls = calls
@@ -228,12 +232,12 @@ class _News:
 
     async def call_off(self, *, may_have_committed: bool) -> None:
         if self._first.commit:
-            # What is about another commit says that the rest of this one is lost.
+            # Naming another commit tells the receivers that the rest of this one is lost.
             commit = 0 if may_have_committed else self._first.commit
             await self._go_on(replace(self._first, commit=commit, coming=[]))
 
     async def _go_on(self, announcement: _Announcement) -> None:
-        """Send one more; where that fails the end of the life tells the listeners."""
+        """Send the next announcement. On failure end the epoch, which tells the listeners."""
         liveness, calls = self._liveness, self._calls
         if liveness.epoch != announcement.epoch:
             return

@@ -1,10 +1,12 @@
-"""Keeps each group's replicas, and the metadata group's leader, where they should be.
+"""Moves each group's replicas and leadership to where placement wants them.
 
-Runs on every member; each step is taken by whoever leads the group concerned, one at a time, from
-what is observed then (``cluster.membership.placement``). A step that is lost is taken again.
+This runs on every member. The leader of a group takes that group's steps, one at a time, and
+derives each from the current state (``cluster.membership.placement``). A step that is lost is
+simply derived and taken again.
 
-Where every process coordinates, data groups but the first are only where the metadata leader's plan
-wants them (``nodedb.server.member.planning``). Before that every node has all of them.
+Under distributed coordination, the data groups other than the first have replicas only where the
+metadata leader's plan puts them (``nodedb.server.member.planning``). Otherwise every node has a
+replica of every group.
 """
 
 from __future__ import annotations
@@ -52,18 +54,18 @@ if TYPE_CHECKING:
 _LOGGER: Final = logging.getLogger("nodedb.placing")
 PERIOD_SECONDS: Final = 0.1
 REST_SECONDS: Final = 1.0
-"""So long a node whose groups all sleep leaves them alone, unless it hears news of a node."""
+"""A node whose groups are all quiescent checks them this often, or when a node's state changes."""
 CALM_SECONDS: Final = 0.5
-"""Between two steps while groups are busy, but stay as they are."""
+"""The interval between steps while groups are busy but their placement is stable."""
 WARN_SECONDS: Final = 60.0
 _SAFE_VOTERS: Final = 3
 REPEAT_SECONDS: Final = 2.0
 TRANSFER_SECONDS: Final = 0.5
-"""How long a transfer of the lead is given before it is asked for again."""
+"""How long a leadership transfer may take before it is requested again."""
 
 
 class ReplicaPlacer:
-    """The steps of one member. ``is_live(node_id)``: heard of lately."""
+    """Takes one member's placement steps. ``is_live(node_id)`` asks the failure detector."""
 
     def __init__(
         self,
@@ -78,7 +80,7 @@ class ReplicaPlacer:
         self._publish: Callable[[PlacementPlan | None], None] | None = None
         self._hand_over: Callable[[int, int, float], None] | None = None
         self._committed: dict[int, int] = {}
-        """The commit index of each group at the last look."""
+        """The commit index of each group at its last step."""
         self._replicator = replicator
         self._metadata = metadata
         self._leadership = leadership
@@ -86,29 +88,29 @@ class ReplicaPlacer:
         self._transferred_at: dict[int, float] = {}
         self._is_proposing = False
         self._proposed: dict[Command, float] = {}
-        """What was proposed lately, and when."""
+        """The recently proposed commands, each with its time."""
         self._silent_since: dict[int, float] = {}
-        """Since when this node has not heard of those that are not live."""
+        """For each node that is not live, when this node first noticed that."""
         self._settled: dict[int, object] = {}
-        """What the groups in which nothing was to be done looked like."""
+        """For each group that needed no step, the state in which that was found."""
         self._looked_at: object = None
         self._seen: object = None
         self._seen_since = self._stepped_at = 0.0
         self._lack = ""
         self._warn_at = replicator.now() + WARN_SECONDS
         self._look_at = 0.0
-        """When the groups are looked at next, though they sleep."""
+        """When the groups are checked next, even if they are quiescent."""
         self.pass_step: Callable[[OperationStep], None] = pass_no_step
-        """Told of each step, which is where tests kill the node (``nodedb.kv.fault_points``)."""
+        """Called at each step, so that tests can kill the node (``nodedb.kv.fault_points``)."""
         self.is_handing_over = False
-        """This node drains: it leads nothing that others can lead."""
+        """Whether this node is draining, and so gives up every group that another can lead."""
 
     def spread_by(
         self,
         publish: Callable[[PlacementPlan | None], None],
         hand_over: Callable[[int, int, float], None],
     ) -> None:
-        """Say how bulletins are published, and groups handed over, where there are lives."""
+        """Set how distributed coordination publishes the status and hands groups over."""
         self._publish, self._hand_over = publish, hand_over
 
     def step(self) -> None:
@@ -137,7 +139,7 @@ class ReplicaPlacer:
             self._warn_of_lack(now)
 
     def _is_calm(self, now: float) -> bool:
-        """Tell, cheaply, whether a step can be left out: all have been alike for a while."""
+        """Tell cheaply whether to skip this step, because nothing has changed for a while."""
         cluster = self._metadata.cluster
         seen = (
             (cluster.topology_version, cluster.routing_version, cluster.settings_version),
@@ -153,7 +155,7 @@ class ReplicaPlacer:
         return False
 
     def _warn_of_lack(self, now: float) -> None:
-        """Say once that machines are missing, when they have had time to join."""
+        """Warn once that there are too few machines, after they have had time to join."""
         if now >= self._warn_at:
             self._warn_at = now + WARN_SECONDS
             before, self._lack = self._lack, lack_of_machines(self._metadata.cluster)
@@ -165,7 +167,7 @@ class ReplicaPlacer:
         directory, own = self.directory, self._replicator.node_id
         for group_id in self._metadata.cluster.groups:
             voters = directory.configuration_of(group_id).voters
-            # With lives any that has enough voters is as safe as it gets.
+            # Under distributed coordination a group with enough voters does not need this node.
             is_safe = self._metadata.cluster.is_distributed and len(voters) >= min(
                 _SAFE_VOTERS, odd(replication_factor(self._metadata.cluster))
             )
@@ -204,9 +206,9 @@ class ReplicaPlacer:
         )
 
     def _is_needed(self, node_id: int) -> bool:
-        """Tell whether a process that leaves has rows still, or others of its machine have.
+        """Tell whether a leaving process, or another of its node, still has replicas to move.
 
-        The first process goes last: its end is that of the machine.
+        The first process of a multi-process node leaves last, because the node ends with it.
         """
         cluster = self._metadata.cluster
         return any(
@@ -221,16 +223,18 @@ class ReplicaPlacer:
         matches[self._replicator.node_id] = replica.log.durable_index()
         commit_index = core.commit_index
         if not self.directory.is_everywhere(group_id):
-            # A decommission ends by the record: nobody gets a vote that it knows nothing of.
+            # A decommission ends according to the metadata group's record of the replicas. So do
+            # not promote a learner that the record lacks.
             recorded = cluster.groups[group_id].replicas if group_id in cluster.groups else ()
             matches = {peer: index for peer, index in matches.items() if peer in recorded}
         if cluster.is_distributed and len(core.configuration.voters) == 1:
-            # An only voter commits before it sends: under load nobody is ever near to it.
+            # A sole voter commits before it sends, so under load no learner ever gets close to its
+            # current commit index. Compare with that of the last step.
             commit_index = self._committed.get(group_id) or commit_index
         copies = replication_factor(cluster)
         is_first = cluster.is_distributed and group_id == FIRST_DATA_GROUP
         if is_first and copies < _SAFE_VOTERS and group_id not in cluster.vshard_groups():
-            # Every process has it anyway, and nobody leads the metadata without leading it too.
+            # Every process has this group anyway, and the metadata leader must lead it too.
             copies = _SAFE_VOTERS
         return GroupView(
             group_id,
@@ -251,7 +255,7 @@ class ReplicaPlacer:
             return
         key = nodes, replica.core.configuration, target
         if replica.core.is_quiescent and self._settled.get(group_id) == key:
-            return  # Nothing was to be done, and nothing has happened since.
+            return  # No step was needed last time, and nothing has happened since.
         step = next_step(self._view(group_id, replica), nodes, target)
         self._committed[group_id] = replica.core.commit_index
         if step is None:
@@ -272,38 +276,38 @@ class ReplicaPlacer:
         try:
             self._replicator.propose_conf_change(group_id, step)
         except ClusterError as error:
-            _LOGGER.info("group %d: not now: %s", group_id, error, extra=extra)
+            _LOGGER.info("group %d: the change is postponed: %s", group_id, error, extra=extra)
 
     def hand_over(
         self, group_id: int, successor: int, patience_seconds: float = TRANSACTIONS_SECONDS_MAX
     ) -> None:
-        """Transfer a group, with patience for those who have locks; asked until it is done."""
+        """Transfer a group once its lock holders have finished. Call this until it is done."""
         if self._hand_over is None or not self._metadata.cluster.is_distributed:
             self.transfer(group_id, successor)
         else:
             self._hand_over(group_id, successor, patience_seconds)
 
     def transfer(self, group_id: int, target: int) -> None:
-        """Hand a group to another node, at most every ``TRANSFER_SECONDS``."""
+        """Start a leadership transfer, at most once in ``TRANSFER_SECONDS`` for each group."""
         now = self._replicator.now()
         if now - self._transferred_at.get(group_id, -TRANSFER_SECONDS) < TRANSFER_SECONDS:
             return
         if not self._replicator.replicas[group_id].core.has_answered(target):
-            return  # It may be the one whose loss made this node the leader.
+            return  # The target may be the node whose loss made this one the leader.
         self._transferred_at[group_id] = now
         extra = {"group": group_id}
         _LOGGER.info("group %d: handing the lead to node %d", group_id, target, extra=extra)
         self._replicator.transfer_leadership(group_id, target)
 
     def _follow_data(self) -> None:
-        """Hand the metadata group to the leader of the data, or the data to who may lead both."""
+        """Bring the metadata group and the first data group under one leader."""
         if target := self._leadership.followed_leader():
             self.transfer(METADATA_GROUP, target)
         if target := self._leadership.better_leader():
             self.transfer(FIRST_DATA_GROUP, target)
 
     def _follow_plan(self) -> None:
-        """Hand over the groups that others are to lead."""
+        """Hand over the groups for which the plan names another leader."""
         for group_id, (term, successor) in self.directory.board.plan.successors.items():
             replica = self._replicator.replicas.get(group_id)
             is_meant = replica is not None and replica.core.is_leader and replica.core.term == term
@@ -311,10 +315,11 @@ class ReplicaPlacer:
                 self.hand_over(group_id, successor, math.inf)
 
     def _spread_leaders(self, nodes: tuple[PlacementNode, ...]) -> None:
-        """Hand a data group to the live voter that leads the fewest, if this node leads many more.
+        """Give a data group to the live voter that leads the fewest, if that evens them out.
 
-        The first data group stays: the metadata group follows it, and both elections would cost.
-        Who leads it coordinates the transactions, which counts as half a group.
+        The first data group stays, because the metadata group would follow it and both elections
+        would delay clients. Its leader also coordinates the transactions, which counts as half a
+        group.
         """
         replicas = self._replicator.replicas
         groups = [group_id for group_id in replicas if group_id != METADATA_GROUP]
@@ -328,14 +333,14 @@ class ReplicaPlacer:
         for group_id in groups:
             leader = replicas[group_id].core.leader_id
             if leader not in counts:
-                return  # Somebody is electing, or moving: not now.
+                return  # An election or a change of voters is under way.
             counts[leader] += 1.5 if group_id == FIRST_DATA_GROUP else 1
         for group_id in reversed(groups):
             core = replicas[group_id].core
             if group_id == FIRST_DATA_GROUP or not core.is_leader or core.transferring_to:
                 continue
             if group_id not in settled:
-                continue  # A transfer would hold up its replicas' changes.
+                continue  # A transfer would delay the changes to its replicas.
             live = [
                 node
                 for node in core.configuration.voters
@@ -347,7 +352,7 @@ class ReplicaPlacer:
                 return
 
     def _record(self, nodes: tuple[PlacementNode, ...]) -> None:
-        """Write into the metadata group what has become of the groups and of new nodes."""
+        """Record the groups' current members and the nodes' progress in the metadata group."""
         if self._is_proposing:
             return
         cluster = self._metadata.cluster
@@ -360,10 +365,10 @@ class ReplicaPlacer:
         for group_id, configuration in sorted(configurations.items()):
             record = cluster.groups.get(group_id)
             known = None if record is None else (record.voters, record.learners)
-            # A replica that is new here may not have heard yet who is in its group.
+            # A new local replica may not know its group's members yet.
             if configuration.voters and known != (configuration.voters, configuration.learners):
                 if not present.issuperset(configuration.voters + configuration.learners):
-                    continue  # It would be refused, and hold up the other groups' records.
+                    continue  # It would be refused, along with the other groups' records.
                 changed.append(
                     GroupReplicas(group_id, configuration.voters, configuration.learners)
                 )
@@ -380,7 +385,7 @@ class ReplicaPlacer:
                 return
 
     def _propose(self, command: Command) -> None:
-        """Propose, but not the same again at once: the group may have refused it."""
+        """Propose a command, unless it was proposed just now: it may have been refused."""
         now = self._replicator.now()
         young = now - REPEAT_SECONDS
         self._proposed = {known: at for known, at in self._proposed.items() if at > young}

@@ -1,7 +1,8 @@
-"""The metadata leader's plan of where the data groups should be and be led.
+"""The metadata leader's plan of where the data groups' replicas and leaders should be.
 
-It is made of what is observed (``cluster.membership.spreading``) and travels in bulletins. Nothing
-of it is stored: a new leader goes on from the last one that it has heard, or from what there is.
+The plan is computed from the observed state (``cluster.membership.spreading``) and is sent with the
+leader's gossiped status. It is never stored. A new leader starts from the last plan that it
+received, or else from the current placement.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ _LOGGER: Final = logging.getLogger("nodedb.placing")
 
 
 class PlacementPlanner:
-    """One process's, which plans while that leads the metadata group."""
+    """Computes the plan while this process leads the metadata group."""
 
     def __init__(
         self, replicator: Replicator, metadata: MetadataState, directory: GroupDirectory
@@ -44,10 +45,10 @@ class PlacementPlanner:
         self._plan = PlacementPlan()
         self._made_of: object = None
         self._with_rows: tuple[int, set[int]] = -1, set()
-        """The groups that have rows, as of a routing version."""
+        """A routing version, and the groups that have rows as of that version."""
 
     def plan(self, nodes: tuple[PlacementNode, ...]) -> PlacementPlan | None:
-        """Return the plan as of now; None where another process makes it."""
+        """Return the current plan, or None if this process is not the metadata leader."""
         if not self._core.is_leader:
             return None
         term, directory = self._core.term, self._directory
@@ -61,7 +62,8 @@ class PlacementPlanner:
         if made_of != self._made_of:
             self._made_of = made_of
             targets = spread_replicas(nodes, groups, self._plan.targets, factor)
-            # Who is about to lose its vote is not given the lead.
+            # Keep the leader of a group whose voters will change: its successor might be about to
+            # lose its vote.
             settled = [
                 group
                 if targets.get(group.group_id, group).voters == group.voters
@@ -102,5 +104,5 @@ class PlacementPlanner:
         self._focus.observe(rates, self._now())
         focus = self._focus.machine_id
         if focus and focus != before and len(rates) > 1:
-            _LOGGER.info("node %d has nearly all statements: it is to lead what it can", focus)
+            _LOGGER.info("node %d gets nearly all statements, so it will lead its groups", focus)
         return focus

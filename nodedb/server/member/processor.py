@@ -1,9 +1,9 @@
-"""Notices that this node lacks processor time, and says so: it is why leaders are lost.
+"""Detects and reports that this node lacks processor time, a common cause of lost leaderships.
 
-Twice a second a timer looks how long the event loop's thread has waited for a processor while it
-had something to do (``/proc/self/schedstat``), and how late the timer itself is. Where the kernel
-does not tell the first, lateness that the process has not used itself stands in for it: a
-hypervisor that runs others shows in that alone.
+Twice a second a timer reads how long the event loop's thread has been runnable without running
+(``/proc/self/schedstat``), and measures how late the timer itself fired. If the kernel does not
+report the first, the lateness that the process's own CPU time does not explain is used instead. A
+hypervisor that runs other guests shows up only in that lateness.
 """
 
 from __future__ import annotations
@@ -28,16 +28,16 @@ _LOGGER: Final = logging.getLogger("nodedb.processor")
 LOOK_SECONDS: Final = 0.5
 WINDOW_SECONDS: Final = 10.0
 STARVED_SHARE: Final = 0.3
-"""A node that waits for so much of the time lacks processor time..."""
+"""A node that waits for a processor for this share of the time is reported as starved."""
 WELL_SHARE: Final = 0.1
-"""...until it is so little."""
+"""A starved node has recovered once the share is below this."""
 REPEAT_SECONDS: Final = 60.0
-"""How often the log says it again."""
+"""How often the warning is repeated in the log."""
 _QUOTA_FILES: Final = (("cpu.max",), ("cpu.cfs_quota_us", "cpu.cfs_period_us"))
 
 
 class ProcessorWatch:
-    """One process's. ``trouble`` is a sentence while there is too little, "" otherwise."""
+    """Watches one process. ``trouble`` describes a lack of processor time, and is otherwise ""."""
 
     def __init__(
         self,
@@ -46,12 +46,12 @@ class ProcessorWatch:
         used_seconds: Callable[[], float],
         waited_seconds: Callable[[], float | None] | None = None,
     ) -> None:
-        """``used_seconds`` and ``waited_seconds`` only grow; the latter may be unknown (None)."""
+        """Take two growing counters of seconds. ``waited_seconds`` may return None for unknown."""
         self.trouble = ""
         self.waited_seconds = 0.0
-        """All the time for which the loop's thread has waited for a processor."""
+        """The total time for which the event loop's thread has waited for a processor."""
         self.late_seconds = 0.0
-        """How late the loop was at most, in the last full window."""
+        """The longest delay of the event loop in the last complete window."""
         self._clock = clock
         self._timers = timers
         self._used = used_seconds
@@ -63,12 +63,12 @@ class ProcessorWatch:
         self._window = self._looked_at, self.waited_seconds
 
     def run(self) -> None:
-        """Look again and again."""
+        """Call ``step`` now and every ``LOOK_SECONDS`` from now on."""
         self.step()
         self._timers.later(LOOK_SECONDS, self.run)
 
     def step(self) -> None:
-        """Take the time since the last look into account."""
+        """Account for the time since the last step."""
         now = self._clock.monotonic()
         used, waited = self._used(), self._waited()
         last_used, last_waited = self._last
@@ -108,7 +108,7 @@ class ProcessorWatch:
 
 
 def run_queue_seconds() -> float | None:
-    """Return for how long the main thread has waited for a processor; None: nobody counts."""
+    """Return how long the main thread has waited for a processor, or None if that is unknown."""
     try:
         _, waited_ns, _ = Path("/proc/self/schedstat").read_text(encoding="ascii").split()
     except (OSError, ValueError):
@@ -135,7 +135,7 @@ def involuntary_switches() -> int:
 
 
 def _pressure() -> str:
-    """Return what the kernel says of the last ten seconds, if it does."""
+    """Return the kernel's CPU pressure over the last ten seconds as text, or "" without it."""
     try:
         line = Path("/proc/pressure/cpu").read_text(encoding="ascii").partition("\n")[0]
     except OSError:

@@ -1,7 +1,8 @@
 """Reads at a closed timestamp from another process's replica, while its group has no leader.
 
-The asker passes on the pair that the last leader gave it. So a replica that has applied that far
-may answer, though it has never asked for closed timestamps itself (PROTOCOL rules 46, 82).
+The reader sends along the closed timestamp and log index that the last leader gave it. A replica
+that has applied that index may then answer, even if it has never asked for closed timestamps itself
+(PROTOCOL rules 46, 82).
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ _asked: Final = msgspec.msgpack.Decoder(tuple[Pair, bytes])
 
 
 class ReplicaReads:
-    """Both ends of it."""
+    """Sends such reads to other replicas, and answers them from the local ones."""
 
     def __init__(self, member: ClusterMember, transactions: TransactionManager) -> None:
         self._member = member
@@ -39,7 +40,7 @@ class ReplicaReads:
     def ask(
         self, group_id: int, request: r.Read | r.Scan | r.Aggregate
     ) -> Awaitable[r.Answer] | None:
-        """Begin to ask the replicas; None if it is the leader's to answer."""
+        """Start asking the replicas, or return None if the read must go to the leader."""
         pair = self._member.follower_reads.newest_pairs.get(group_id)
         if pair is None or not 0 < request.timestamp <= pair.timestamp:
             return None
@@ -66,7 +67,7 @@ class ReplicaReads:
         return r.Refused(r.NOT_SERVED, detail="none of its replicas answers")
 
     async def _on_call(self, peer: Peer, payload: bytes) -> bytes:
-        """Return the answer, or nothing if the replica here cannot give it."""
+        """Return the answer, or empty bytes if the local replica cannot give it."""
         del peer
         pair, request = _asked.decode(payload)
         router = self._transactions.router

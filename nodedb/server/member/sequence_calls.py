@@ -1,8 +1,9 @@
-"""Sequences where every process coordinates: their home is the metadata leader.
+"""Sequences under distributed coordination: the metadata leader hands out all their values.
 
-It hands values out under its lease only, so their order is that of real time. ``nextval`` travels
-in the turn's frame. Whatever is refused there, and all else, is a call that follows the leader and
-brings errors back; a draw whose answer was lost leaves a gap.
+It does so only under its leader lease, so the values are ordered by real time. ``nextval`` is sent
+in the frame that the requests of one event-loop iteration share. If the leader refuses it there, it
+is sent again as a separate call, like every other operation. Such a call follows changes of leader
+and can return an error. A draw whose answer is lost leaves a gap.
 """
 
 from __future__ import annotations
@@ -59,7 +60,7 @@ _encode: Final = msgspec.msgpack.encode
 
 
 class SequenceCalls:
-    """Both ends. Implements ``nodedb.txn.sequences.SequenceHome``."""
+    """Sends and answers these requests. Implements ``nodedb.txn.sequences.SequenceHome``."""
 
     def __init__(
         self,
@@ -76,7 +77,7 @@ class SequenceCalls:
         self._requests = requests
 
     def attach(self) -> None:
-        """Begin to ask and to answer."""
+        """Start sending and answering."""
         self._sequences.home = self
         self._liveness.on_leader_call(SEQUENCE, self._on_call)
         self._requests.serve(DrawValues, self._on_draw)
@@ -86,7 +87,7 @@ class SequenceCalls:
     async def draw(
         self, sequence: Sequence, wanted: int, interrupts: Interrupts
     ) -> tuple[int, int]:
-        """Return the first of some values, and how many they are."""
+        """Draw up to ``wanted`` values, and return the first of them and their number."""
         reply: Waiter[r.Answer | None] = Waiter()
         request = DrawValues(sequence.id, sequence.storage_id, wanted)
         self._requests.send(METADATA_GROUP, request, reply.set_result)
@@ -97,7 +98,7 @@ class SequenceCalls:
         return msgspec.msgpack.decode(await interrupts.wait(asked), type=tuple[int, int])
 
     async def set_value(self, sequence: Sequence, value: int, *, is_called: bool) -> None:
-        """Set the value, once: a second time would give out again what was drawn in between."""
+        """Set the value, without retries: a repeat would reissue the values drawn in between."""
         call = _SetCall(sequence, value, is_called)
         await self._liveness.ask_leader(SEQUENCE, _encode(call), is_once=True)
 
@@ -111,7 +112,7 @@ class SequenceCalls:
         return states
 
     def forget(self, storage_id: int) -> None:
-        """Free the memory of a storage that was dropped."""
+        """Have the leader free the memory of a dropped sequence's storage."""
         in_background(self._liveness.ask_leader(SEQUENCE, _encode(_ForgetCall(storage_id))))
 
     # Answering
@@ -120,7 +121,7 @@ class SequenceCalls:
         sequence = self._metadata.catalog.get(request.sequence_id)
         if not isinstance(sequence, Sequence) or sequence.storage_id != request.storage_id:
             return _NOT_HERE
-        # A barred life has lost its lock: ALTER SEQUENCE may have read the value since.
+        # A fenced epoch has lost its lock, so ALTER SEQUENCE may have read the value since.
         if not self._leadership.may_serve or self._liveness.has_ended(epoch):
             return _NOT_HERE
         drawn = self._sequences.draw_reserved(sequence, request.wanted)

@@ -1,4 +1,4 @@
-"""When a member's sessions may run statements: as the one leader, or in a life of its own."""
+"""When a member may run statements: as the one coordinator, or under its own epoch lease."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def make_liveness(
     address_of: Callable[[int], str | None],
     incarnation: int,
 ) -> Liveness:
-    """Return a member's lives, which its transactions begin and end with."""
+    """Create a member's ``Liveness``, and tie its transactions to its epochs."""
     replicator = transactions.replicator
     liveness = Liveness(
         node_id=replicator.node_id,
@@ -43,7 +43,11 @@ def make_liveness(
 
 
 class Serving:
-    """Implements ``nodedb.txn.leadership.Leadership``; with lives nobody else serves them."""
+    """Tells sessions whether they may run here. Implements ``nodedb.txn.leadership.Leadership``.
+
+    Under distributed coordination the epoch lease decides, and nothing is forwarded. Otherwise the
+    leader term decides.
+    """
 
     def __init__(
         self, leadership: DataLeadership, liveness: Liveness, transactions: TransactionManager
@@ -57,22 +61,22 @@ class Serving:
 
     @property
     def may_serve(self) -> bool:
-        """Tell whether this process may run a strong statement that begins in this very turn."""
+        """Tell whether this process may begin a strong statement right now."""
         return self._liveness.may_serve if self._liveness.is_on else self._leadership.may_serve
 
     @property
     def has_lease(self) -> bool:
-        """Tell the same, and wake nobody."""
+        """Tell the same as ``may_serve``, without renewing a lease."""
         return self._liveness.has_lease if self._liveness.is_on else self._leadership.has_lease
 
     @property
     def leader_term(self) -> int:
-        """The life or term in which this process coordinates, 0 when it does not."""
+        """The epoch or leader term in which this process coordinates, or 0 if it does not."""
         return self._transactions.epoch if self._liveness.is_on else self._leadership.leader_term
 
     @property
     def leader_address(self) -> str | None:
-        """Where batches are forwarded to."""
+        """The address to which batches are forwarded, if any."""
         return None if self._liveness.is_on else self._leadership.leader_address
 
     @property
@@ -82,11 +86,11 @@ class Serving:
 
     @property
     def awaited(self) -> str:
-        """Who grants the lease of a life, or else who coordinates."""
+        """What a waiting statement needs to reach: the metadata leader, or the coordinator."""
         return METADATA_LEADER if self._liveness.is_on else self._leadership.awaited
 
     def changed(self) -> Waiter[None]:
-        """Return a waiter that is done as soon as something may have changed, in a later turn."""
+        """Return a waiter that is done, in a later iteration, once something may have changed."""
         waiter: Waiter[None] = Waiter() if self._liveness.is_on else self._leadership.changed()
         self._waiting = [each for each in self._waiting if not each.done]
         self._waiting.append(waiter)

@@ -1,4 +1,4 @@
-"""Joins a member's sessions to the cluster: who serves them, and what goes with lead and life."""
+"""Connects a member's sessions to the cluster, and to changes of leader term and epoch."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 def join_sessions(
     sessions: SessionManager, scheduler: Scheduler, member: ClusterMember, groups: DataGroups
 ) -> None:
-    """Do so before the member starts."""
+    """Connect the sessions to the member's services. Call this before the member starts."""
     leadership, liveness = member.leadership, member.liveness
     sessions.liveness = liveness
     liveness.on_call(MAINTENANCE, MaintenanceServer(sessions).answer)
@@ -56,7 +56,7 @@ def join_sessions(
     Booking(member, sessions).attach()
     left_storage = LeftStorage(groups.router, sessions.metadata)
     member.tasks.repeat("left storage", SWEEP_SECONDS, left_storage.tick)
-    # First: the others make sessions forget what they had.
+    # This must run first, because the other callbacks make sessions forget what they held.
     liveness.on_end.insert(0, partial(_end_attached_sessions, sessions))
     for hooks in (leadership.on_begin, leadership.on_end, liveness.on_begin, liveness.on_end):
         hooks.append(partial(_follow_lead, scheduler, member))
@@ -64,7 +64,7 @@ def join_sessions(
 
 
 def _follow_lead(scheduler: Scheduler, member: ClusterMember) -> None:
-    """Run schedules as the metadata leader, which needs a life for that too."""
+    """Run schedules while this process is the metadata leader and has an epoch."""
     is_wanted = bool(member.leadership.leader_term and member.serving.leader_term)
     if is_wanted and not scheduler.is_leading:
         scheduler.resume()
@@ -73,7 +73,7 @@ def _follow_lead(scheduler: Scheduler, member: ClusterMember) -> None:
 
 
 def _end_attached_sessions(sessions: SessionManager) -> None:
-    """End the sessions that rely on something which has gone with the process's life (57P01)."""
+    """Disconnect the sessions that rely on state which ended with the epoch (57P01)."""
     for session in list(sessions.sessions.values()):
         reason = _attached_by(session)
         if reason and sessions.front_end is not None:

@@ -1,11 +1,12 @@
-"""Bringing a replica up to date that is behind the log: snapshots over streams of the transport.
+"""Sending and receiving Raft snapshots, for a replica that needs entries which the log has dropped.
 
-The leader offers, the receiver answers how much it has of it already, chunks follow, and when the
-receiver has installed them it says so. Either side may vanish at any point: a transfer is resumed
-while the leader's reader is open, and what was received in part is never used (PROTOCOL rule 63).
+The leader offers a snapshot over a stream of the transport, and the receiver answers how much of it
+has already arrived. The remaining chunks follow, and the receiver confirms when it has installed
+them. Either side may fail at any point. A transfer can be resumed while the leader's reader is
+open, and a partly received snapshot is never used (PROTOCOL rule 63).
 
-A chunk of up to 4 MiB travels in parts that fit the stream, each with a leading byte: 1 if more of
-the chunk follows.
+A chunk of up to 4 MiB is sent in parts that fit the stream. Each part begins with a byte that is 1
+if more of the chunk follows.
 """
 
 from __future__ import annotations
@@ -48,7 +49,7 @@ _FAILURES: Final = (TransportError, SnapshotError, StorageFull, MapFull, TooMany
 COLLECT_SECONDS: Final = 60.0
 READERS_SECONDS: Final = 5.0
 TRIMMED_BYTES: Final = 64 * 1024
-"""What a step of removing counts as towards the next commit, which frees its pages."""
+"""One step of removal counts as this many bytes towards the next commit, which frees its pages."""
 
 
 class SnapshotTransfers:
@@ -67,7 +68,7 @@ class SnapshotTransfers:
         address_of: Callable[[int], str | None],
         reload: Callable[[int], None],
     ) -> None:
-        """``reload(group_id)`` has the group's machine read its state again."""
+        """Wire it up. ``reload(group_id)`` makes a group's state machine read its state again."""
         self._replicator = replicator
         self._engine = engine
         self._sources = sources
@@ -83,20 +84,20 @@ class SnapshotTransfers:
         self.sent_bytes = 0
 
     def attach(self) -> None:
-        """Begin to receive, and to collect what was left behind."""
+        """Start receiving snapshots, and removing what abandoned transfers have left."""
         self._transport.on_stream(SNAPSHOT, self._on_offer)
         self._collect()
         self._tasks.repeat("collect snapshots", COLLECT_SECONDS, self._collect)
         self._tasks.repeat("close snapshots", READERS_SECONDS, self._close_readers)
 
     def _close_readers(self) -> None:
-        """End what was not read from for long: it keeps the engine from reusing pages."""
+        """Close readers that have long been idle: they keep the engine from reusing pages."""
         self._sources.collect(self._clock.monotonic())
         if self._engine.trim_dropped():
             self._tasks.start("free old rows", self._trim())
 
     def forget(self, group_id: int) -> None:
-        """Free the room of a replica that was removed."""
+        """Free the disk space of a replica that was removed."""
         self._sources.forget(group_id)
         self._tasks.start("free old rows", self._trim())
 
@@ -132,7 +133,7 @@ class SnapshotTransfers:
             is_installed = True
             self.sent_count += 1
             _LOGGER.info(
-                "group %d: node %d has the snapshot of %d",
+                "group %d: node %d has installed the snapshot at index %d",
                 *(group_id, node_id, index),
                 extra={"group": group_id},
             )
@@ -188,7 +189,7 @@ class SnapshotTransfers:
             )
         await self._install(replica, receiver)
         _LOGGER.info(
-            "group %d: installed the snapshot of %d from node %d",
+            "group %d: installed the snapshot at index %d from node %d",
             offer.group_id,
             offer.index,
             peer.node_id,
@@ -217,16 +218,16 @@ class SnapshotTransfers:
         await self._trim()
 
     async def _trim(self) -> None:
-        """Remove the file and the old state, a step in each turn of the loop."""
+        """Remove the received file and the old state, one step in each event-loop iteration."""
         while self._inbox.trim() or self._engine.trim_dropped():
             self._replicator.note_local_change(TRIMMED_BYTES)
             await asyncio.sleep(0)
         self._replicator.note_local_change(1)
 
     async def _between_entries(self, replica: Replica) -> None:
-        """Wait until none of its entries is amid its slices; SnapshotRefused if it is gone."""
+        """Wait until no entry is partly applied. Raises SnapshotRefused if the replica is gone."""
         group_id = replica.group_id
-        while self._replicator.is_amid_entry(group_id):  # noqa: ASYNC110  one slice in each turn
+        while self._replicator.is_amid_entry(group_id):  # noqa: ASYNC110  one slice per iteration
             await asyncio.sleep(0)
         if self._replicator.replicas.get(group_id) is not replica:
             raise SnapshotRefused(f"the replica of group {group_id} is removed")

@@ -1,7 +1,8 @@
-"""The one coordinator lets its transactions end before every process begins to coordinate.
+"""The switch to distributed coordination, made between transactions where possible.
 
-The entry that brings lives ends its term, and whatever runs then gets 40001. So for a moment no
-transaction begins; their batches wait at the clients' nodes, and run there afterwards.
+The log entry that starts distributed coordination ends the coordinator's term, and any transaction
+that is running then gets 40001. The coordinator therefore admits no new transaction for a moment
+and lets the running ones finish. New batches wait at their gateways, and run there afterwards.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ async def propose_gently(
     forwarding: Forwarding,
     command: Command,
 ) -> int:
-    """Have a command applied as the leader; one that brings lives, between two transactions."""
+    """Propose a command as the leader; if it causes the switch, let transactions end first."""
     if not (leadership.leader_term and _makes_distributed(leadership.cluster, command)):
         return await leadership.propose(command)
     now = transactions.replicator.now

@@ -1,4 +1,4 @@
-"""Dropping the temporary schemas that their sessions could not: a process or a life has ended."""
+"""Dropping temporary schemas that were left behind because their process or its epoch ended."""
 
 from __future__ import annotations
 
@@ -18,15 +18,16 @@ if TYPE_CHECKING:
 _LOGGER: Final = logging.getLogger("nodedb")
 SWEEP_SECONDS: Final = 2.0
 LOCK_TIMEOUT: Final = "1s"
-"""A schema that stays locked for longer is left to the next sweep."""
+"""A schema that stays locked for longer is left for the next sweep."""
 _PREFIX: Final = "pg_temp_"
 
 
 class TemporarySchemas:
-    """Each process looks after those of its own sessions, the leader after those of the barred.
+    """Each process drops its own sessions' schemas, and the leader those of fenced processes.
 
-    Without lives nobody is barred. A former leader's session may still be there, and would take
-    a permanent table for its temporary one of the same name.
+    Without distributed coordination no process is fenced, so another process's schema must stay. A
+    former leader's session may still exist, and would mistake a permanent table for its temporary
+    table of the same name.
     """
 
     def __init__(self, sessions: SessionManager) -> None:
@@ -34,12 +35,12 @@ class TemporarySchemas:
         self._orphaned: set[int] = set()
         self._known: tuple[int, list[tuple[int, Schema]]] = (0, [])
         self._failed: set[int] = set()
-        """The schemas that the last sweep could not drop; the log has said why."""
+        """The schemas that the last sweep could not drop. The reason has been logged."""
 
     def on_fenced(self, node_id: int) -> None:
-        """Note that a process's sessions with temporary tables have ended."""
+        """Mark a fenced process's schemas as orphaned: their sessions end with its epoch."""
         if node_id in self._sessions.metadata.cluster.epochs:
-            return  # It sees to them itself, and the catalog may have those of its new life too.
+            return  # It has a new epoch, which may own some of them, and drops the others itself.
         self._orphaned = {
             schema.id
             for process_id, schema in self._schemas()
@@ -47,7 +48,7 @@ class TemporarySchemas:
         }
 
     def run(self) -> None:
-        """Drop from time to time what nobody has any more."""
+        """Drop abandoned schemas every ``SWEEP_SECONDS``."""
         self._sessions.timers.later(
             SWEEP_SECONDS, lambda: Runner(self._sweep(), self._on_swept).step()
         )
@@ -57,7 +58,7 @@ class TemporarySchemas:
         self.run()
 
     def _schemas(self) -> list[tuple[int, Schema]]:
-        """Return the temporary schemas, each after its session's process id."""
+        """Return the temporary schemas as (process id of the session, schema)."""
         catalog = self._sessions.metadata.catalog
         if self._known[0] != catalog.schema_version:
             found = [each for each in catalog.all(Schema) if each.name.startswith(_PREFIX)]

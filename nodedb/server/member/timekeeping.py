@@ -1,10 +1,10 @@
-"""Keeps the timestamps' time in step with the clock, and says when a clock is wrong.
+"""Keeps the time in timestamps in step with the clock, and warns when a clock is wrong.
 
-Whoever leads looks once a second: if the newest timestamp is ahead of the clock by more than they
-may count on by themselves, the clock was ahead once and is right again, or has been set back. From
-then on timestamps follow a line of their own (``cluster.metadata.time_line``), which the metadata
-group remembers. So it does when a new oracle begins a little ahead of the clock
-(``cluster.metadata.oracle_starts``). Every node also notices when its own clock is set.
+The leader checks once a second. If the newest timestamp is further ahead of the clock than the
+oracle may run by itself, then the clock either was ahead and has been corrected, or has been set
+back. Timestamps then follow their own time line (``cluster.metadata.time_line``), which is recorded
+in the metadata group. That group also records when a new oracle starts slightly ahead of the clock
+(``cluster.metadata.oracle_starts``). In addition, every node notices when its own clock is set.
 """
 
 from __future__ import annotations
@@ -30,13 +30,13 @@ if TYPE_CHECKING:
 _LOGGER: Final = logging.getLogger("nodedb.timestamps")
 LOOK_SECONDS: Final = 1.0
 SET_SECONDS: Final = 5.0
-"""A clock that has moved so much more, or less, than time has passed was set."""
+"""A wall clock that moves this much more or less than the monotonic clock has been set."""
 START_LEAD_MS_MAX: Final = 2 * LEAD_MS_MAX
-"""An oracle that begins further ahead is left to the line, which surely takes a step then."""
+"""An oracle that starts further ahead is left to the time line, which is then sure to step."""
 
 
 class Timekeeping:
-    """One node's part, a node by itself included."""
+    """Watches the clock of one node, which may be a standalone node."""
 
     def __init__(
         self,
@@ -46,7 +46,7 @@ class Timekeeping:
         line_clock: LineClock,
         timers: Timers,
     ) -> None:
-        """``line_clock`` is the one that the transactions' timestamps are made by."""
+        """Wire it up. ``line_clock`` is the clock from which the oracle makes timestamps."""
         self._transactions = transactions
         self._metadata = metadata
         self._real = real
@@ -58,7 +58,7 @@ class Timekeeping:
         metadata.on_cluster_change.append(self._follow)
         self._follow(metadata.cluster)
         self._starts = ""
-        """What the metadata group has to remember because of this node's last oracle."""
+        """The oracle starts that the metadata group must record for this node's last oracle."""
         transactions.timestamps.on_reset = self._note_start
         kept, newest = gap_times_of(metadata.cluster), metadata.timestamp_window - 1
         transactions.timestamps.gaps.follow(kept, newest, self._keep_gaps)
@@ -68,12 +68,12 @@ class Timekeeping:
                 self._keep_gaps(closed)
 
     def run(self) -> None:
-        """Look again and again."""
+        """Call ``step`` now and every ``LOOK_SECONDS`` from now on."""
         self.step()
         self._timers.later(LOOK_SECONDS, self.run)
 
     def step(self) -> None:
-        """See whether the clock was set, and whether the timestamps have lost it."""
+        """Check whether the clock was set, and whether the timestamps have run ahead of it."""
         offset_us = self._offset()
         moved = (offset_us - self._offset_us) / 1_000_000
         self._offset_us = offset_us
@@ -92,7 +92,7 @@ class Timekeeping:
             )
             line_clock.follow(line_clock.line.stepped(real_ms, newest_ms))
         else:
-            line_clock.follow(line_clock.line)  # Which may be over by now.
+            line_clock.follow(line_clock.line)  # The clock may have caught up with the line.
         text = line_clock.line.text()
         if text != self._known:
             self._propose(Setting(0, TIMESTAMPS_AHEAD, text))
@@ -100,7 +100,7 @@ class Timekeeping:
             self._propose(Setting(0, ORACLE_STARTS, self._starts))
 
     def _note_start(self) -> None:
-        """Log a new oracle's start ahead of its first window (PROTOCOL rule 87)."""
+        """Log a new oracle's start before its first window (PROTOCOL rule 87)."""
         timestamps, now_ms = self._transactions.timestamps, self._line_clock.wall_us() // 1000
         starts, lead_ms = (
             oracle_starts_of(self._metadata.cluster),
@@ -113,7 +113,7 @@ class Timekeeping:
             self._transactions.replicator.propose(METADATA_GROUP, encode_command(command), command)
 
     def _keep_gaps(self, times: GapTimes) -> None:
-        """Log them ahead of the commits that get their timestamps from the newest."""
+        """Log the timestamp gaps before any commit takes its timestamp from the newest one."""
         command = Setting(0, TIMESTAMP_GAPS, times.text())
         self._transactions.replicator.propose(METADATA_GROUP, encode_command(command), command)
 
@@ -121,7 +121,7 @@ class Timekeeping:
         return self._real.wall_us() - round(self._real.monotonic() * 1_000_000)
 
     def _propose(self, command: Setting) -> None:
-        """Have the metadata group remember; what is lost is proposed at the next look."""
+        """Record a setting in the metadata group. If it is lost, the next step proposes again."""
         self._is_proposing = True
         waiter = self._transactions.replicator.propose(
             METADATA_GROUP, encode_command(command), command

@@ -1,4 +1,4 @@
-"""A process keeps its transactions alive at the groups' leaders."""
+"""Transaction heartbeats, which keep a process's row locks from expiring at the groups' leaders."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ HEARTBEAT_TICKS: Final = 4
 
 
 class TransactionHeartbeats:
-    """Tells the leaders once a second."""
+    """Sends the heartbeats of this process's transactions once a second."""
 
     def __init__(
         self,
@@ -36,16 +36,16 @@ class TransactionHeartbeats:
         self._tick_count = 0
 
     def attach(self) -> None:
-        """Begin: there are several groups."""
+        """Start; called once the cluster has several data groups."""
 
     def tick(self) -> None:
-        """Tell them when it is due."""
+        """Send the heartbeats if they are due."""
         self._tick_count += 1
         if self._tick_count % HEARTBEAT_TICKS == 0:
             self._send_all()
 
     def _send_all(self) -> None:
-        """Tell the leaders which transactions are alive, and which old snapshots are read."""
+        """Tell the leaders which transactions still run, and the oldest long-lived snapshot."""
         names = self._router.names_by_group()
         oldest = self._router.oldest_long_snapshot()
         for group_id in self._router.routing.groups if oldest else names:

@@ -1,4 +1,4 @@
-"""Settings of consensus: what the node was started with, then what the cluster agrees on."""
+"""Raft's timing settings: first those of the node's start, then those of the cluster."""
 
 from __future__ import annotations
 
@@ -18,9 +18,10 @@ if TYPE_CHECKING:
 
 
 def raft_config(config: NodeConfig, promise_ms: int = 0) -> RaftConfig:
-    """Return what a node starts its groups with. Raises ValueError with all that is wrong.
+    """Return the Raft settings with which a node starts. Raises ValueError with every fault.
 
-    ``promise_ms``: what the node may have promised before its start.
+    ``promise_ms`` is how long the node may have promised, before it restarted, to vote for no other
+    leader.
     """
     chosen = {
         name: getattr(config, name)
@@ -34,10 +35,10 @@ def raft_config(config: NodeConfig, promise_ms: int = 0) -> RaftConfig:
 
 
 def agreed_config(cluster: ClusterState, present: RaftConfig) -> RaftConfig:
-    """Return the settings that the cluster has agreed on, over those a node was started with.
+    """Return the present Raft settings, overridden by those that the cluster has set.
 
-    What does not fit together is left as it is: it was refused where it was set, or another release
-    has other bounds.
+    If the result is inconsistent, the present settings stay. Such values are refused where they are
+    set, but another release may have other bounds.
     """
     changed = {}
     for name, field in (
@@ -53,10 +54,14 @@ def agreed_config(cluster: ClusterState, present: RaftConfig) -> RaftConfig:
 
 
 class ElectionWindow:
-    """Follows the cluster's settings on a running member, and keeps what it has promised."""
+    """Applies the cluster's Raft settings to a running member, and keeps its promise durable.
+
+    A follower promises its leader not to vote for another for the minimum election timeout. Leader
+    leases rely on that, so the promise must outlast a restart or a change of the setting.
+    """
 
     def __init__(self, replicator: Replicator, save_promise: Callable[[int], None]) -> None:
-        """``save_promise`` makes milliseconds durable before it returns."""
+        """Wire it up. ``save_promise`` stores the promise's milliseconds durably."""
         self._replicator = replicator
         self._save = save_promise
         config = replicator.config
@@ -65,7 +70,7 @@ class ElectionWindow:
         )
 
     def follow(self, cluster: ClusterState) -> None:
-        """Take what the cluster has agreed on into use."""
+        """Apply the Raft settings that the cluster has set."""
         present = self._replicator.config
         agreed = agreed_config(cluster, present)
         if agreed == present:
@@ -76,7 +81,7 @@ class ElectionWindow:
         self._replicator.reconfigure(agreed)
 
     def settle(self) -> None:
-        """Forget longer promises that have run out."""
+        """Shorten the stored promise once the longer ones have expired."""
         shorter_ms = self._record.settle(self._replicator.now())
         if shorter_ms is not None:
             self._save(shorter_ms)

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 REFUSALS_MAX: Final = 100
 REFUSAL_SECONDS: Final = 300.0
-"""A refusal is shown so long after it was last made; the log keeps it."""
+"""A refusal is shown for this long after it last occurred. The log keeps it for longer."""
 _GONE: Final = ("dead", "left")
 
 
@@ -28,20 +28,20 @@ class PeerSource(Protocol):
     """What the transport knows of peers."""
 
     def health(self) -> list[PeerHealth]:
-        """Return the peers dialled."""
+        """Return the health of each peer that was dialled."""
 
     def refusals(self) -> list[HandshakeRefusal]:
-        """Return the handshakes that ended with a sentence."""
+        """Return the handshakes that were refused with a reason."""
 
     def now(self) -> float:
-        """Return the time by the clock of those."""
+        """Return the current time on the clock that dates the refusals."""
 
 
 class LiveClusterView:
     """Implements ``nodedb.session.context.cluster_view.ClusterView`` over the running subsystems.
 
-    ``liveness_of`` is SWIM's word about a node; ``subsystem_states`` gives (name, is running,
-    detail).
+    ``liveness_of`` returns a node's state according to SWIM. ``subsystem_states`` returns (name, is
+    running, detail) for each subsystem.
     """
 
     def __init__(
@@ -56,9 +56,9 @@ class LiveClusterView:
         self._directory = directory or GroupDirectory(replicator, metadata)
         self.node_id = replicator.node_id
         self._refused_joins: dict[tuple[str, str], float] = {}
-        """When this node last refused a join, by address and sentence; newest last."""
+        """When this node last refused a join, by address and reason; newest last."""
         self.leaving: dict[int, int] = {}
-        """Nodes that have said that they are being drained, with the incarnation that did."""
+        """The nodes that have announced a drain, each with the incarnation that announced it."""
         self._replicator = replicator
         self._metadata = metadata
         self._peers = peers
@@ -103,7 +103,7 @@ class LiveClusterView:
             and health is not None
             and not health.is_connected
         ):
-            liveness = "suspect"  # The failure detector will take seconds to see that.
+            liveness = "suspect"  # The failure detector will take seconds to notice.
         return NodeStatus(
             record.node_id,
             record.rpc_address,
@@ -129,10 +129,10 @@ class LiveClusterView:
         return [_group_status(replica) for _, replica in sorted(self._replicator.replicas.items())]
 
     def peers(self) -> list[PeerStatus]:
-        """Return all other members, and whoever else was dialled, by id and address.
+        """Return all other members and any other dialled peers, sorted by id and address.
 
-        Left out are former members, and any other once its circuit is open: a seed that has gone
-        will never answer again, and nothing is wrong with that.
+        Former members are left out. So is a non-member whose circuit breaker is open: a seed that
+        has gone will never answer again, and that is not a fault.
         """
         by_address = {peer.address: peer for peer in self._peers.health()}
         found = []
@@ -154,7 +154,7 @@ class LiveClusterView:
         return sorted(found)
 
     def refusals(self) -> list[tuple[str, str]]:
-        """Return who was refused lately and why: (address, sentence), newest last, at most 100."""
+        """Return the recent refusals as (address, reason), newest last and at most 100."""
         since = self._peers.now() - REFUSAL_SECONDS
         handshakes = sorted(self._peers.refusals(), key=_when)
         told = [(refusal.address, refusal.reason) for refusal in handshakes if refusal.at > since]
@@ -162,7 +162,7 @@ class LiveClusterView:
         return [*told, *joins][-REFUSALS_MAX:]
 
     def note_refused_join(self, address: str, sentence: str) -> bool:
-        """Show that a node may not join; tells whether that is news."""
+        """Record that a node was refused, and tell whether this refusal is new."""
         joins = self._refused_joins
         is_new = joins.pop((address, sentence), None) is None
         joins[address, sentence] = self._peers.now()
@@ -171,7 +171,7 @@ class LiveClusterView:
         return is_new
 
     def note_join(self, address: str) -> None:
-        """Show no more why a node could not join: now it has."""
+        """Forget a node's refusals, because it has now joined."""
         joins = self._refused_joins
         self._refused_joins = {key: at for key, at in joins.items() if key[0] != address}
 
@@ -194,19 +194,20 @@ class LiveClusterView:
         return self._directory.term_of(group_id)
 
     def space_shortage(self) -> str | None:
-        """Say why some group can take no more rows; None where only this node's room counts."""
+        """Return why some group can take no more rows; None if only local free space counts."""
         return self._directory.space_shortage() if self._metadata.cluster.is_distributed else None
 
     def used_percents(self) -> dict[int, int]:
-        """Return how much of its capacity each store takes; up to date at the metadata leader."""
+        """Return how full each store is, in percent. Only the metadata leader is up to date."""
         return {node: told.used_percent for node, told in self._directory.board.statuses.items()}
 
     def has_quorum(self) -> bool:
-        """Tell whether every group with a replica here has a leader that is heard by a quorum.
+        """Tell whether every group with a local replica has a leader that a quorum follows.
 
-        One that is not steps down within an election timeout, and is followed no longer than that.
-        Its lease says no more: it is renewed late on a busy machine, and not at all in a sleeping
-        group. A group that was just founded has nothing yet that could be missed.
+        Knowing a leader is enough: one without a quorum steps down within an election timeout, and
+        its followers give it up as quickly. The lease would be no better a test, because it is
+        renewed late on a busy machine and not at all in a quiescent group. A group that was just
+        bootstrapped has no data yet, so it needs no leader.
         """
         replicas = self._replicator.replicas
         is_led = all(
@@ -230,7 +231,7 @@ def _peer_status(node_id: int, address: str, health: PeerHealth | None) -> PeerS
         health.circuit,
         health.failures,
         health.round_trip_ms,
-        "" if health.is_connected else health.last_error,  # What is over is none any more.
+        "" if health.is_connected else health.last_error,  # Hide the error after a reconnect.
     )
 
 

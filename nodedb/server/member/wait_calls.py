@@ -1,4 +1,4 @@
-"""The way of ``nodedb.txn.deadlocks`` to the other processes."""
+"""Carries the messages of deadlock detection (``nodedb.txn.deadlocks``) between processes."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ CALL_SECONDS: Final = 1.0
 
 
 class WaitCalls:
-    """Implements ``WaitPeers``. Nobody is suspected: looking at waits ends no life."""
+    """Implements ``WaitPeers``. It suspects no process: a deadlock search never ends an epoch."""
 
     def __init__(self, member: ClusterMember, router: Router) -> None:
         self._member = member
@@ -26,20 +26,20 @@ class WaitCalls:
         self._deadlocks = Deadlocks(running.lock_waits, running.running, router.local.leaders, self)
 
     def attach(self) -> None:
-        """Begin: every process coordinates."""
+        """Start; called when distributed coordination begins."""
         self._running.lock_waits.join(self._deadlocks)
         self._member.transport.on_call(WAITS, self._on_call)
 
     def live_epochs(self) -> dict[int, int]:
-        """Return the lives by node."""
+        """Return the live epochs by node id."""
         return self._member.liveness.live_epochs()
 
     def leader_id(self) -> int:
-        """Return who is taken to lead the metadata group."""
+        """Return the metadata leader, as far as this process knows."""
         return self._running.replicator.replicas[METADATA_GROUP].core.leader_id
 
     async def call(self, node_id: int, payload: bytes) -> bytes | None:
-        """Ask once; None if no answer comes soon."""
+        """Call a process once. Return None if it does not answer within ``CALL_SECONDS``."""
         if node_id == self._running.replicator.node_id:
             return await self._deadlocks.answer(payload)
         address = self._member.address_of(node_id) if node_id else None

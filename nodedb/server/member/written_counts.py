@@ -1,7 +1,8 @@
-"""Processes tell each other how many rows they have written, and what they have analysed.
+"""Processes tell each other how many rows they have written, and which tables they have analysed.
 
-So whoever analyses or vacuums a table knows, a second late, how much had been written to it. Only
-what has changed is sent; a process that is new, or has missed something, gets all of it.
+A process that analyses or vacuums a table thus knows, with a delay of one second, how much has been
+written to it in the whole cluster. Only changed counts are sent. A process that is new, or that has
+missed a message, gets all of them.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ _counts: Final = msgspec.msgpack.Decoder(_Counts)
 
 
 class WrittenCounts:
-    """Both ends."""
+    """Sends this process's counts, and receives those of the others."""
 
     def __init__(self, node: NodeContext, member: ClusterMember) -> None:
         self._node = node
@@ -35,17 +36,17 @@ class WrittenCounts:
         self._counted_at = 0, 0
         self._own: _Counts = {}
         self._told: dict[int, _Counts] = {}
-        """What each life has been sent."""
+        """The counts that each epoch has been sent."""
         member.transport.on_call(WRITTEN_ROWS, self._on_call)
 
     def tell(self) -> None:
-        """Send the others what they lack."""
-        node, living = self._node, self._member.liveness.live_epochs()
+        """Send each other process the counts that it lacks."""
+        node, live_epochs = self._node, self._member.liveness.live_epochs()
         progress = node.latency.count, node.transactions.commit_count
-        if living and progress != self._counted_at:
+        if live_epochs and progress != self._counted_at:
             self._counted_at, self._own = progress, self._written.report()
-        before, self._told = self._told, dict.fromkeys(living.values(), self._own)
-        for node_id, epoch in living.items():
+        before, self._told = self._told, dict.fromkeys(live_epochs.values(), self._own)
+        for node_id, epoch in live_epochs.items():
             known = before.get(epoch, {})
             if node_id != node.node_id and known is not self._own:
                 news = {

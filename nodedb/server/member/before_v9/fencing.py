@@ -1,4 +1,4 @@
-"""One coordinator at a time, in a cluster without lives: a new one fences the groups."""
+"""Central coordination: a new coordinator fences the groups, so that they refuse the old one."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ FENCE_SECONDS: Final = 10.0
 
 
 class Fencing:
-    """Does nothing once every process coordinates."""
+    """Fences the data groups once in each leader term. Idle under distributed coordination."""
 
     def __init__(
         self, member: ClusterMember, transactions: TransactionManager, metadata: MetadataState
@@ -28,21 +28,22 @@ class Fencing:
         self._transactions = transactions
         self._metadata = metadata
         self._fenced: dict[int, int] = {}
-        """In which of this node's terms as coordinator a group has refused its predecessors."""
+        """For each group, the last leader term in which this node fenced it."""
 
     def attach(self, router: Router) -> None:
-        """Begin: there are several groups."""
+        """Start; called once the cluster has several data groups."""
         self._router = router
         self._member.leadership.before_begin = self._fence_first
 
     def is_due(self, group_id: int, leader_term: int) -> bool:
-        """Tell whether a group has to be fenced before anything is taken there."""
+        """Tell whether a group must be fenced before this node locks or commits there."""
         return not self._transactions.is_distributed and self._fenced.get(group_id, 0) < leader_term
 
     async def _fence_first(self, leader_term: int) -> None:
-        """Fence the first group, whose log tells which requests of clients were carried out.
+        """Fence the first data group, whose log records which client requests were carried out.
 
-        Those that changed a definition are only prepared there: the metadata group has decided.
+        A request that changed the catalog may be only prepared there, because the metadata group
+        decided it. Such requests are finished here.
         """
         if self._transactions.is_distributed:
             return
@@ -52,13 +53,13 @@ class Fencing:
             await ask(FIRST_DATA_GROUP, r.Finish(transaction_id, timestamp), FENCE_SECONDS)
 
     async def fence_groups(self, leader_term: int) -> None:
-        """Have all groups refuse what earlier coordinators may still ask for."""
+        """Make all groups refuse the late requests of earlier coordinators."""
         await gather(
             [self.fence(group_id, leader_term) for group_id in self._router.routing.groups]
         )
 
     async def fence(self, group_id: int, leader_term: int) -> None:
-        """Have one group refuse them."""
+        """Make one group refuse the late requests of earlier coordinators."""
         if self.is_due(group_id, leader_term):
             coordinator = self._router.coordinator
             answer, _ = await coordinator.until_served(

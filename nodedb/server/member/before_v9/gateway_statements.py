@@ -1,14 +1,14 @@
-"""The way in for statements that this node runs itself, though another one coordinates.
+"""Central coordination: admitting the statements that a gateway runs itself.
 
-With several data groups a node needs no replica for that: their leaders answer whoever asks. What
-it needs is a timestamp from after the statement came, and the definitions of then; to write, also
-the coordinator's word that nothing is about to change them
+With several data groups a gateway needs no replica for this, because the groups' leaders answer any
+node. It needs a timestamp that was taken after the statement arrived, and the catalog as of that
+time. To write, it also needs the coordinator's promise that no DDL is about to change the catalog
 (``nodedb.txn.before_v9.gateway_transactions``).
 
-One question is under way at a time, and serves all statements that came before it left, each with a
-timestamp of its own. Where the answer takes longer than ``ENTRY_SECONDS``, or there is none, the
-statement goes to the coordinator as any other batch, and for ``PAUSE_SECONDS`` so do those after
-it.
+One request to the coordinator is in flight at a time. It serves all statements that arrived before
+it was sent, each with its own timestamp. If it is refused or takes longer than ``ENTRY_SECONDS``,
+these statements are forwarded to the coordinator like any other batch, and so are all later ones
+for ``PAUSE_SECONDS``.
 """
 
 from __future__ import annotations
@@ -33,15 +33,15 @@ if TYPE_CHECKING:
 ENTRY_SECONDS: Final = 0.2
 PAUSE_SECONDS: Final = 0.5
 BEHIND_SECONDS: Final = 0.02
-"""How long a statement waits for the definitions, which are on their way."""
+"""How long a statement waits for this node to apply the catalog that its permit names."""
 POLL_SECONDS: Final = 0.001
 _COUNT_BYTES: Final = 4
 
 
 class EntryPermit(msgspec.Struct, frozen=True, gc=False, array_like=True):
-    """Statements may begin at ``timestamp`` and those after it, as many as were asked for.
+    """Lets statements begin at ``timestamp`` and the following ones, as many as were requested.
 
-    Once this entry of the metadata group is applied. Timestamp 0: none may now.
+    The gateway must first apply the metadata entry ``definitions_index``. Timestamp 0 is a refusal.
     """
 
     timestamp: int = 0
@@ -55,7 +55,7 @@ _entry: Final = msgspec.msgpack.Decoder(EntryPermit)
 
 
 class GatewayStatements:
-    """One member's part, at either end. Implements ``nodedb.txn.stale_reads.NewestSource``."""
+    """Requests and grants permits. Implements ``nodedb.txn.stale_reads.NewestSource``."""
 
     def __init__(
         self,
@@ -70,27 +70,27 @@ class GatewayStatements:
         self._now = self._replicator.now
         self._requests = TimestampRequests(self._send)
         self._definitions_index = 0
-        """Of the newest answer: it only grows."""
+        """The highest index that a permit has named."""
         self._may_write = False
-        """Said by the newest answer. Whoever was let in by an older one is barred."""
+        """From the newest permit. The coordinator blocks writers that an older one admitted."""
         self._paused_until = -math.inf
 
     def attach(self) -> None:
-        """Begin to answer."""
+        """Start answering other nodes."""
         self._transport.on_call(STATEMENT_ENTRY, self._on_call)
 
     # Asking
 
     @property
     def is_open(self) -> bool:
-        """Tell whether it is worth while to ask."""
+        """Tell whether it is worth asking the coordinator for a permit."""
         if self._router.running.is_distributed:
             return False
         leader_id = self._replicator.replicas[FIRST_DATA_GROUP].core.leader_id
         return leader_id not in (0, self._replicator.node_id) and self._now() >= self._paused_until
 
     async def reach(self, *, to_write: bool = False) -> int:
-        """Return a timestamp of its own for a statement that begins now; 0: ask the coordinator."""
+        """Return a unique timestamp for a statement that begins now, or 0 to forward it."""
         try:
             timestamp = await self._requests.request()
         except r.Unanswered:
@@ -119,7 +119,7 @@ class GatewayStatements:
             self._requests.on_reply(number, entry.timestamp)
         else:
             self._paused_until = self._now() + PAUSE_SECONDS
-            self._requests.on_failure(number, lambda: r.Unanswered("nobody is let in"))
+            self._requests.on_failure(number, lambda: r.Unanswered("no permit was granted"))
 
     async def _ask_coordinator(self, count: int) -> EntryPermit:
         address = self._leadership.leader_address
@@ -138,10 +138,10 @@ class GatewayStatements:
         return _encode(self._own_entry(int.from_bytes(payload, "big")))
 
     def _own_entry(self, count: int) -> EntryPermit:
-        """Let statements in at this very moment, if this node leads and nothing stands in the way.
+        """Grant a permit as of now, if this node is the coordinator and may serve.
 
-        Not while rows are about to show whose definitions, or places, are not known yet: a gateway
-        transaction that reads above their timestamp would take them for something else.
+        It refuses while DDL or a vshard move is being committed. A gateway transaction that read
+        above that commit's timestamp would interpret the rows by the old catalog or routing.
         """
         router = self._router
         if (
