@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from nodedb.session.variables.variable_effects import LOG_STATEMENT
+from nodedb.session.variables.settings import LOG_STATEMENT
 from nodedb.session.variables.variable_table import VARIABLES
 
 ROOT = Path(__file__).parents[5]
