@@ -1,6 +1,17 @@
-"""The node: whatever touches sockets, disks and clocks is joined here.
+"""The database node: everything that touches sockets, disks and clocks.
 
-Every process of a node imports this, and so does pytest wherever nodedb is installed: it is light.
+``sql`` holds the language and ``cluster`` the distributed algorithms; this package joins them into
+a server. Each of its packages imports only those to its right::
+
+    cli > server > pgwire > session > backup | derived > txn > kv > storage > runtime
+
+A client's bytes arrive in ``pgwire`` and become calls of a ``session``, which plans and runs the
+statement. ``txn`` coordinates the statement's transaction, ``kv`` replicates and applies it in Raft
+groups, and ``storage`` makes it durable. docs/architecture.md has the whole picture.
+
+Programs use ``nodedb.start`` (see ``nodedb.embedded``), ``nodedb.testing`` and the pytest plugin.
+Every process of a node imports this module, and so does pytest wherever nodedb is installed, so it
+must stay cheap to import.
 """
 
 from __future__ import annotations

@@ -1,1 +1,10 @@
-"""What is computed from committed rows: change feeds, columns, vector graphs and new indexes."""
+"""Data that is computed from committed rows.
+
+* ``feed`` delivers row changes in commit order, for logical replication and the archived log.
+* ``columns`` keeps columnar copies of tables in worker processes, for large queries.
+* ``vectors`` keeps vector graphs in worker processes, for nearest-neighbour searches.
+* ``index_build`` builds indexes while writers continue.
+
+The stored rows remain the only source of truth. Columnar copies and graphs are caches that can be
+dropped and rebuilt. These packages read rows through ``nodedb.txn``, and do not import sessions.
+"""

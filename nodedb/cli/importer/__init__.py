@@ -1,6 +1,7 @@
-"""``nodedb import``: from a dump or a live database of another system to a new database here.
+"""``nodedb import`` creates a database from a dump or a live database of another system (ADR 0091).
 
-A source (``postgresql``, ``mysql``, ``sqlite``, ``cockroach``) reads, and tells ``staging`` what to
-define and to load. That works in a database under another name, which is renamed at the end or
-dropped. ``findings`` has what could not be taken, and decides what stops the import. ADR 0091.
+A source module (``postgresql``, ``mysql``, ``sqlite``, ``cockroach``) reads the input and tells
+``staging`` what to define and to load. The import fills a database under a temporary name, which it
+renames on success and drops otherwise, so clients never see half an import. ``findings`` records
+what could not be taken unchanged, and decides whether that stops the import.
 """

@@ -1,6 +1,7 @@
-"""Load for a running cluster, made by many clients that check what they are answered.
+"""``nodedb workload`` puts load on a running cluster, from clients that check their answers.
 
-Works against any PostgreSQL: a workload is tables in a schema of its own, operations that clients
-draw by chance from a seed, and an invariant. ``run`` drives, ``client`` tells what became of each
-transaction, ``record`` counts it; a module per workload knows what must hold.
+A workload consists of tables in a schema of its own, operations that clients draw at random from a
+seed, and an invariant. In ``bank``, for example, transfers must leave the total unchanged. ``run``
+drives the clients, ``client`` determines each transaction's outcome, and ``record`` counts the
+outcomes. ``catalog`` lists the workloads, which also run against PostgreSQL.
 """

@@ -1,4 +1,9 @@
-"""Certificates and keys: making and listing them, and what clients are shown of them."""
+"""Certificates and keys for TLS between nodes, and towards clients.
+
+``files`` creates and lists the authority and the certificates of nodes and clients. ``rotation``
+replaces an authority in three steps, between which nodes and clients reload their files.
+``client_tls`` reads the certificate and key that a node shows to its clients, always as a pair.
+"""
 
 from nodedb.runtime.certificates.files import (
     CA_DAYS,

@@ -1,1 +1,7 @@
-"""What a process keeps about its own state: figures, a day of them, events, alerts."""
+"""The records that a process keeps about its own health.
+
+``Vitals`` are its figures at one moment, ``History`` holds a day of samples, ``EventLog`` holds
+what has happened, and ``AlertTracker`` knows what needs an operator now. History and events are
+rings of fixed size (``ring``), and an alert ends with its cause. ``nodedb.server.monitoring`` fills
+these records, and SHOW statements read them.
+"""

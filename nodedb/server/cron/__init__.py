@@ -1,4 +1,10 @@
-"""Running schedules: each of their times once in the cluster, by the node that leads.
+"""Runs schedules on the node that leads, so that each due time takes effect once in the cluster.
+
+The ``Scheduler`` sleeps until a run is due or has ended. A ``SchedulingRound`` then records the
+finished runs and claims the due ones, in a transaction that commits before any of them starts. A
+``ScheduledRun`` executes one claim in a session of the schedule's owner. Claims are durable, so a
+new leader runs those that its predecessor left. ``BackupScheduler`` runs automatic backups on the
+same node.
 
 Limits and differences: Schedules
 

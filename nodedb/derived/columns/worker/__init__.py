@@ -1,1 +1,6 @@
-"""What runs in a worker. The node imports none of it: its libraries are large."""
+"""The code that runs inside a column worker.
+
+``serving`` answers the node's requests, ``arrays`` converts stored rows to Arrow arrays, and
+``engine`` keeps them in an in-memory DuckDB. The node must import none of this, because the
+libraries are large.
+"""
