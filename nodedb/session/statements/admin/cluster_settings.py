@@ -120,7 +120,7 @@ def _one_setting(session: SessionContext, statement: AlterCluster) -> Setting:
         require_version(session.node, DISTRIBUTED_VERSION, "a data group for each process")
     elif setting.is_fixed and not _keeps_the_only_group(session, statement):
         raise CantChangeRuntimeParam(
-            f'parameter "{setting.name}" cannot be changed after the cluster was founded'
+            f'parameter "{setting.name}" cannot be changed after the cluster was created'
         )
     if setting.name == "election_timeout_min" and not _can_promise(session):
         require_version(session.node, PROMISES_VERSION, f'changing "{setting.name}"')
