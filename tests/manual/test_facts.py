@@ -123,7 +123,7 @@ def test_each_figure_has_its_benchmark() -> None:
 
 
 def test_the_operators_statements_are_understood(tmp_path_factory: pytest.TempPathFactory) -> None:
-    """A node by itself refuses some for want of other nodes or groups, but only after parsing."""
+    """A standalone node refuses some for want of other nodes or groups, but only after parsing."""
     statements = [
         s for row in rows("docs/operators_sql.md") for s in re.findall(r"`(.+?)`", row[0])
     ]
