@@ -11,8 +11,12 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from sql.ast import query as q
-from sql.ast.deparse_names import quote_identifier, quote_literal, type_name_text
-from sql.ast.deparse_query import QueryPrinter
+from sql.ast.deparse_names import (
+    qualified_name_text,
+    quote_identifier,
+    quote_literal,
+    type_name_text,
+)
 from sql.ast.deparse_xml import passing_text, xml_text
 from sql.ast.node import Node
 
@@ -27,6 +31,28 @@ _FRAME_BOUNDS: Final = {
     "following": "{} FOLLOWING",
     "unbounded_following": "UNBOUNDED FOLLOWING",
 }
+_JOINS: Final = {
+    "inner": "JOIN",
+    "left": "LEFT JOIN",
+    "right": "RIGHT JOIN",
+    "full": "FULL JOIN",
+    "cross": "CROSS JOIN",
+}
+_INDENT: Final = 8
+_INDENT_MAX: Final = 40
+_BREAK: Final = "\0"
+"""A new line that takes the place of the spaces before it; no SQL text has this character."""
+
+
+_BREAKS: Final = re.compile(f" *{_BREAK}")
+_PLAIN_KEYS: Final = (
+    q.ColumnRef,
+    q.IntegerLiteral,
+    q.NumericLiteral,
+    q.StringLiteral,
+    q.GroupingSet,
+    q.RowConstructor,
+)
 
 
 def deparse_expression(expression: q.Expression) -> str:
@@ -43,8 +69,415 @@ def deparse_query(query: q.DmlStatement, *, pretty: bool = False, shift: int = 0
     return _Printer(pretty=pretty).whole(query, shift)
 
 
-class _Printer(QueryPrinter):
-    """Expressions, by a method for each class."""
+def _spaces(indent: int, more: int = 0) -> str:
+    """Indent a line; deep ones begin at the left again, a column a step, as in PostgreSQL."""
+    if indent >= _INDENT_MAX:
+        indent = (_INDENT_MAX + (indent - _INDENT_MAX) * 2 // _INDENT) % _INDENT_MAX
+    return " " * (indent + more)
+
+
+def _search(search: q.SearchClause | None) -> str:
+    if search is None:
+        return ""
+    order = "BREADTH" if search.breadth else "DEPTH"
+    columns = ", ".join(map(quote_identifier, search.columns))
+    return f" SEARCH {order} FIRST BY {columns} SET {quote_identifier(search.sequence)}"
+
+
+def _unnested(call: q.Expression) -> q.Expression | None:
+    """Return the one argument of a call of unnest."""
+    match call:
+        case q.FunctionCall(("unnest",) | ("pg_catalog", "unnest"), (array,)):
+            return array
+        case _:
+            return None
+
+
+def _has_tail(node: q.Query) -> bool:
+    return bool(node.with_clause or node.order_by or node.limit or node.offset)
+
+
+class _Printer:
+    """Prints statements clause by clause, and expressions by a method for each class of node.
+
+    ``level`` counts the queries around the one being printed; ``pretty`` breaks lines.
+    """
+
+    is_bare = False
+    """Whether expressions go without parentheses around them."""
+
+    def __init__(self, *, pretty: bool) -> None:
+        self.pretty = pretty
+        self.level = 0
+        self.cases = 0
+        self.shift = 0
+
+    def whole(self, node: q.DmlStatement, shift: int = 0) -> str:
+        """Print a statement that is in no other, lines after the first ``shift`` columns right."""
+        self.shift = shift
+        return _BREAKS.sub("\n", self.statement(node, 0))
+
+    def alone(self, node: q.Expression, *, is_in_clause: bool) -> str:
+        """Print an expression that is in no statement, indented as in a clause or not at all."""
+        self.level = 0 if is_in_clause else -1
+        return _BREAKS.sub("\n", self.expression(node))
+
+    def statement(self, node: q.DmlStatement, level: int) -> str:
+        """Print any statement at a nesting level."""
+        outer, self.level = self.level, level
+        if isinstance(node, q.Insert):
+            text = self._insert(node)
+        elif isinstance(node, q.Update):
+            text = self._update(node)
+        elif isinstance(node, q.Delete):
+            text = self._delete(node)
+        elif isinstance(node, q.Merge):
+            text = self._merge(node)
+        else:
+            text = self._query(node)
+        self.level = outer
+        return text
+
+    # --- layout ---
+
+    def _clause(self, words: str, columns: int) -> str:
+        """Separate a clause: a new line indented by ``columns`` when pretty, else a space."""
+        if not self.pretty:
+            return f" {words}"
+        return "\n" + _spaces(self.level * _INDENT + self.shift, columns) + words
+
+    def _items(self, items: list[str], columns: int) -> str:
+        if not self.pretty:
+            return ", ".join(items)
+        margin = "\n" + _spaces(self.level * _INDENT + self.shift, columns)
+        return "".join(
+            item if number == 0 else f",{'' if item[0] == _BREAK else margin}{item}"
+            for number, item in enumerate(items)
+        )
+
+    def _margin(self, inner: int = 0) -> str:
+        return "\n" + _spaces((self.level + inner) * _INDENT + self.shift)
+
+    def case_lines(self, head: str, branches: list[str]) -> str:
+        """Print a CASE over several lines, from a new one on."""
+        columns = (self.level + 1) * _INDENT + self.cases * 4 + self.shift
+        margin, inner = _BREAK + _spaces(columns), _BREAK + _spaces(columns + 4)
+        return margin + head + "".join(inner + b for b in branches) + f"{margin}END"
+
+    # --- queries ---
+
+    def _query(self, node: q.Query) -> str:
+        text = self._with(node.with_clause)
+        if isinstance(node, q.Select):
+            text += self._select(node)
+        elif isinstance(node, q.Values):
+            comma = "," if self.pretty else ", "
+            rows = [f"({comma.join(map(self.expression, row))})" for row in node.rows]
+            text += (" " if self.pretty else "") + "VALUES " + ", ".join(rows)
+        else:
+            text += self._set_operation(node)
+        return text + self._tail(node)
+
+    def _with(self, clause: q.WithClause | None) -> str:
+        if clause is None:
+            return ""
+        tables = [self._common_table(table) for table in clause.tables]
+        lead = " " if self.pretty else ""
+        end = self._margin() if self.pretty else " "
+        return f"{lead}WITH {'RECURSIVE ' if clause.recursive else ''}{', '.join(tables)}{end}"
+
+    def _common_table(self, table: q.CommonTable) -> str:
+        columns = f"({', '.join(map(quote_identifier, table.columns))})" if table.columns else ""
+        hint = {None: "", True: "MATERIALIZED ", False: "NOT MATERIALIZED "}[table.materialized]
+        body = self.statement(table.statement, self.level + 1)
+        if self.pretty:
+            body = f"{self._margin(1)}{body}{self._margin(1)}"
+        tail = _search(table.search) + self._cycle(table.cycle)
+        return f"{quote_identifier(table.name)}{columns} AS {hint}({body}){tail}"
+
+    def _cycle(self, cycle: q.CycleClause | None) -> str:
+        if cycle is None:
+            return ""
+        columns = ", ".join(map(quote_identifier, cycle.columns))
+        values = ""
+        if not isinstance(cycle.value, q.BooleanLiteral):
+            default = self.expression(cycle.default)
+            values = f" TO {self.expression(cycle.value)} DEFAULT {default}"
+        path = quote_identifier(cycle.path)
+        return f" CYCLE {columns} SET {quote_identifier(cycle.mark)}{values} USING {path}"
+
+    def _set_operation(self, node: q.SetOperation) -> str:
+        word = node.operator.upper() + (" ALL" if node.all else "")
+        if not self.pretty:
+            return f"{self._operand(node.left)} {word} {self._operand(node.right)}"
+        left, margin = node.left, self._margin()
+        if isinstance(left, q.SetOperation) and not _has_tail(left):
+            if (left.operator, left.all) == (node.operator, node.all):
+                text = self._set_operation(left) + margin
+            else:
+                text = self._nested(left) + " "
+        else:
+            text = self._operand(left) + margin
+        if isinstance(node.right, q.SetOperation) and not _has_tail(node.right):
+            return f"{text}{word} {self._nested(node.right)}"
+        return f"{text}{word}{margin}{self._operand(node.right)}"
+
+    def _nested(self, node: q.SetOperation) -> str:
+        body = self.statement(node, self.level + 1)
+        return f"({self._margin(1)}{body}{self._margin()})"
+
+    def _operand(self, node: q.Query) -> str:
+        text = self._query(node)
+        is_plain = isinstance(node, q.Values) or (isinstance(node, q.Select) and not node.locking)
+        return text if is_plain and not _has_tail(node) else f"({text})"
+
+    def _select(self, node: q.Select) -> str:
+        head = " SELECT" if self.pretty else "SELECT"
+        if node.distinct_on is not None:
+            head += " DISTINCT"
+            head += f" ON ({self._keys(node.distinct_on)})" if node.distinct_on else ""
+        if node.targets:
+            head += " " + self._items([self._target(target) for target in node.targets], 4)
+        parts = [head]
+        if node.into is not None:
+            parts.append(self._clause(self._into(node), 3))
+        if node.from_items:
+            parts.append(self._from("FROM", node.from_items))
+        if node.where is not None:
+            parts.append(self._clause(f"WHERE {self.expression(node.where)}", 2))
+        if node.group_by:
+            word = "GROUP BY DISTINCT" if node.group_distinct else "GROUP BY"
+            parts.append(self._clause(f"{word} {self._keys(node.group_by)}", 2))
+        if node.having is not None:
+            parts.append(self._clause(f"HAVING {self.expression(node.having)}", 1))
+        if node.windows:
+            windows = ", ".join(
+                f"{quote_identifier(window.name)} AS {self.window(window)}"
+                for window in node.windows
+            )
+            parts.append(self._clause(f"WINDOW {windows}", 2))
+        return "".join(parts)
+
+    def _into(self, node: q.Select) -> str:
+        assert node.into is not None, "asked only then"
+        return f"INTO {'TEMPORARY ' if node.into_temporary else ''}{qualified_name_text(node.into)}"
+
+    def _target(self, target: q.Target) -> str:
+        text = self.expression(target.expression)
+        return f"{text} AS {quote_identifier(target.label)}" if target.label else text
+
+    def _tail(self, node: q.Query) -> str:
+        parts: list[str] = []
+        if node.order_by:
+            parts.append(self._clause(f"ORDER BY {self.sort_keys(node.order_by)}", 2))
+        if node.offset is not None:
+            parts.append(self._clause(f"OFFSET {self.expression(node.offset)}", 1))
+        if node.limit is not None:
+            count = self.expression(node.limit)
+            # FETCH takes a primary only, which parentheses always are.
+            text = f"FETCH FIRST ({count}) ROWS WITH TIES" if node.with_ties else f"LIMIT {count}"
+            parts.append(self._clause(text, 1))
+        for lock in () if isinstance(node, q.Values) else node.locking:
+            of = f" OF {', '.join(map(quote_identifier, lock.of))}" if lock.of else ""
+            wait = {"wait": "", "nowait": " NOWAIT", "skip": " SKIP LOCKED"}[lock.wait]
+            parts.append(self._clause(f"FOR {lock.strength.upper()}{of}{wait}", 1))
+        return "".join(parts)
+
+    def sort_keys(self, keys: tuple[q.SortKey, ...]) -> str:
+        """Print the keys of ORDER BY."""
+        return ", ".join(map(self._sort_key, keys))
+
+    def _sort_key(self, key: q.SortKey) -> str:
+        nulls = {None: "", True: " NULLS FIRST", False: " NULLS LAST"}[key.nulls_first]
+        return f"{self._key(key.expression)}{' DESC' if key.descending else ''}{nulls}"
+
+    def _keys(self, nodes: tuple[q.Expression, ...]) -> str:
+        return ", ".join(map(self._key, nodes))
+
+    def _key(self, node: q.Expression) -> str:
+        """Print what is sorted or grouped by; PostgreSQL puts calls in parentheses there."""
+        text = self.expression(node)
+        needs = self.pretty and (
+            isinstance(node, q.FunctionCall) or (self.is_bare and not isinstance(node, _PLAIN_KEYS))
+        )
+        return f"({text})" if needs else text
+
+    # --- FROM ---
+
+    def _from(self, word: str, items: tuple[q.FromItem, ...]) -> str:
+        return self._clause(f"{word} {self._items([*map(self._from_item, items)], 4)}", 3)
+
+    def _from_item(self, item: q.FromItem) -> str:
+        if isinstance(item, q.TableRef):
+            text = f"{'ONLY ' if item.only else ''}{qualified_name_text(item.name)}"
+            text += f" {self._alias(item.alias)}" if item.alias else ""
+            return text + self._sample(item.sample)
+        if isinstance(item, q.SubqueryRef):
+            body = self.statement(item.query, self.level + 1)
+            if item.alias is not None and item.alias.name == "*VALUES*":
+                body = body.lstrip()
+            text = f"{'LATERAL ' if item.lateral else ''}({body})"
+            return text + (f" {self._alias(item.alias)}" if item.alias else "")
+        if isinstance(item, q.FunctionRef):
+            return self._function(item)
+        return self._join(item)
+
+    def _sample(self, sample: q.TableSample | None) -> str:
+        if sample is None:
+            return ""
+        text = f" TABLESAMPLE {quote_identifier(sample.method)} ({self.expressions(sample.args)})"
+        if sample.seed is None:
+            return text
+        return f"{text} REPEATABLE ({self.expression(sample.seed)})"
+
+    def _join(self, item: q.JoinRef) -> str:
+        word = ("NATURAL " if item.natural else "") + _JOINS[item.kind]
+        text = self._from_item(item.left) + self._clause(f"{word} {self._joined(item.right)}", 5)
+        if item.condition is not None:
+            condition = self.expression(item.condition)
+            text += f" ON ({condition})" if self.pretty and not self.is_bare else f" ON {condition}"
+        elif item.using:
+            text += f" USING ({', '.join(map(quote_identifier, item.using))})"
+            text += f" AS {quote_identifier(item.using_alias)}" if item.using_alias else ""
+        elif item.kind != "cross" and not item.natural:
+            text += " ON TRUE"
+        return f"({text})" + (f" {self._alias(item.alias)}" if item.alias else "")
+
+    def _joined(self, item: q.FromItem) -> str:
+        """Print the right side of a join."""
+        return self._from_item(item)
+
+    def _function(self, item: q.FunctionRef) -> str:
+        calls = self.expressions(item.calls)
+        if item.definitions:
+            pairs = zip(item.calls, item.definitions, strict=True)
+            calls = ", ".join(
+                self.expression(call) + (f" AS {self._alias(alias)}" if alias else "")
+                for call, alias in pairs
+            )
+        text = f"ROWS FROM({calls})" if item.rows_from else calls
+        if self.pretty and len(item.calls) > 1 and not any(item.definitions):
+            arrays = tuple(filter(None, map(_unnested, item.calls)))
+            text = f"UNNEST({self.expressions(arrays)})" if len(arrays) == len(item.calls) else text
+        if item.lateral:
+            text = f"LATERAL {text}"
+        if item.ordinality:
+            text += " WITH ORDINALITY"
+        if item.alias is None:
+            return text
+        return f"{text} {'' if item.alias.name else 'AS '}{self._alias(item.alias)}"
+
+    def _alias(self, alias: q.Alias) -> str:
+        name = quote_identifier(alias.name) if alias.name else ""
+        if not alias.columns:
+            return name
+        columns = list(map(quote_identifier, alias.columns))
+        if alias.column_types:
+            pairs = zip(columns, alias.column_types, strict=True)
+            columns = [f"{column} {type_name_text(kind)}" for column, kind in pairs]
+        return f"{name}({', '.join(columns)})"
+
+    # --- data-modifying statements ---
+
+    def _head(self, clause: q.WithClause | None, words: str) -> str:
+        return f"{self._with(clause)}{' ' if self.pretty else ''}{words}"
+
+    def _insert(self, node: q.Insert) -> str:
+        text = self._head(node.with_clause, f"INSERT INTO {qualified_name_text(node.table)}")
+        if node.alias:
+            text += f" AS {quote_identifier(node.alias)}"
+        text += self._inserted(node, 2)
+        if node.on_conflict is not None:
+            text += self._on_conflict(node.on_conflict)
+        return text + self._returning(node.returning)
+
+    def _inserted(self, node: q.Insert, columns: int) -> str:
+        """Print an INSERT's columns and rows; a single row is indented by ``columns``."""
+        text, source = "", node.source
+        if node.columns:
+            subscripts = node.column_subscripts or ((),) * len(node.columns)
+            text = f" ({', '.join(map(self._assigned, node.columns, subscripts))})"
+        if node.overriding:
+            text += f" OVERRIDING {node.overriding.upper()} VALUE"
+        if source is None:
+            return f"{text} DEFAULT VALUES"
+        if not isinstance(source, q.Values) or _has_tail(source):
+            return f"{text} {self.statement(source, self.level + 1)}"
+        if len(source.rows) > 1:
+            return f"{text} {self._query(source).lstrip()}"
+        return text + self._clause(f"VALUES ({self.expressions(source.rows[0])})", columns)
+
+    def _assigned(self, column: str, subscripts: tuple[q.Subscript, ...]) -> str:
+        return quote_identifier(column) + "".join(map(self.brackets, subscripts))
+
+    def _on_conflict(self, node: q.OnConflict) -> str:
+        text = " ON CONFLICT"
+        if node.target is not None and node.target.constraint:
+            text += f" ON CONSTRAINT {quote_identifier(node.target.constraint)}"
+        elif node.target is not None:
+            keys = ", ".join(map(self._conflict_key, node.target.expressions))
+            text += f"{'' if self.pretty else ' '}({keys}){self._where(node.target.where)}"
+        if node.action == "nothing":
+            return f"{text} DO NOTHING"
+        text += f" DO UPDATE SET {self._assignments(node.assignments)}"
+        return text + self._where(node.where)
+
+    def _conflict_key(self, key: q.Expression) -> str:
+        is_call = self.pretty and isinstance(key, q.FunctionCall) and not key.syntax
+        text = self.expression(key)
+        return text if is_call or isinstance(key, q.ColumnRef) else f"({text})"
+
+    def _assignments(self, assignments: tuple[q.Assignment, ...]) -> str:
+        return ", ".join(map(self._assignment, assignments))
+
+    def _assignment(self, node: q.Assignment) -> str:
+        names = ", ".join(map(quote_identifier, node.columns))
+        subscripts = "".join(map(self.brackets, node.subscripts))
+        # A list of one column was written in parentheses only for a row or a query.
+        is_list = len(node.columns) > 1
+        target = f"({names})" if is_list else names + subscripts
+        return f"{target} = {self.expression(node.value)}"
+
+    def _where(self, condition: q.Expression | None) -> str:
+        return "" if condition is None else self._clause(f"WHERE {self.expression(condition)}", 2)
+
+    def _returning(self, targets: tuple[q.Target, ...]) -> str:
+        if not targets:
+            return ""
+        return self._clause(f"RETURNING {self._items([*map(self._target, targets)], 4)}", 2)
+
+    def _update(self, node: q.Update) -> str:
+        text = self._head(node.with_clause, f"UPDATE {self._from_item(node.table)}")
+        text += f" SET {self._assignments(node.assignments)}"
+        if node.from_items:
+            text += self._from("FROM", node.from_items)
+        return text + self._where(node.where) + self._returning(node.returning)
+
+    def _delete(self, node: q.Delete) -> str:
+        text = self._head(node.with_clause, f"DELETE FROM {self._from_item(node.table)}")
+        if node.using:
+            text += self._from("USING", node.using)
+        return text + self._where(node.where) + self._returning(node.returning)
+
+    def _merge(self, node: q.Merge) -> str:
+        text = self._head(node.with_clause, f"MERGE INTO {self._from_item(node.table)}")
+        text += self._clause(f"USING {self._from_item(node.source)}", 3)
+        text += self._clause(f"ON {self.expression(node.condition)}", 3)
+        for clause in node.clauses:
+            text += self._clause("WHEN MATCHED" if clause.is_matched else "WHEN NOT MATCHED", 3)
+            if clause.condition is not None:
+                text += self._clause(f"AND {self.expression(clause.condition)}", 4)
+            text += self._clause(f"THEN {self._merge_action(clause)}", 4)
+        return text
+
+    def _merge_action(self, clause: q.MergeWhen) -> str:
+        if clause.action == "update":
+            return f"UPDATE SET {self._assignments(clause.assignments)}"
+        if clause.insert is not None:
+            return "INSERT" + self._inserted(clause.insert, 5)
+        return "DELETE" if clause.action == "delete" else "DO NOTHING"
+
+    # --- expressions ---
 
     def expression(self, node: q.Expression) -> str:
         return _METHODS[type(node)](self, node)

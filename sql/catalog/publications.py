@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, ClassVar, Final
 
 from sql.ast.query import Expression  # noqa: TC001  msgspec reads the annotation
-from sql.catalog.base import WHOLE, DatabaseObject, Need
+from sql.catalog.base import WHOLE, DatabaseObject, Descriptor, Need
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -27,11 +27,17 @@ class Publication(DatabaseObject, frozen=True, kw_only=True):
     """Whether changes of partitions go out as those of the partitioned table."""
 
 
-class PublicationMember(DatabaseObject, frozen=True, kw_only=True):
+class PublicationMember(Descriptor, frozen=True, kw_only=True):
     """Abstract base: a table or schema, ``member_id``, is in a publication. It has no name."""
 
+    database_id: int
     publication_id: int
     member_id: int
+
+    @property
+    def parent_id(self) -> int:
+        """Its database."""
+        return self.database_id
 
     @property
     def signature(self) -> tuple[int, ...]:

@@ -1,4 +1,4 @@
-"""UPDATE, DELETE and MERGE of a table with partitions or heirs, and rows that change partitions.
+"""UPDATE, DELETE and MERGE of a table with partitions or child tables, and row movement.
 
 The input tells of each row which member it is in, and has it as that member stores it. Each member
 gets a node like that of a plain table, over the input's rows followed by its own columns.
@@ -15,7 +15,14 @@ from sql.catalog.keys import key_positions
 from sql.executor.join import LoopCode
 from sql.executor.members import HierarchyNotes, TreeMemberCode, TreeMemberNotes, TreeMembers
 from sql.executor.merge import MergeNode
-from sql.executor.modify import ChangeNode, DeleteNode, ModifyNode, UpdateNode
+from sql.executor.modify import (
+    ChangeAction,
+    ChangeNode,
+    DeleteAction,
+    ModifyNode,
+    TargetPlaces,
+    UpdateAction,
+)
 from sql.executor.routed_insert import RoutedInsertNode
 from sql.executor.triggers import NO_COLUMNS
 
@@ -109,11 +116,20 @@ class HierarchyChange(ModifyNode):
         return MergeNode(self.children[0], member.target, named.match, places, actions)
 
     def _change(self, named: ChangeNode, member: TreeMemberCode) -> ChangeNode:
-        node: ChangeNode
-        if isinstance(named, UpdateNode):
-            node = TreeMemberUpdateNode(named, member, self._members)
+        action: ChangeAction
+        if isinstance(named.action, UpdateAction):
+            action = TreeMemberUpdate(named, named.action, member, self._members)
         else:
-            node = TreeMemberDeleteNode(named, member)
+            action = TreeMemberDelete(named, member)
+        node = ChangeNode(
+            (),
+            named.children[0],
+            member.target,
+            named.returning,
+            action=action,
+            places=TreeMemberPlaces(named, member),
+            condition=named.condition,
+        )
         node.set_operations(member.operations(self.operations))
         node.runs_programs = self.runs_programs
         node.adopt_checks(named, member.on_named)
@@ -124,24 +140,16 @@ def _own_places(child: PlanNode, member: TreeMemberCode) -> range:
     return range(len(child.layout), len(child.layout) + len(member.target.table.columns))
 
 
-class TreeMemberChangeNode(ChangeNode):
-    """What a member's UPDATE and DELETE share."""
+class TreeMemberPlaces(TargetPlaces):
+    """A member's columns follow those of the input, which has the row as the named table's too."""
 
     def __init__(self, named: ChangeNode, member: TreeMemberCode) -> None:
         child = named.children[0]
-        super().__init__(
-            (),
-            child,
-            member.target,
-            named.returning,
-            positions=_own_places(child, member),
-            condition=named.condition,
-            strength="update",
-        )
-        self._named = named
+        super().__init__(_own_places(child, member), len(child.layout))
+        self.is_joined, self.is_whole = named.places.is_joined, False
+        self._named = named.places
         self._member = member
         self._width = len(child.layout)
-        self.is_joined, self._whole = named.is_joined, False
 
     def old_row(self, joined: Row) -> Row:
         """Return the member's part of a joined row."""
@@ -151,49 +159,59 @@ class TreeMemberChangeNode(ChangeNode):
         """Put another version of the member's row into a joined row."""
         return self._named.renewed(joined[: self._width], self._member.to_named(current)) + current
 
-    def _notes(self, changes: ChangeNotes | None) -> TreeMemberNotes:
-        assert isinstance(changes, HierarchyNotes)
-        return changes.of(self._member)
+
+def _notes(changes: ChangeNotes | None, member: TreeMemberCode) -> TreeMemberNotes:
+    assert isinstance(changes, HierarchyNotes)
+    return changes.of(member)
 
 
-class TreeMemberDeleteNode(TreeMemberChangeNode, DeleteNode):
+class TreeMemberDelete(DeleteAction):
     """DELETE from one member."""
+
+    def __init__(self, named: ChangeNode, member: TreeMemberCode) -> None:
+        super().__init__("update")
+        self._member = member
+        self._width = len(named.children[0].layout)
 
     async def write(
         self,
+        node: ChangeNode,
         olds: list[Row],
         joined: list[Row],
         context: ExecutionContext,
         changes: ChangeNotes | None,
     ) -> list[Row]:
         """Delete."""
-        done = await super().write(olds, joined, context, self._notes(changes))
-        if self.returning is None:
+        done = await super().write(node, olds, joined, context, _notes(changes, self._member))
+        if node.returning is None:
             return done
-        return [(*row[: self._width], self.target.table.id) for row in done]
+        return [(*row[: self._width], node.target.table.id) for row in done]
 
 
-class TreeMemberUpdateNode(TreeMemberChangeNode, UpdateNode):
-    """UPDATE of one member, whose rows may leave it."""
+class TreeMemberUpdate(UpdateAction):
+    """UPDATE of one member, whose rows may leave it. ``update`` is the action of ``named``."""
 
-    def __init__(self, named: UpdateNode, member: TreeMemberCode, members: TreeMembers) -> None:
-        super().__init__(named, member)
-        table, changed = member.target.table, member.changed(named.changed)
-        self.set_assignments(_own_assignment(named.assign, member, self._width), changed)
+    def __init__(
+        self, named: ChangeNode, update: UpdateAction, member: TreeMemberCode, members: TreeMembers
+    ) -> None:
+        self._member = member
+        self._width = len(named.children[0].layout)
+        table, changed = member.target.table, member.changed(update.changed)
         keys = changed & key_positions(table)
-        if not keys:
-            self._strength = "no key update"
-        elif named.keys is not None:
-            names = [named.target.table.columns[position].name for position in named.keys[0]]
+        assign = _own_assignment(update.assign, member, self._width)
+        super().__init__("update" if keys else "no key update", assign, changed, None)
+        if keys and update.keys is not None:
+            names = [named.target.table.columns[position].name for position in update.keys[0]]
             places = tuple(table.column_by_name[name].position for name in names)
             if keys.issubset(places):
-                self.keys = places, named.keys[1]
+                self.keys = places, update.keys[1]
         self._arrivals = None
         if named.target.table.partitioning is not None:
             self._arrivals = arrivals(named, members)
 
     async def store_rows(
         self,
+        node: ChangeNode,
         olds: list[Row],
         assigned: list[Row],
         joined: list[Row],
@@ -201,9 +219,9 @@ class TreeMemberUpdateNode(TreeMemberChangeNode, UpdateNode):
         changes: ChangeNotes | None,
     ) -> list[Row]:
         """Verify and write; a row that is outside of its partition now goes to another one."""
-        fits = self.target.fits
+        fits = node.target.fits
         if self._arrivals is None or fits is None or all(map(fits, assigned)):
-            return await self._keep(olds, assigned, joined, context, changes)
+            return await self._keep(node, olds, assigned, joined, context, changes)
         stays = list(map(fits, assigned))
         runs = [[at] for at in range(len(olds))]
         if not self._arrivals.members.can_tell_order:
@@ -212,34 +230,43 @@ class TreeMemberUpdateNode(TreeMemberChangeNode, UpdateNode):
         for run in filter(None, runs):
             write = self._keep if stays[run[0]] else self._move
             before, after, rows = ([each[at] for at in run] for each in (olds, assigned, joined))
-            done.update(zip(run, await write(before, after, rows, context, changes), strict=False))
+            done.update(
+                zip(run, await write(node, before, after, rows, context, changes), strict=False)
+            )
         return [done[at] for at in sorted(done)]
 
     async def _keep(
         self,
+        node: ChangeNode,
         olds: list[Row],
         assigned: list[Row],
         joined: list[Row],
         context: ExecutionContext,
         changes: ChangeNotes | None,
     ) -> list[Row]:
-        done = await super().store_rows(olds, assigned, joined, context, self._notes(changes))
-        if self.returning is None:
+        done = await super().store_rows(
+            node, olds, assigned, joined, context, _notes(changes, self._member)
+        )
+        if node.returning is None:
             return done
-        table, to_named = self.target.table, self._member.to_named
+        table, to_named = node.target.table, self._member.to_named
         own = len(table.columns)
         return [(*to_named(row[:own]), *row[own : own + self._width], table.id) for row in done]
 
     async def _move(
         self,
+        node: ChangeNode,
         olds: list[Row],
         assigned: list[Row],
         joined: list[Row],
         context: ExecutionContext,
         changes: ChangeNotes | None,
     ) -> list[Row]:
+        del node  # Called in place of ``_keep``, with the same arguments.
         assert self._arrivals is not None
-        done = await move_rows(self._arrivals, self._notes(changes), olds, assigned, context)
+        done = await move_rows(
+            self._arrivals, _notes(changes, self._member), olds, assigned, context
+        )
         return [
             (*new[:-1], *row[: self._width], new[-1])
             for new, row in zip(done, joined, strict=False)

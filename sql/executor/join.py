@@ -27,7 +27,7 @@ from sql.executor.scan_counts import by_index
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from sql.executor.scan import VirtualScanNode
+    from sql.catalog.catalog import VirtualTable
     from sql.executor.store import TableAccess
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
@@ -205,61 +205,24 @@ class DependentJoinNode(JoinNode):
             meter.release()
 
 
-class IndexJoinNode(JoinNode):
-    """Fetches the right rows of a whole batch of left rows by key.
+class StoredRowFinder:
+    """Finds a table's rows by an index, or without ``index_id`` by the whole clustering key.
 
-    ``get_many`` where it is the whole clustering key, else ``get_by_index``.
-
-    ``keys`` computes the key of each left row; a key with a NULL finds nothing. ``stage``
-    filters and projects what was fetched. The probe sees the left rows and, beside each, its
-    candidates.
+    ``step`` is the number of keys that the join asks for at once.
     """
 
     def __init__(
-        self,
-        layout: Sequence[int],
-        left: PlanNode,
-        right: PlanNode,
-        kind: str,
-        probe: LoopCode,
-        *,
-        access: TableAccess,
-        index_id: int | None,
-        keys: LoopCode,
-        columns: frozenset[int] | None = None,
+        self, access: TableAccess, index_id: int | None, columns: frozenset[int] | None
     ) -> None:
-        super().__init__(layout, left, right, kind, probe)
         self._access = access
         self._index_id = index_id
-        self._keys = keys
         self._columns = columns
-        self._step = BATCH_ROWS if index_id is None else _INDEX_KEYS
+        self.step = BATCH_ROWS if index_id is None else _INDEX_KEYS
 
-    async def run(self, context: ExecutionContext) -> Batches:
-        """Yield joined rows in the left input's order."""
-        left = self.children[0].open(context)
-        meter = RowMeter(context)
-        no_matches: set[int] = set()
-        try:
-            while batch := await left.next_batch():
-                for start in range(0, len(batch), self._step):
-                    rows = batch[start : start + self._step]
-                    keys = self._keys.call(rows, context)
-                    if self._keys.is_async:
-                        keys = await keys
-                    found = await self._fetch(keys, context, meter)
-                    matches = [found.get(key, ()) for key in keys]
-                    async for joined in self.probed(rows, context, matches, no_matches):
-                        yield joined
-                    meter.release()
-                    await context.checkpoint()
-        finally:
-            left.close()
-            meter.release()
-
-    async def _fetch(
+    async def fetch(
         self, keys: list[Row], context: ExecutionContext, meter: RowMeter
     ) -> dict[Row, list[Row]]:
+        """Return the rows of each key that has any."""
         wanted = [key for key in dict.fromkeys(keys) if None not in key]
         if self._index_id is None:
             rows = await context.store.get_many(self._access.table, wanted, self._columns)
@@ -274,7 +237,78 @@ class IndexJoinNode(JoinNode):
             scanned = by_index(self._access.table, self._index_id)
             context.store.count_scan(scanned, len(wanted), len(fetched))
             meter.add(fetched)
-        return await self._staged(found, context)
+        return found
+
+
+class VirtualRowFinder:
+    """Finds a system table's rows by the value of one column."""
+
+    step = BATCH_ROWS
+
+    def __init__(self, table: VirtualTable, position: int) -> None:
+        self._table = table
+        self._position = position
+
+    async def fetch(
+        self, keys: list[Row], context: ExecutionContext, meter: RowMeter
+    ) -> dict[Row, list[Row]]:
+        """Return the rows of each key that has any."""
+        del meter
+        assert self._table.find is not None
+        find = self._table.find(context, self._position)
+        found = {}
+        for key in dict.fromkeys(keys):
+            if key[0] is not None and (rows := find(key[0])):
+                found[key] = list(rows)
+        return found
+
+
+class IndexJoinNode(JoinNode):
+    """Fetches the right rows of a whole batch of left rows by key, through its ``finder``.
+
+    ``keys`` computes the key of each left row; a key with a NULL finds nothing. ``stage``
+    filters and projects what was fetched. The probe sees the left rows and, beside each, its
+    candidates.
+    """
+
+    def __init__(
+        self,
+        layout: Sequence[int],
+        left: PlanNode,
+        right: PlanNode,
+        kind: str,
+        probe: LoopCode,
+        *,
+        finder: StoredRowFinder | VirtualRowFinder,
+        keys: LoopCode,
+    ) -> None:
+        super().__init__(layout, left, right, kind, probe)
+        self._finder = finder
+        self._keys = keys
+        self._step = finder.step
+
+    async def run(self, context: ExecutionContext) -> Batches:
+        """Yield joined rows in the left input's order."""
+        left = self.children[0].open(context)
+        meter = RowMeter(context)
+        no_matches: set[int] = set()
+        try:
+            while batch := await left.next_batch():
+                for start in range(0, len(batch), self._step):
+                    rows = batch[start : start + self._step]
+                    keys = self._keys.call(rows, context)
+                    if self._keys.is_async:
+                        keys = await keys
+                    found = await self._finder.fetch(keys, context, meter)
+                    found = await self._staged(found, context)
+                    matches = [found.get(key, ()) for key in keys]
+                    async for joined in self.probed(rows, context, matches, no_matches):
+                        yield joined
+                    meter.release()
+                    await context.checkpoint()
+        finally:
+            left.close()
+            meter.release()
 
     async def _staged(
         self, found: dict[Row, list[Row]], context: ExecutionContext
@@ -290,35 +324,3 @@ class IndexJoinNode(JoinNode):
             for key, matches in found.items():
                 found[key] = stage(matches, context)
         return found
-
-
-class VirtualJoinNode(IndexJoinNode):
-    """Finds the right rows in a system table, by the value of one column."""
-
-    def __init__(
-        self,
-        layout: Sequence[int],
-        left: PlanNode,
-        right: VirtualScanNode,
-        kind: str,
-        probe: LoopCode,
-        *,
-        position: int,
-        keys: LoopCode,
-    ) -> None:
-        JoinNode.__init__(self, layout, left, right, kind, probe)
-        self._table = right.table
-        self._position = position
-        self._keys = keys
-        self._step = BATCH_ROWS
-
-    async def _fetch(
-        self, keys: list[Row], context: ExecutionContext, _meter: RowMeter
-    ) -> dict[Row, list[Row]]:
-        assert self._table.find is not None
-        find = self._table.find(context, self._position)
-        found = {}
-        for key in dict.fromkeys(keys):
-            if key[0] is not None and (rows := find(key[0])):
-                found[key] = list(rows)
-        return await self._staged(found, context)

@@ -1,7 +1,7 @@
 """MERGE: each joined row goes to the first WHEN that takes it.
 
-Rows that somebody changed meanwhile are decided upon again, with their newest version and under
-their lock. Source: PostgreSQL docs, "MERGE", "Read Committed Isolation Level".
+Rows that another transaction changed meanwhile are decided upon again, with their newest version
+and under their lock. Source: PostgreSQL docs, "MERGE", "Read Committed Isolation Level".
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from sql.errors import CardinalityViolation
 from sql.executor.join import LoopCode, run_code
-from sql.executor.modify import ChangeNode, InsertNode, ModifyNode
+from sql.executor.modify import ChangeNode, ModifyNode
 from sql.executor.triggers import refuse_changed
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ class MergeAction:
 
     is_matched: bool
     condition: LoopCode | None
-    node: ChangeNode | InsertNode | None
+    node: ModifyNode | None
     values: LoopCode | None
 
 
@@ -118,14 +118,16 @@ class MergeNode(ModifyNode):
         done: list[Row],
     ) -> list[Row]:
         """Update or delete; returns the rows that others have changed, as they are now."""
-        locked = await node.lock([node.old_row(row) for row in rows], rows, context)
+        locked = await node.action.lock(
+            node, [node.places.old_row(row) for row in rows], rows, context
+        )
         touched, renewed = context.cache[self]
         olds, joined, again = [], [], []
         for (current, changed), row in zip(locked, rows, strict=True):
             identity = tuple([row[p] for p in self._key])
             if changed:
                 participle = "updated" if node.before else self.target.participle
-                refuse_changed(self.target.table, node.old_row(row), context, participle)
+                refuse_changed(self.target.table, node.places.old_row(row), context, participle)
             if identity in touched:
                 raise CardinalityViolation(
                     "MERGE command cannot affect row a second time",
@@ -140,7 +142,7 @@ class MergeNode(ModifyNode):
             olds.append(current)
             joined.append(row)
         if olds:
-            written = await node.write(olds, joined, context, changes)
+            written = await node.action.write(node, olds, joined, context, changes)
             done += written
             if not written:  # A trigger has skipped the row: another source row may take it.
                 touched.discard(tuple([joined[0][p] for p in self._key]))
@@ -151,7 +153,7 @@ class MergeNode(ModifyNode):
     ) -> Row:
         """Return the joined row of now: without a target if that is gone or matches no more."""
         if current is not None:
-            fresh = node.renewed(row, current)
+            fresh = node.places.renewed(row, current)
             if await run_code(self.match, fresh, context):
                 return fresh
-        return node.renewed(row, (None,) * len(self._positions))
+        return node.places.renewed(row, (None,) * len(self._positions))

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 from operator import attrgetter
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, ClassVar, Final
 
 from sql.binder.conflict import no_arbiter
 from sql.errors import (
@@ -375,10 +375,32 @@ class InsertNode(ModifyNode):
         return decided
 
 
-class ChangeNode(ModifyNode):
-    """What UPDATE and DELETE share: locking the target's rows and checking changed ones again."""
+class TargetPlaces:
+    """Where the input rows of an UPDATE or DELETE have the target table's columns.
 
-    purpose = "updating"
+    ``is_joined``: the input may bring a target row more than once. ``is_whole``: an input row is
+    the target row and nothing else.
+    """
+
+    def __init__(self, positions: Sequence[int], input_width: int) -> None:
+        self.positions = tuple(positions)
+        self.is_joined = input_width > len(self.positions)
+        self.is_whole = self.positions == tuple(range(input_width))
+
+    def old_row(self, joined: Row) -> Row:
+        """Return the target's part of a joined row."""
+        return tuple([joined[p] for p in self.positions])
+
+    def renewed(self, joined: Row, current: Row) -> Row:
+        """Put another version of the target row into a joined row."""
+        fresh = list(joined)
+        for position, value in zip(self.positions, current, strict=True):
+            fresh[position] = value
+        return tuple(fresh)
+
+
+class ChangeNode(ModifyNode):
+    """UPDATE or DELETE: locks the target's rows, rechecks changed ones, and applies ``action``."""
 
     def __init__(
         self,
@@ -387,16 +409,15 @@ class ChangeNode(ModifyNode):
         target: TargetCode,
         returning: LoopCode | None,
         *,
-        positions: Sequence[int],
+        action: ChangeAction,
+        places: TargetPlaces,
         condition: LoopCode | None,
-        strength: LockStrength,
     ) -> None:
         super().__init__(layout, child, target, returning)
-        self._positions = tuple(positions)
+        self.verb = action.verb
+        self.action = action
+        self.places = places
         self.condition = condition
-        self._strength = strength
-        self.is_joined = len(child.layout) > len(self._positions)
-        self._whole = self._positions == tuple(range(len(child.layout)))
 
     def begin(self, context: ExecutionContext) -> ChangeNotes | None:
         """Begin an execution."""
@@ -411,18 +432,18 @@ class ChangeNode(ModifyNode):
         self, rows: list[Row], context: ExecutionContext
     ) -> tuple[list[Row], list[Row]]:
         """Lock the target rows; returns (newest target rows, joined rows with them in place)."""
-        olds, joined = (rows, rows) if self._whole else self._targets(rows, context)
+        olds, joined = (rows, rows) if self.places.is_whole else self._targets(rows, context)
         if self.target.foreign is not None:
             return olds, joined  # They were locked when they were read.
-        results = await self.lock(olds, joined, context)
+        results = await self.action.lock(self, olds, joined, context)
         if not any(map(_has_changed, results)):
             return olds, joined
         newest, final = [], []
         for (current, changed), row in zip(results, joined, strict=True):
-            if (changed and self._is_done(self.old_row(row), context)) or current is None:
+            if (changed and self._is_done(self.places.old_row(row), context)) or current is None:
                 continue
             if changed:
-                row = self.renewed(row, current)  # noqa: PLW2901
+                row = self.places.renewed(row, current)  # noqa: PLW2901
                 if self.condition is not None and not await run_code(self.condition, row, context):
                     continue
             newest.append(current)
@@ -432,12 +453,12 @@ class ChangeNode(ModifyNode):
     def _targets(self, rows: list[Row], context: ExecutionContext) -> tuple[list[Row], list[Row]]:
         """Return the target rows that come for the first time, and the rows that they are in."""
         key = self.target.table.clustering_key
-        positions = self._positions
+        positions, is_joined = self.places.positions, self.places.is_joined
         touched: set[Row] = context.cache[self]
         olds, joined = [], []
         for row in rows:
             old = tuple([row[p] for p in positions])
-            if self.is_joined:
+            if is_joined:
                 identity = tuple([old[p] for p in key])
                 if identity in touched or None in identity:
                     continue
@@ -452,19 +473,36 @@ class ChangeNode(ModifyNode):
         refuse_changed(self.target.table, old, context, participle)
         return bool(context.store.written_by_command(self.target.table, old))
 
-    def old_row(self, joined: Row) -> Row:
-        """Return the target's part of a joined row."""
-        return tuple([joined[p] for p in self._positions])
+    async def apply(
+        self, rows: list[Row], context: ExecutionContext, changes: ChangeNotes | None
+    ) -> list[Row]:
+        """Lock, then change."""
+        olds, joined = await self.locked(rows, context)
+        return await self.action.write(self, olds, joined, context, changes) if olds else []
 
-    def renewed(self, joined: Row, current: Row) -> Row:
-        """Put another version of the target row into a joined row."""
-        fresh = list(joined)
-        for position, value in zip(self._positions, current, strict=True):
-            fresh[position] = value
-        return tuple(fresh)
+
+class ChangeAction:
+    """What a ``ChangeNode`` does to its target rows: how it locks them, and how it writes them."""
+
+    verb: ClassVar[str]
+    purpose: ClassVar[str]
+
+    def __init__(self, strength: LockStrength) -> None:
+        self._strength = strength
+
+    async def lock(
+        self, node: ChangeNode, olds: list[Row], joined: list[Row], context: ExecutionContext
+    ) -> list[LockedRow]:
+        """Lock target rows in the strength that the change needs."""
+        del joined
+        locked: list[LockedRow] = await context.store.lock(
+            node.target.table, olds, self._strength, "wait", self.purpose
+        )
+        return locked
 
     async def write(
         self,
+        node: ChangeNode,  # noqa: ARG002
         olds: list[Row],  # noqa: ARG002
         joined: list[Row],  # noqa: ARG002
         context: ExecutionContext,  # noqa: ARG002
@@ -473,25 +511,8 @@ class ChangeNode(ModifyNode):
         """Change locked rows; returns what RETURNING is computed from."""
         raise AssertionError("abstract")
 
-    async def apply(
-        self, rows: list[Row], context: ExecutionContext, changes: ChangeNotes | None
-    ) -> list[Row]:
-        """Lock, then change."""
-        olds, joined = await self.locked(rows, context)
-        return await self.write(olds, joined, context, changes) if olds else []
 
-    async def lock(
-        self, olds: list[Row], joined: list[Row], context: ExecutionContext
-    ) -> list[LockedRow]:
-        """Lock target rows in the strength that the change needs."""
-        del joined
-        locked: list[LockedRow] = await context.store.lock(
-            self.target.table, olds, self._strength, "wait", self.purpose
-        )
-        return locked
-
-
-class UpdateNode(ChangeNode):
+class UpdateAction(ChangeAction):
     """UPDATE. ``assign(row, context)`` makes the new row of a joined row.
 
     RETURNING sees new row + joined row.
@@ -502,20 +523,27 @@ class UpdateNode(ChangeNode):
     """
 
     verb = "Update"
-    keys: tuple[tuple[int, ...], LoopCode] | None = None
+    purpose = "updating"
 
-    def set_assignments(self, assign: LoopCode, changed: frozenset[int]) -> None:
-        """Complete the node, at planning time."""
+    def __init__(
+        self,
+        strength: LockStrength,
+        assign: LoopCode,
+        changed: frozenset[int],
+        keys: tuple[tuple[int, ...], LoopCode] | None,
+    ) -> None:
+        super().__init__(strength)
+        self.keys = keys
         self.assign = assign
         self.changed = changed
 
     async def lock(
-        self, olds: list[Row], joined: list[Row], context: ExecutionContext
+        self, node: ChangeNode, olds: list[Row], joined: list[Row], context: ExecutionContext
     ) -> list[LockedRow]:
         """Lock target rows, weakly where their keys stay."""
         if self.keys is None or self._strength != "update":
-            return await super().lock(olds, joined, context)
-        table, store = self.target.table, context.store
+            return await super().lock(node, olds, joined, context)
+        table, store = node.target.table, context.store
         locked: list[LockedRow] = []
         for old, row in zip(olds, joined, strict=True):
             strength = await self._strength_for(old, row, context)
@@ -543,6 +571,7 @@ class UpdateNode(ChangeNode):
 
     async def write(
         self,
+        node: ChangeNode,
         olds: list[Row],
         joined: list[Row],
         context: ExecutionContext,
@@ -552,21 +581,22 @@ class UpdateNode(ChangeNode):
         assigned, fault = await until_fault(self.assign, joined, context)
         if fault is not None:
             olds, joined = olds[: len(assigned)], joined[: len(assigned)]
-        if self.before or self.runs_programs:
+        if node.before or node.runs_programs:
             done = []
-            for places, news in self.target.decided(self.before, olds, assigned, context):
+            for places, news in node.target.decided(node.before, olds, assigned, context):
                 kept, rows = [olds[at] for at in places], [joined[at] for at in places]
-                await self.target.lock_moved(kept, news, context)
-                done += await self.store_rows(kept, news, rows, context, changes)
+                await node.target.lock_moved(kept, news, context)
+                done += await self.store_rows(node, kept, news, rows, context, changes)
                 await context.checkpoint()
         else:
-            done = await self.store_rows(olds, assigned, joined, context, changes)
+            done = await self.store_rows(node, olds, assigned, joined, context, changes)
         if fault is not None:
             raise fault
         return done
 
     async def store_rows(
         self,
+        node: ChangeNode,
         olds: list[Row],
         assigned: list[Row],
         joined: list[Row],
@@ -574,27 +604,27 @@ class UpdateNode(ChangeNode):
         changes: ChangeNotes | None,
     ) -> list[Row]:
         """Verify and write rows as assignments and triggers have left them."""
-        if self.target.foreign is not None:
-            at = self.target.table.clustering_key[0]
+        if node.target.foreign is not None:
+            at = node.target.table.clustering_key[0]
             pairs = zip(olds, assigned, strict=True)
             named = [(*new[:at], old[at], *new[at + 1 :]) for old, new in pairs]
-            places, news = await self.write_foreign(named, context)
+            places, news = await node.write_foreign(named, context)
             olds, joined = [olds[at] for at in places], [joined[at] for at in places]
         else:
-            news, fault = await self.accepted(assigned, context)
+            news, fault = await node.accepted(assigned, context)
             if fault is not None:
                 olds = olds[: len(news)]
-            await self.target.update(olds, news, context)
+            await node.target.update(olds, news, context)
             if fault is not None:
                 raise fault
         if changes is not None:
             changes.updated(olds, news, self.changed)
-        if self.returning is None:
+        if node.returning is None:
             return news  # Only counted.
         return [new + row for new, row in zip(news, joined, strict=True)]
 
 
-class DeleteNode(ChangeNode):
+class DeleteAction(ChangeAction):
     """DELETE. RETURNING sees the joined row."""
 
     verb = "Delete"
@@ -602,24 +632,26 @@ class DeleteNode(ChangeNode):
 
     async def write(
         self,
+        node: ChangeNode,
         olds: list[Row],
         joined: list[Row],
         context: ExecutionContext,
         changes: ChangeNotes | None,
     ) -> list[Row]:
         """Delete."""
-        if self.target.foreign is not None:
-            return await self._delete_foreign(olds, joined, context, changes)
-        if self.before:
-            places = await self.target.delete_each(self.before, olds, context, changes)
+        if node.target.foreign is not None:
+            return await self._delete_foreign(node, olds, joined, context, changes)
+        if node.before:
+            places = await node.target.delete_each(node.before, olds, context, changes)
             return [joined[at] for at in places]
-        await context.store.delete(self.target.access, olds)
+        await context.store.delete(node.target.access, olds)
         if changes is not None:
             changes.deleted(olds)
         return joined
 
     async def _delete_foreign(
         self,
+        node: ChangeNode,
         olds: list[Row],
         joined: list[Row],
         context: ExecutionContext,
@@ -627,9 +659,9 @@ class DeleteNode(ChangeNode):
     ) -> list[Row]:
         done = []
         for old, row in zip(olds, joined, strict=True):
-            if self.before and decide(self.before, old, None, context) is None:
+            if node.before and decide(node.before, old, None, context) is None:
                 continue
-            _, deleted = await self.write_foreign([old], context)
+            _, deleted = await node.write_foreign([old], context)
             if deleted:
                 done.append(row)
                 if changes is not None:

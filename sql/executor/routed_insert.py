@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 from sql.catalog.keys import key_positions
 from sql.executor.join import LoopCode, run_code
 from sql.executor.members import HierarchyNotes, TreeMemberCode, TreeMembers
-from sql.executor.modify import ConflictCode, InsertNode
+from sql.executor.modify import ConflictCode, InsertNode, ModifyNode
 from sql.executor.node import BATCH_ROWS, PlanNode
 from sql.executor.wrappers import MOVED_INTO
 
@@ -24,8 +24,11 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 
-class RoutedInsertNode(InsertNode):
-    """RETURNING and the views' checks see the named table's row, followed by ``tableoid``."""
+class RoutedInsertNode(ModifyNode):
+    """Routes rows to the ``InsertNode`` that it has for each partition.
+
+    RETURNING and the views' checks see the named table's row, followed by ``tableoid``.
+    """
 
     def __init__(
         self,
@@ -37,7 +40,8 @@ class RoutedInsertNode(InsertNode):
         *,
         members: TreeMembers,
     ) -> None:
-        super().__init__(layout, child, target, returning, conflict)
+        super().__init__(layout, child, target, returning)
+        self._conflict = conflict
         self.members = members
         self._nodes: dict[int, tuple[TreeMemberCode, InsertNode]] = {}
 

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from functools import partial
 from itertools import islice
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, TypeGuard
 
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.errors import DatatypeMismatch
@@ -190,9 +190,11 @@ class _SpanPortions:
 
 
 class TableScanNode(StagedNode):
-    """A scan of the clustered rows, of all keys or of spans of the clustering key."""
+    """A scan of a table's rows in the order of one index: of all its keys, or of ``spans``.
 
-    index_id = PRIMARY_INDEX_ID
+    It reads the clustered rows, or with ``access`` the secondary index ``index_id``. Either way it
+    yields whole table rows.
+    """
 
     def __init__(
         self,
@@ -200,6 +202,8 @@ class TableScanNode(StagedNode):
         table: Table,
         alias: str,
         *,
+        access: TableAccess | None = None,
+        index_id: int = PRIMARY_INDEX_ID,
         spans: Spans | None = None,
         spans_async: bool = False,
         reverse: bool = False,
@@ -207,11 +211,15 @@ class TableScanNode(StagedNode):
         super().__init__(layout)
         self.table = table
         self.alias = alias
+        self.access = access
+        self.index_id = index_id
+        self.is_index_only = False
+        """Whether the secondary index has all columns that are read."""
         self.spans = spans
         self.spans_async = spans_async
         self.reverse = reverse
         self.columns: frozenset[int] | None = None
-        """Positions of the columns that somebody reads; None: all."""
+        """Positions of the columns that the plan reads; None: all."""
         self.limit_hint: Callable[[ExecutionContext], Any] | None = None
         self.pushdown: PushdownSource | None = None
         self.lock: LockStrength | None = None
@@ -234,28 +242,49 @@ class TableScanNode(StagedNode):
         )
         if self._is_sequential():
             return f"Seq Scan on {on}"
-        return f"Index Scan{back} using {self.index_name()} on {on}"
+        only = " Only" if self.is_index_only else ""
+        return f"Index{only} Scan{back} using {self.index_name()} on {on}"
 
     def index_name(self) -> str:
         """Return the name of the index that is scanned."""
+        if self.access is None:
+            return self.clustering_name()
+        return next(i.name for i in self.table.indexes if i.index_id == self.index_id)
+
+    def clustering_name(self) -> str:
+        """Return the name that EXPLAIN gives the index of the clustered rows."""
         return self.table.primary_name or f"{self.table.name}_rowid"
 
     def _is_sequential(self) -> bool:
-        return self.spans is None and not self.reverse and not self.uses_order
+        is_ordered = self.reverse or self.uses_order
+        return self.access is None and self.spans is None and not is_ordered
 
     def scanned(self) -> Scanned:
-        """Return for whom its scans are counted, as EXPLAIN names them; once it is planned."""
+        """Return the table or index whose statistics count this scan; call it after planning."""
         if self._scanned is None:
             self._scanned = self._find_scanned()
         return self._scanned
 
     def _find_scanned(self) -> Scanned:
-        return whole_table(self.table) if self._is_sequential() else by_index(self.table)
+        if self.access is None:
+            return whole_table(self.table) if self._is_sequential() else by_index(self.table)
+        scanned = by_index(self.table, self.index_id)
+        return (scanned[0], INDEX_ENTRIES) if self.is_index_only else scanned
 
     def cursor(
         self, context: ExecutionContext, spans: Sequence[KeySpan] | None, limit: int | None
     ) -> Cursor:
         """Start the storage's scan."""
+        if self.access is not None:
+            through_index: Cursor = context.store.scan_index(
+                self.access,
+                self.index_id,
+                spans,
+                reverse=self.reverse,
+                limit=limit,
+                columns=self.columns_for(context),
+            )
+            return through_index
         pushdown = None
         if self.pushdown is not None:
             first = context.cache.get((FIRST_ROWS, self), 0)
@@ -339,52 +368,9 @@ class TableScanNode(StagedNode):
         return found
 
 
-class IndexScanNode(TableScanNode):
-    """A scan of a secondary index; yields whole table rows in index order."""
-
-    def __init__(
-        self, layout: Sequence[int], access: TableAccess, index_id: int, alias: str, **options: Any
-    ) -> None:
-        super().__init__(layout, access.table, alias, **options)
-        self.access = access
-        self.index_id = index_id
-        self.is_index_only = False
-        """Whether the index has all columns that are read."""
-
-    def title(self) -> str:
-        """Return EXPLAIN's name."""
-        if self.is_bitmap:
-            return super().title()
-        back = " Backward" if self.reverse else ""
-        on = (
-            self.table.name
-            if self.alias in {"", self.table.name}
-            else f"{self.table.name} {self.alias}"
-        )
-        only = " Only" if self.is_index_only else ""
-        return f"Index{only} Scan{back} using {self.index_name()} on {on}"
-
-    def index_name(self) -> str:
-        """Return the name of the index that is scanned."""
-        return next(i.name for i in self.table.indexes if i.index_id == self.index_id)
-
-    def _find_scanned(self) -> Scanned:
-        scanned = by_index(self.table, self.index_id)
-        return (scanned[0], INDEX_ENTRIES) if self.is_index_only else scanned
-
-    def cursor(
-        self, context: ExecutionContext, spans: Sequence[KeySpan] | None, limit: int | None
-    ) -> Cursor:
-        """Start the storage's scan."""
-        result: Cursor = context.store.scan_index(
-            self.access,
-            self.index_id,
-            spans,
-            reverse=self.reverse,
-            limit=limit,
-            columns=self.columns_for(context),
-        )
-        return result
+def is_clustered_scan(node: PlanNode) -> TypeGuard[TableScanNode]:
+    """Tell whether a node scans a table's clustered rows, and not a secondary index."""
+    return type(node) is TableScanNode and node.access is None
 
 
 class VirtualKey(NamedTuple):

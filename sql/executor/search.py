@@ -14,7 +14,7 @@ from sql.executor.scan_counts import FETCHED_ROWS
 from sql.indexes.classes import class_key, is_bounded, key_tag, tagged
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from sql.catalog.descriptor import Index, Table
     from sql.catalog.operator_classes import ClassKey, Search
@@ -23,6 +23,8 @@ if TYPE_CHECKING:
     from sql.executor.store import Searcher
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
+
+    OrderedRun = Callable[["SearchScanNode", ExecutionContext], Batches]
 
 
 class SearchedKey(NamedTuple):
@@ -128,6 +130,8 @@ class ShownNode(PlanNode):
 class SearchScanNode(StagedNode):
     """The rows that all of some conditions are true of, in the order of the clustering key.
 
+    ``order_by`` gives it another order (``sql.executor.search_order``).
+
     With ``index_name`` it is shown as an Index Scan, else as a Bitmap Heap Scan over its children.
     """
 
@@ -145,6 +149,12 @@ class SearchScanNode(StagedNode):
         self._searched = tuple(searched)
         self.index_ids = [oid for each in searched for oid in _index_ids(each.condition)]
         """OIDs of the indexes that it asks; fetched rows are counted for the first."""
+        self._ordered: OrderedRun | None = None
+
+    def order_by(self, index_id: int, run: OrderedRun) -> None:
+        """Yield the rows in the order of a distance in this index; at planning time only."""
+        self.index_ids.insert(0, index_id)
+        self._ordered = run
 
     def title(self) -> str:
         """Return EXPLAIN's name."""
@@ -190,8 +200,13 @@ class SearchScanNode(StagedNode):
             rows = await called(recheck, rows, context)
         return rows
 
-    async def run(self, context: ExecutionContext) -> Batches:
+    def run(self, context: ExecutionContext) -> Batches:
         """Yield the rows, through the stage."""
+        return (
+            self._in_key_order(context) if self._ordered is None else self._ordered(self, context)
+        )
+
+    async def _in_key_order(self, context: ExecutionContext) -> Batches:
         searcher: Searcher = context.store.searcher(self.table)
         found = await self.candidates(searcher, context)
         if found.pointers is None:

@@ -22,12 +22,11 @@ from sql.indexes.classes import TAG_BYTES, tagged
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
 
-    from sql.catalog.descriptor import Table
     from sql.catalog.operator_classes import Distance
     from sql.catalog.tokens import Region
     from sql.executor.join import LoopCode
     from sql.executor.ordering import SortSpec
-    from sql.executor.search import Searched, SearchedKey
+    from sql.executor.search import SearchedKey
     from sql.executor.store import Searcher
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row
@@ -124,25 +123,16 @@ class _Waiting:
         return taken
 
 
-class DistanceScanNode(SearchScanNode):
-    """Yields a table's rows, or those that some conditions are true of, in a sort's order."""
+class DistanceScan:
+    """Runs a ``SearchScanNode`` so that it yields its rows in a sort's order."""
 
-    def __init__(
-        self,
-        layout: Sequence[int],
-        table: Table,
-        alias: str,
-        searched: Sequence[Searched],
-        order: DistanceOrder,
-    ) -> None:
-        super().__init__(layout, table, alias, searched)
+    def __init__(self, order: DistanceOrder) -> None:
         self._order = order
-        self.index_ids.insert(0, order.key.definition.id)
 
-    async def run(self, context: ExecutionContext) -> Batches:
-        """Yield the rows, through the stage."""
-        searcher: Searcher = context.store.searcher(self.table)
-        order, found = self._order, await self.candidates(searcher, context)
+    async def run(self, node: SearchScanNode, context: ExecutionContext) -> Batches:
+        """Yield the node's rows, through its stage."""
+        searcher: Searcher = context.store.searcher(node.table)
+        order, found = self._order, await node.candidates(searcher, context)
         regions = _Regions(searcher, order.key.tag)
         operand = await called(order.operand, context)
         if operand is not None and (found.pointers is None or len(found.pointers) > FEW_CANDIDATES):
@@ -163,21 +153,21 @@ class DistanceScanNode(SearchScanNode):
                     seen |= near
                 try:
                     async for batch in batches:
-                        rows = await self.rechecked(batch, found, context)
+                        rows = await node.rechecked(batch, found, context)
                         meter.add(batch)
                         sort_keys = await called(order.sort_keys, rows, context)
                         waiting.add(self._numbers(sort_keys), rows, sort_keys)
                         # Without further sort keys, a LIMIT need not wait for all of a tie.
                         if len(order.specs) == 1 and not is_last:
                             rows = self._sorted(waiting.take(least, bisect_right))
-                            if rows and (given := await self.staged(rows, context)):
+                            if rows and (given := await node.staged(rows, context)):
                                 yield given
                         await context.checkpoint()
                 finally:
                     close_generator(batches)
                 ready = waiting.take(None if is_last else regions.bound, bisect_left)
                 for rows in chunks(self._sorted(ready)):
-                    if batch := await self.staged(rows, context):
+                    if batch := await node.staged(rows, context):
                         yield batch
                     await context.checkpoint()
         finally:

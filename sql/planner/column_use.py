@@ -10,7 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
-from sql.executor.scan import IndexScanNode, TableScanNode
+from sql.executor.scan import TableScanNode
 from sql.executor.store import ColumnUse
 from sql.planner.walk import used_columns, walk
 from sql.types.array import ArrayValue
@@ -84,7 +84,7 @@ def _scan_below(plan: Any) -> b.TableScan | None:
 
 
 def _reads_rows(node: PlanNode) -> bool:
-    return type(node) in (TableScanNode, IndexScanNode)
+    return type(node) is TableScanNode
 
 
 def _asks_for_members(call: b.CallExpr) -> bool:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
 from sql.catalog.descriptor import Index
-from sql.executor.scan import IndexScanNode, TableScanNode, VirtualScanNode
+from sql.executor.scan import TableScanNode, VirtualScanNode
 from sql.planner import estimate as est
 from sql.planner.access import hashed_type, index_keys, usable_indexes
 from sql.planner.loops import JoinKey
@@ -92,11 +92,12 @@ def may_look_up(scan: Any, node: PlanNode) -> bool:
     if not isinstance(behind_guard(scan), b.TableScan):
         return False
     scan = behind_guard(scan)
-    if type(node) is IndexScanNode:
-        # Read for being narrower than the table. A partial index may lack rows for its conditions.
-        if all(node.index_id != index.index_id for index in usable_indexes(scan.table)):
-            return False
-    elif type(node) is not TableScanNode:
+    if type(node) is not TableScanNode:
+        return False
+    # An index may be read for being narrower than the table. A partial one may lack rows.
+    if node.access is not None and all(
+        node.index_id != index.index_id for index in usable_indexes(scan.table)
+    ):
         return False
     return node.spans is None
 

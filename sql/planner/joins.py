@@ -20,7 +20,8 @@ from sql.executor.join import (
     IndexJoinNode,
     JoinNode,
     NestedLoopNode,
-    VirtualJoinNode,
+    StoredRowFinder,
+    VirtualRowFinder,
 )
 from sql.executor.scan import TableScanNode, VirtualScanNode
 from sql.planner import estimate as est
@@ -607,9 +608,8 @@ def _try_virtual_join(
         kind, (), left.layout, right.layout, _both(conditions), tuple(output), paired=True
     )
     probe = probe_function(shape, planner.plan_subquery)
-    node = VirtualJoinNode(
-        output, left, right, kind, code(probe), position=position, keys=code(compiled)
-    )
+    finder = VirtualRowFinder(right.table, position)
+    node = IndexJoinNode(output, left, right, kind, code(probe), finder=finder, keys=code(compiled))
     right.index_join_name = right.table.columns[position][0]
     right.details.insert(0, ("Index Cond", [c for c in conditions if _mentions(c, {key.right.id})]))
     node.total_cost = left.total_cost + left.rows * est.CPU_TUPLE
@@ -653,18 +653,9 @@ def _try_index_join(
     probe = probe_function(shape, planner.plan_subquery)
     access = table_access(planner.catalog, behind_guard(logical).table)
     index_id = PRIMARY_INDEX_ID if index is None else index.index_id
-    node = IndexJoinNode(
-        output,
-        left,
-        right,
-        kind,
-        code(probe),
-        access=access,
-        index_id=None if found.is_whole_key else index_id,
-        keys=code(compiled),
-        columns=right.columns,
-    )
-    right.index_join_name = index.name if index is not None else TableScanNode.index_name(right)
+    finder = StoredRowFinder(access, None if found.is_whole_key else index_id, right.columns)
+    node = IndexJoinNode(output, left, right, kind, code(probe), finder=finder, keys=code(compiled))
+    right.index_join_name = index.name if index is not None else right.clustering_name()
     right.details.insert(0, ("Index Cond", [c for c in conditions if _mentions(c, set(columns))]))
     node.total_cost = left.total_cost + cost
     node.order = left.order

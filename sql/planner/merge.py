@@ -105,7 +105,7 @@ def _action(
     values = [null if v is None else v for v in change.values]
     columns = positions(child.layout, "row")
     target = codes.of(change.target)
-    insert = InsertNode((), child, target, None, None)
+    insert: ModifyNode = InsertNode((), child, target, None, None)
     if members is not None:
         insert = RoutedInsertNode((), child, target, None, None, members=members)
     insert.policy_check = policy_function(planner, change.target, change.target.insert_policy)

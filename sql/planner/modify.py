@@ -24,16 +24,18 @@ from sql.executor.foreign_scan import DirectChangeNode, ForeignScanNode
 from sql.executor.hierarchy_changes import HierarchyChange, RowOrigin
 from sql.executor.instead import InsteadNode
 from sql.executor.modify import (
+    ChangeAction,
     ChangeNode,
     ConflictCode,
-    DeleteNode,
+    DeleteAction,
     InsertNode,
     ModifyNode,
-    UpdateNode,
+    TargetPlaces,
+    UpdateAction,
 )
 from sql.executor.partition_cascade import PartitionCascade
 from sql.executor.routed_insert import RoutedInsertNode
-from sql.executor.scan import EmptyNode, TableScanNode
+from sql.executor.scan import EmptyNode, is_clustered_scan
 from sql.executor.target import TargetCode
 from sql.executor.triggers import NO_COLUMNS
 from sql.executor.violations import RowFaults, ViewFaults
@@ -463,27 +465,27 @@ def change_node(planner: Planner, plan: Any, codes: TargetCodes, child: PlanNode
     keys, made = assigned_keys(plan.target.table, changed, assignments, columns)
     strong = not is_update or bool(keys)
     strength: LockStrength = "update" if strong else "no key update"
-    if type(child) is TableScanNode and made is None:
+    if is_clustered_scan(child) and made is None:
         child.lock = strength
-    kind = UpdateNode if is_update else DeleteNode
-    node = kind(
-        [c.id for c in plan.columns],
-        child,
-        target,
-        returning,
-        positions=[at[c] for c in scan_ids],
-        condition=condition,
-        strength=strength,
+    action: ChangeAction
+    if is_update:
+        items = new_row(plan.target, plan.scan.columns, assignments)
+        assign = code(row_function(items, columns, planner.plan_subquery))
+        key_values = None if made is None else (keys, code(made))
+        action = UpdateAction(strength, assign, changed, key_values)
+    else:
+        action = DeleteAction(strength)
+    places = TargetPlaces([at[c] for c in scan_ids], len(child.layout))
+    if isinstance(plan.scan, b.HierarchyScan):
+        places.is_joined = _has_join(plan.input)
+    layout = [c.id for c in plan.columns]
+    node = ChangeNode(
+        layout, child, target, returning, action=action, places=places, condition=condition
     )
     node.alias = plan.scan.alias
-    if isinstance(plan.scan, b.HierarchyScan):
-        node.is_joined = _has_join(plan.input)
     node.set_operations({node.verb.upper(): changed})
-    if isinstance(node, UpdateNode):
-        items = new_row(plan.target, plan.scan.columns, assignments)
-        node.set_assignments(code(row_function(items, columns, planner.plan_subquery)), changed)
+    if is_update:
         node.policy_check = policy_function(planner, plan.target, plan.target.update_policy)
-        node.keys = None if made is None else (keys, code(made))
         node.view_check = view_check_function(planner, plan.target)
     _costs(planner, node, child)
     return node

@@ -28,6 +28,7 @@ from sql.executor.scan import (
     StagedNode,
     StageNode,
     TableScanNode,
+    is_clustered_scan,
 )
 from sql.executor.sort import SortNode
 from sql.planner import estimate as est
@@ -238,7 +239,7 @@ class Planner:
             stage.node.set_stage(call, is_async=compiled.is_async, filters=bool(stage.conditions))
             stage.node.sub_plans += compiled.sub_plans
             node = stage.node
-            if stage.conditions and type(node) is TableScanNode and node.pushdown is None:
+            if stage.conditions and is_clustered_scan(node) and node.pushdown is None:
                 node.pushdown = ScanPushdown(node.table, stage.layout, stage.conditions)
 
     # Stages.

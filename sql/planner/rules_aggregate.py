@@ -12,7 +12,7 @@ from sql.executor.aggregate import (
     AggregateSlot,
 )
 from sql.executor.ordering import SortSpec
-from sql.executor.scan import TableScanNode
+from sql.executor.scan import is_clustered_scan
 from sql.planner import estimate as est
 from sql.planner.access import index_keys, usable_indexes
 from sql.planner.codegen import (
@@ -210,7 +210,7 @@ def aggregate_node(self: Planner, plan: b.AggregatePlan, child: PlanNode) -> Agg
         make_keys=cache(partial(_group_keys, expressions, sets, child.layout)),
     )
     node.sub_plans += sub_plans
-    if sets == [every] and type(child) is TableScanNode and can_merge(expressions, calls):
+    if sets == [every] and is_clustered_scan(child) and can_merge(expressions, calls):
         stage = self.stages.get(id(child))
         if stage is None:
             node.pushdown = ScanPushdown(child.table, child.layout, (), (expressions, calls))

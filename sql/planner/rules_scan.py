@@ -8,7 +8,6 @@ from sql.binder import bound as b
 from sql.executor.bitmap import BitmapScanNode
 from sql.executor.scan import (
     FunctionScanNode,
-    IndexScanNode,
     OneRowNode,
     ScannedCall,
     SequenceScanNode,
@@ -143,7 +142,7 @@ def _read_paths(
     for scan, path in zip(scans, choice.paths, strict=True):
         if len(positions_read) < len(plan.columns):
             scan.columns = frozenset(positions_read)
-            if isinstance(scan, IndexScanNode) and path.covers(read, plan.columns):
+            if scan.access is not None and path.covers(read, plan.columns):
                 scan.is_index_only = not self.avoids("indexonlyscan")
                 if not scan.is_index_only:
                     scan.columns = None  # Whoever reads all needs the rows.
@@ -194,12 +193,10 @@ def _scan_node(
         values = value_function(expressions, self.plan_subquery)
         options["spans"], options["spans_async"] = compose_spans(values, make)
         sub_plans = list(values.sub_plans)
-    node: TableScanNode
-    if path.index is None:
-        node = TableScanNode(layout, plan.table, plan.alias, **options)
-    else:
-        access = table_access(self.catalog, plan.table)
-        node = IndexScanNode(layout, access, path.index.index_id, plan.alias, **options)
+    if path.index is not None:
+        options["access"] = table_access(self.catalog, plan.table)
+        options["index_id"] = path.index.index_id
+    node = TableScanNode(layout, plan.table, plan.alias, **options)
     node.sub_plans += sub_plans
     order = path.order()
     if reverse:

@@ -13,7 +13,7 @@ from sql.executor.search import (
     SearchScanNode,
     ShownNode,
 )
-from sql.executor.search_order import DistanceOrder, DistanceScanNode
+from sql.executor.search_order import DistanceOrder, DistanceScan
 from sql.planner import estimate as est
 from sql.planner.codegen import batch_function, value_function
 from sql.planner.loops import key_rows_function
@@ -110,7 +110,8 @@ class SearchPlan:
             served.key, served.code, code(operand), code(keys), sort_specs(items), as_number
         )
         sub_plans = list(operand.sub_plans)
-        node = DistanceScanNode(layout, scan.table, scan.alias, self._searched(sub_plans), order)
+        node = SearchScanNode(layout, scan.table, scan.alias, self._searched(sub_plans))
+        node.order_by(order.key.definition.id, DistanceScan(order).run)
         self._describe(node, needed | used_columns(tuple(expressions)), sub_plans)
         node.total_cost = START_COST + found * (_FETCH_COST + TEST_COST)
         node.index_name = served.key.definition.name

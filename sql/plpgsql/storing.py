@@ -4,19 +4,29 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sql.binder.bound import ColumnVar
+from sql.binder.statement import new_state
+from sql.binder.user_routines import check_execute
 from sql.catalog.row_types import fields_of
-from sql.errors import DatatypeMismatch, NullValueNotAllowed
+from sql.errors import DatatypeMismatch, NullValueNotAllowed, UndefinedObject
+from sql.functions.builtin import REGISTRY
+from sql.planner.codegen import row_function
 from sql.plpgsql.arrays import settled
 from sql.plpgsql.checks import RunningChecks, report_finding
-from sql.plpgsql.conversions import Conversions
-from sql.plpgsql.records import RecordLayout, assigned, record_layout
-from sql.types.catalog import RECORD, UNKNOWN, is_row
+from sql.plpgsql.conversions import converted, converted_by_text
+from sql.plpgsql.records import RecordLayout, anonymous_layout, assigned, record_layout
+from sql.types.base import NO_TYPMOD
+from sql.types.catalog import RECORD, TEXT, UNKNOWN, is_row
+from sql.types.io import text_output
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from sql.plpgsql.frame import Frame
     from sql.plpgsql.syntax import PlVariable, Targets, VariableRef
     from sql.programs.host import ProgramHost
     from sql.types.base import Datum, Row, SqlType
+    from sql.types.record import RecordValue
 
 
 def value_of(frame: Frame, variable: PlVariable) -> Datum:
@@ -27,11 +37,14 @@ def value_of(frame: Frame, variable: PlVariable) -> Datum:
     return value
 
 
-class Assigner(Conversions):
-    """Assignments with their conversions and checks."""
+class Assigner:
+    """Assigns values whose types are known only at run time, with cached casts and layouts."""
 
     def __init__(self, host: ProgramHost) -> None:
-        super().__init__(host)
+        self.host = host
+        self._epoch = host.epoch
+        self._casts: dict[tuple[SqlType, SqlType, int], Callable[..., Datum]] = {}
+        self._layouts: dict[SqlType, RecordLayout] = {}
         self._checks = RunningChecks(host)
 
     def store(self, frame: Frame, target: VariableRef, value: Datum, source: SqlType) -> None:
@@ -120,3 +133,55 @@ class Assigner(Conversions):
                 )
                 report_finding(self.host, asker, finding)
         return (row or layout.nulls) + (None,) * count, layout.types + (UNKNOWN,) * count
+
+    def cast(
+        self, value: Datum, source: SqlType, target: SqlType, typmod: int = NO_TYPMOD
+    ) -> Datum:
+        """Return a value as one of another type."""
+        if source is target and typmod < 0:
+            return value
+        self._follow_catalog()
+        key = source, target, typmod
+        cast = self._casts.get(key)
+        if cast is None:
+            cast = self._casts[key] = self._compile_cast(*key)
+        return cast(value, self.host.context)
+
+    def text(self, value: Datum, sql_type: SqlType) -> str | None:
+        """Return a value as a client would see it."""
+        return None if value is None else text_output(sql_type, self.host.context.format)(value)
+
+    def layout_of_type(self, sql_type: SqlType) -> RecordLayout:
+        """Return the layout of a composite type, or of a domain over one; 42704 if it is gone."""
+        self._follow_catalog()
+        layout = self._layouts.get(sql_type)
+        if layout is None:
+            fields = fields_of(self.host.context.catalog, sql_type)
+            if fields is None:
+                raise UndefinedObject(f'type "{sql_type.display_name}" does not exist')
+            layout = self._layouts[sql_type] = record_layout(sql_type, fields)
+        return layout
+
+    def layout_of_value(self, value: RecordValue, sql_type: SqlType) -> RecordLayout:
+        """Return the layout of a row."""
+        if sql_type is not RECORD:
+            layout = self.layout_of_type(sql_type.base)
+            if layout.types == value.types:
+                return layout
+        return anonymous_layout(value.types, value.names)
+
+    def _follow_catalog(self) -> None:
+        if self._epoch is not self.host.epoch:
+            self._epoch = self.host.epoch
+            self._casts.clear()
+            self._layouts.clear()
+
+    def _compile_cast(self, source: SqlType, target: SqlType, typmod: int) -> Callable[..., Datum]:
+        state = new_state(self.host.context.catalog, REGISTRY, ())
+        convert = converted_by_text if source in (RECORD, UNKNOWN) else converted
+        bound = convert(state, ColumnVar(0, TEXT if source is UNKNOWN else source), target, typmod)
+        check_execute(state.catalog, state.routines)
+        compiled = row_function([bound], {0: "row"}, None, single=True)
+        if compiled.is_async:
+            return lambda value, context: self.host.wait(compiled.call(value, context))
+        return compiled.call

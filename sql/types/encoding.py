@@ -97,9 +97,10 @@ _PAIRS_AT: Final = 0xD800
 class Encoding:
     """One of PostgreSQL's encodings; this one is for UTF-8 and SQL_ASCII, whose text must be it."""
 
-    __slots__ = ("name",)
+    __slots__ = ("_codec", "name")
 
-    def __init__(self, name: str) -> None:
+    def __init__(self, name: str, codec: str = "utf-8") -> None:
+        self._codec = codec
         self.name = name
         """As SHOW client_encoding prints it."""
 
@@ -145,11 +146,7 @@ class Encoding:
 class _SingleByte(Encoding):
     """One byte a character. Python has all of them."""
 
-    __slots__ = ("_codec",)
-
-    def __init__(self, name: str, codec: str) -> None:
-        super().__init__(name)
-        self._codec = codec
+    __slots__ = ()
 
     @property
     def is_utf8(self) -> bool:
