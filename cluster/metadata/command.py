@@ -256,42 +256,7 @@ class BootstrapCluster(_Strict, frozen=True, tag=17):
     cluster_id: str
 
 
-# Descriptors
-
-
-class DescriptorLeaseGrant(_Strict, frozen=True, tag=18):
-    """A node may use a descriptor's version until ``expires_at``.
-
-    ``descriptor_id`` 0 is the whole catalog, whose version is a metadata index.
-    """
-
-    descriptor_id: int
-    version: int
-    node_id: int
-    at: int
-    expires_at: int
-
-
-class DescriptorLeaseRelease(_Strict, frozen=True, tag=19):
-    """A node gives leases back; no ids: all of them."""
-
-    node_id: int
-    descriptor_ids: tuple[int, ...] = ()
-
-
-class DescriptorDrainStart(_Strict, frozen=True, tag=20):
-    """Nobody gets a lease on versions up to one until the drain ends or ``expires_at``."""
-
-    descriptor_id: int
-    up_to_version: int
-    at: int
-    expires_at: int
-
-
-class DescriptorDrainEnd(_Strict, frozen=True, tag=21):
-    """Leases are granted again."""
-
-    descriptor_id: int
+# Tags 18 to 21 are retired. They were for descriptor leases, which no release ever proposed.
 
 
 # Trust
@@ -409,10 +374,6 @@ Command = Union[
     ClusterVersionBump,
     Setting,
     BootstrapCluster,
-    DescriptorLeaseGrant,
-    DescriptorLeaseRelease,
-    DescriptorDrainStart,
-    DescriptorDrainEnd,
     CaTrustChange,
     JoinTokenTransition,
     CatalogFence,

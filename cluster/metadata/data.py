@@ -85,25 +85,6 @@ class MovedVshard(msgspec.Struct, frozen=True, gc=False, array_like=True):
     until: int
 
 
-class LeaseRecord(msgspec.Struct, frozen=True, gc=False, array_like=True):
-    """A node's lease on a descriptor (0: the catalog); times are packed timestamps."""
-
-    descriptor_id: int
-    node_id: int
-    version: int
-    granted_at: int
-    expires_at: int
-
-
-class DrainRecord(msgspec.Struct, frozen=True, gc=False, array_like=True):
-    """No lease on versions up to one is granted before ``expires_at``."""
-
-    descriptor_id: int
-    up_to_version: int
-    started_at: int
-    expires_at: int
-
-
 class TokenRecord(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """A join token by its hash; ``address`` and ``changed_at`` say who uses it, and since when."""
 
@@ -139,8 +120,9 @@ class _Saved(msgspec.Struct, frozen=True, array_like=True):
     groups: tuple[GroupRecord, ...]
     vshards: tuple[VshardRange, ...]
     settings: tuple[tuple[int, str, str], ...]
-    leases: tuple[LeaseRecord, ...]
-    drains: tuple[DrainRecord, ...]
+    leases: tuple[()]
+    drains: tuple[()]
+    """These two only keep their places in the format: every release wrote them empty."""
     ca_certificates: tuple[bytes, ...]
     tokens: tuple[TokenRecord, ...]
     decisions: tuple[tuple[int, int], ...]
@@ -177,8 +159,6 @@ _MARKED_TABLES: Final = (
     "removed",
     "groups",
     "settings",
-    "leases",
-    "drains",
     "ca_certificates",
     "tokens",
     "decisions",
@@ -216,9 +196,6 @@ class ClusterData:
         """All vshards in order, neighbours of one group joined."""
         self.settings: dict[tuple[int, str], str] = {}
         """By (node or 0, name)."""
-        self.leases: dict[tuple[int, int], LeaseRecord] = {}
-        """By (descriptor, node)."""
-        self.drains: dict[int, DrainRecord] = {}
         self.ca_certificates: dict[str, bytes] = {}
         """DER form by fingerprint."""
         self.tokens: dict[bytes, TokenRecord] = {}
@@ -270,8 +247,8 @@ class ClusterData:
             settings=tuple(
                 (node_id, name, value) for (node_id, name), value in sorted(self.settings.items())
             ),
-            leases=_by_key(self.leases),
-            drains=_by_key(self.drains),
+            leases=(),
+            drains=(),
             ca_certificates=_by_key(self.ca_certificates),
             tokens=_by_key(self.tokens),
             decisions=tuple(sorted(self.decisions.items())),
@@ -302,8 +279,6 @@ class ClusterData:
         self.removed = dict(saved.removed)
         self.groups = {group.group_id: group for group in saved.groups}
         self.settings = {(node_id, name): value for node_id, name, value in saved.settings}
-        self.leases = {(lease.descriptor_id, lease.node_id): lease for lease in saved.leases}
-        self.drains = {drain.descriptor_id: drain for drain in saved.drains}
         self.ca_certificates = {fingerprint(der): der for der in saved.ca_certificates}
         self.tokens = {token.token_hash: token for token in saved.tokens}
         self.decisions = dict(saved.decisions)

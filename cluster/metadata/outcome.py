@@ -8,7 +8,6 @@ RefusalCode = Literal[
     "state",  # not in the state that this is
     "replicas",  # too few replicas would be left
     "fenced",  # made under a leadership that is over; run it again
-    "draining",  # a descriptor is being changed; try again soon
     "token",  # the join token may not be used for this
     "limit",  # too large, too long, out of range
 ]

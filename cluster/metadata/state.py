@@ -20,7 +20,7 @@ from __future__ import annotations
 
 from typing import Final, assert_never
 
-from cluster.metadata import epochs, grants, routing, slots, topology, trust
+from cluster.metadata import epochs, routing, slots, topology, trust
 from cluster.metadata.command import (
     AbortChange,
     Batch,
@@ -35,10 +35,6 @@ from cluster.metadata.command import (
     ChangeSlot,
     ClusterVersionBump,
     Command,
-    DescriptorDrainEnd,
-    DescriptorDrainStart,
-    DescriptorLeaseGrant,
-    DescriptorLeaseRelease,
     EndEpoch,
     FinishDecommission,
     ForgetDecisions,
@@ -67,7 +63,10 @@ SETTINGS_MAX: Final = 10_000
 
 
 class ClusterState(ClusterData):
-    """The data, changed by commands only."""
+    """The data, changed by commands only.
+
+    The modules that handle commands see only ``ClusterData``, so they need not import this one.
+    """
 
     def apply(self, command: Command, index: int) -> Outcome:
         """Apply the entry at ``index``; one that was applied already is Applied without effect."""
@@ -135,14 +134,6 @@ class ClusterState(ClusterData):
                 return _set(self, command, index)
             case BootstrapCluster():
                 return _bootstrap(self, command)
-            case DescriptorLeaseGrant():
-                return grants.grant(self, command)
-            case DescriptorLeaseRelease():
-                return grants.release(self, command)
-            case DescriptorDrainStart():
-                return grants.start_drain(self, command)
-            case DescriptorDrainEnd():
-                return grants.end_drain(self, command)
             case CaTrustChange():
                 return trust.change_ca(self, command, index)
             case JoinTokenTransition():

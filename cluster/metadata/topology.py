@@ -236,8 +236,6 @@ def leave(data: ClusterData, command: NodeLeave, index: int) -> Outcome:
         return held
     del data.nodes[node_id]
     data.removed[node_id] = known.store_id
-    for key in [key for key in data.leases if key[1] == node_id]:
-        del data.leases[key]
     for scoped in [scoped for scoped in data.settings if scoped[0] == node_id]:
         del data.settings[scoped]
         data.settings_version = index

@@ -336,8 +336,9 @@ def metadata_report(store: StoppedStore, arguments: argparse.Namespace) -> Repor
             {"node_id": node_id, "name": name, "value": value}
             for (node_id, name), value in sorted(cluster.settings.items())
         ],
-        "descriptor_leases": len(cluster.leases),
-        "descriptor_drains": len(cluster.drains),
+        # There are no descriptor leases; the keys stay for programs that read the report.
+        "descriptor_leases": 0,
+        "descriptor_drains": 0,
         "ca_certificates": sorted(cluster.ca_certificates),
         "join_tokens": _counts(token.state for token in cluster.tokens.values()),
         "decisions": len(cluster.decisions),

@@ -114,7 +114,7 @@ class Descriptor(msgspec.Struct, frozen=True, array_like=True, tag=True, dict=Tr
     def introduce(self) -> None:
         """Make the types it defines known to the process, for others name them by OID alone.
 
-        Who makes a descriptor part of the node's own catalog does so, and nobody else: in a backup
+        Call it only for a descriptor that becomes part of the node's own catalog: in a backup
         of another cluster the same OID is another type's.
         """
 
@@ -134,7 +134,7 @@ class DatabaseObject(Descriptor, frozen=True, kw_only=True):
 
 
 class SchemaObject(Descriptor, frozen=True, kw_only=True):
-    """Abstract base of what is in a schema."""
+    """Abstract base of what is in a schema, except types. ``InSchema`` stands for both."""
 
     schema_id: int
 
@@ -144,14 +144,24 @@ class SchemaObject(Descriptor, frozen=True, kw_only=True):
         return self.schema_id
 
 
-class TypeDescriptor(SchemaObject, frozen=True, kw_only=True):
+class TypeDescriptor(Descriptor, frozen=True, kw_only=True):
     """Abstract base of types: ``id`` is the type's OID, ``array_id`` that of its arrays."""
 
     NAMES: ClassVar[str] = "type"
 
+    schema_id: int
     array_id: int
+
+    @property
+    def parent_id(self) -> int:
+        """Its schema."""
+        return self.schema_id
 
     @property
     def type_oids(self) -> tuple[int, ...]:
         """The OIDs of all types that come and go with it."""
         return self.id, self.array_id
+
+
+InSchema = SchemaObject | TypeDescriptor
+"""Every descriptor that has a ``schema_id``; it serves ``isinstance`` too."""

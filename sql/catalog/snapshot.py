@@ -17,7 +17,7 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
 
 from sql.ast.utility import INTERNAL_SCHEMA
-from sql.catalog.base import Descriptor, TypeDescriptor
+from sql.catalog.base import Descriptor, InSchema, SchemaObject, TypeDescriptor
 from sql.catalog.descriptor import (
     INFORMATION_SCHEMA_ID,
     INTERNAL_SCHEMA_ID,
@@ -319,6 +319,11 @@ class CatalogSnapshot:
     def all(self, kind: type[DescriptorT]) -> Iterator[DescriptorT]:
         """Iterate over the descriptors of one class, in id order (for determinism)."""
         return iter(_all_of(kind, self._by_id, self._of_kind))  # type: ignore[arg-type]
+
+    def all_in_schemas(self) -> Iterator[InSchema]:
+        """Iterate over the descriptors that are in a schema, types included, in id order."""
+        found: list[InSchema] = [*self.all(SchemaObject), *self.all(TypeDescriptor)]
+        return iter(sorted(found, key=lambda descriptor: descriptor.id))
 
     def users(self, descriptor_id: int, kind: type[DescriptorT]) -> list[DescriptorT]:
         """Return the descriptors of one class that need an object or a type, in id order."""

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from sql.ast.ddl import SetSchema
 from sql.ast.extensions import ChangeMember, MoveExtension, UpdateExtension
 from sql.ast.query import QualifiedName
-from sql.catalog.base import SUPERUSER_ID, SchemaObject
+from sql.catalog.base import SUPERUSER_ID, InSchema
 from sql.catalog.descriptor import AnyDescriptor, Sequence, Table, View
 from sql.catalog.extensions import EXTENSIONS
 from sql.catalog.user_types import BaseType
@@ -80,9 +80,7 @@ async def move_extension(env: DdlEnvironment, statement: MoveExtension) -> None:
     home = env.catalog.schema_name(extension.home_id)
     members = [env.overlay.snapshot.get(each) for each in reversed(extension.member_ids)]
     for member in members if target != extension.home_id else ():
-        if not isinstance(member, SchemaObject) or (
-            isinstance(member, Sequence) and member.owned_by
-        ):
+        if not isinstance(member, InSchema) or (isinstance(member, Sequence) and member.owned_by):
             continue
         if member.schema_id != extension.home_id:
             raise FeatureNotSupported(

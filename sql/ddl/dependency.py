@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, NamedTuple
 import msgspec
 
 from sql.ast.deparse_names import quote_identifier
-from sql.catalog.base import Descriptor, Need, SchemaObject, TypeDescriptor
+from sql.catalog.base import Descriptor, Need, TypeDescriptor
 from sql.catalog.derived_keys import declared_key, derived_from
 from sql.catalog.descriptor import (
     PRIMARY_INDEX_ID,
@@ -140,7 +140,7 @@ def _newest_first(item: Dependent) -> tuple[int, int, int]:
 
 
 def _in_schema(snapshot: CatalogSnapshot, schema: Schema) -> Iterator[Dependent]:
-    for item in snapshot.all(SchemaObject):
+    for item in snapshot.all_in_schemas():
         if item.schema_id == schema.id and not (isinstance(item, Sequence) and item.owned_by):
             # A range cannot be without its multirange.
             number = item.range_id if isinstance(item, Multirange) else item.id

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, cast
 
 from msgspec.structs import replace
 
-from sql.catalog.base import SUPERUSER_ID, SchemaObject
+from sql.catalog.base import SUPERUSER_ID, InSchema
 from sql.catalog.modules import load_module
 from sql.catalog.routines import Routine, UserCast
 from sql.catalog.user_types import BaseType
@@ -86,7 +86,7 @@ def _create_type(env: DdlEnvironment, module: Module, name: str, schema_id: int)
 
 
 def _refuse_stranger(env: DdlEnvironment, name: str, found: Descriptor | None) -> None:
-    if isinstance(found, SchemaObject):
+    if isinstance(found, InSchema):
         raise ObjectNotInPrerequisiteState(
             f'{describe(env, found)} is not a member of extension "{name}"',
             detail="An extension is not allowed to use or replace an object that it does not own.",

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from sql.access import acl
-from sql.catalog.base import SchemaObject
+from sql.catalog.base import InSchema
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import AclItem, AnyDescriptor, Schema, Sequence, Table, View
 from sql.catalog.foreign import ForeignDataWrapper, ForeignServer, UserMapping
@@ -121,7 +121,7 @@ def _require_create(env: DdlEnvironment, descriptor: AnyDescriptor, new_owner: i
         _require_fit_publisher(env, descriptor, new_owner)
     if isinstance(descriptor, ForeignServer):
         require_usage(env, wrapper_of(env, descriptor.id), new_owner)
-    if not isinstance(descriptor, SchemaObject):
+    if not isinstance(descriptor, InSchema):
         return
     schema = env.overlay.snapshot.get(descriptor.schema_id)
     if isinstance(schema, Schema) and "C" not in acl.held(

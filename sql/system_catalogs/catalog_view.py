@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from sql.access import acl
 from sql.access.session_catalog import SessionCatalog
-from sql.catalog.base import Descriptor, SchemaObject
+from sql.catalog.base import Descriptor, InSchema
 from sql.catalog.derived import derived
 from sql.catalog.descriptor import (
     INFORMATION_SCHEMA_ID,
@@ -115,7 +115,7 @@ class CatalogView:
         """Tell whether an object is among the subjects of the whole database."""
         if isinstance(descriptor, Schema) or not catalog_of(descriptor):
             return False
-        if isinstance(descriptor, SchemaObject):
+        if isinstance(descriptor, InSchema):
             return descriptor.schema_id in self.schema_names
         return descriptor.parent_id == self.database_id
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from sql.ast.query import ColumnRef
 from sql.ast.walk import walk
-from sql.catalog.base import SchemaObject, TypeDescriptor
+from sql.catalog.base import InSchema, TypeDescriptor
 from sql.catalog.descriptor import Sequence, Table, View
 from sql.catalog.extensions import Extension
 from sql.catalog.foreign import SERVER_CATALOG_OID, ForeignDataWrapper, ForeignServer, UserMapping
@@ -105,7 +105,7 @@ def _all_edges(view: CatalogView) -> Edges:
 
 def _edges(snapshot: CatalogSnapshot, subject: Descriptor) -> Edges:
     own = Reference(catalog_of(subject), subject.id)
-    if isinstance(subject, SchemaObject):
+    if isinstance(subject, InSchema):
         yield own, "n", [Reference(PG_NAMESPACE, subject.schema_id)]
     for position, attribute in enumerate(attributes_in(subject) or ()):
         if types := users_objects(PG_TYPE, attribute.type_oid):

@@ -33,7 +33,7 @@ from sql.types.domains import type_collation
 
 if TYPE_CHECKING:
     from sql.ast.query import Expression
-    from sql.catalog.base import Descriptor, SchemaObject
+    from sql.catalog.base import Descriptor, InSchema
     from sql.catalog.catalog import Catalog
     from sql.functions.context import ExecutionContext
     from sql.system_catalogs.catalog_view import CatalogView
@@ -117,7 +117,7 @@ class RoleView:
         found = collation_by_id(self.session.snapshot, collation_oid(name))
         return {} if found is None or found.provider == "d" else self.place("collation", found)
 
-    def place(self, prefix: str, target: SchemaObject) -> Record:
+    def place(self, prefix: str, target: InSchema) -> Record:
         """Return the three columns that name an object."""
         return self.named(prefix, target.schema_id, target.name)
 

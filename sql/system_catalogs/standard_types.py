@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sql.catalog.base import SchemaObject
+from sql.catalog.base import Descriptor, InSchema
 from sql.catalog.descriptor import is_materialized
 from sql.catalog.routines import Routine
 from sql.catalog.row_types import attributes_in
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
 def _owns_type(view: RoleView, oid: int) -> bool:
     found = view.catalog.snapshot.get(known_type(oid).descriptor_id)
-    return view.owns(found) if isinstance(found, SchemaObject) else view.superuser
+    return view.owns(found) if isinstance(found, InSchema) else view.superuser
 
 
 @information_table("domains")
@@ -148,7 +148,8 @@ def _typed_objects(view: RoleView) -> Iterator[tuple[str, Record, dict[int, int]
     for item in filter(view.may_use_all_columns, view.catalog.views):
         types = dict(enumerate((column.type_oid for column in item.columns), 1))
         yield "TABLE", view.place("object", item), types
-    for each in filter(view.may_use, view.catalog.defined(SchemaObject)):
+    in_schemas = (each for each in view.catalog.defined(Descriptor) if isinstance(each, InSchema))
+    for each in filter(view.may_use, in_schemas):
         if isinstance(each, Domain):
             yield "DOMAIN", view.place("object", each), {1: each.base_oid}
         elif isinstance(each, Composite):

@@ -23,7 +23,7 @@ from nodedb.backup.catalog.saved import STAGING_DATABASE
 from sql.access.acl import column_acls
 from sql.ast.query import ColumnRef, Select, TypeCast
 from sql.ast.walk import walk
-from sql.catalog.base import SchemaObject, TypeDescriptor
+from sql.catalog.base import TypeDescriptor
 from sql.catalog.collations import Collation
 from sql.catalog.derived import contents
 from sql.catalog.descriptor import (
@@ -162,7 +162,7 @@ class RestoredCatalog:
     def adopt(self) -> None:
         """Have tables and types keep the ids, and storages, under which rows were loaded."""
         schema_id = _staging_schema(self._target)
-        for there in self._target.all(SchemaObject):
+        for there in self._target.all_in_schemas():
             old = self._saved.get(int(there.name)) if there.schema_id == schema_id else None
             if old is None:
                 continue
@@ -373,9 +373,7 @@ def _casts_users_type(table: Table, tree: Expression) -> bool:
 def staged_objects(target: CatalogSnapshot) -> dict[str, AnyDescriptor]:
     """Return all that is in the staging schema, by name."""
     schema_id = _staging_schema(target)
-    found = (
-        target.get(each.id) for each in target.all(SchemaObject) if each.schema_id == schema_id
-    )
+    found = (target.get(each.id) for each in target.all_in_schemas() if each.schema_id == schema_id)
     return {each.name: each for each in found if each is not None}
 
 

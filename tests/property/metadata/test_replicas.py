@@ -51,12 +51,6 @@ class Generator:
                 self.small(), self.word(), None if self.random.random() < 0.3 else self.word()
             ),
             lambda: c.BootstrapCluster(self.random.choice(("c1", "c1", "c2"))),
-            lambda: c.DescriptorLeaseGrant(
-                self.small(), self.small(), self.small(), self.at(), self.at()
-            ),
-            lambda: c.DescriptorLeaseRelease(self.small(), (self.small(),)),
-            lambda: c.DescriptorDrainStart(self.small(), self.small(), self.at(), self.at()),
-            lambda: c.DescriptorDrainEnd(self.small()),
             lambda: c.CaTrustChange(self.some_bytes(), self.random.choice(("", "ab"))),
             lambda: c.JoinTokenTransition(
                 self.some_bytes(),
@@ -130,7 +124,6 @@ def check_invariants(state: ClusterState) -> None:
         assert all(state.nodes[n].state != "decommissioned" for n in group.replicas)
         assert group.preferred_leader in (0, *group.voters)
     assert {r.group_id for r in state.vshards} <= {1, *state.groups}
-    assert all(node_id in state.nodes for _, node_id in state.leases)
     assert all(v <= state.applied_index for v in (state.topology_version, state.routing_version))
 
 

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from nodedb.backup.catalog.restored_tables.fitting import misfit, row_misfit
 from sql.ast.deparse_names import quote_identifier
-from sql.catalog.base import Descriptor, Need, SchemaObject, TypeDescriptor
+from sql.catalog.base import Descriptor, InSchema, Need, TypeDescriptor
 from sql.catalog.descriptor import (
     FIRST_USER_ID,
     Database,
@@ -76,7 +76,7 @@ class NameMatching:
         extension = extension_of(self.saved, old.id)
         live = None if extension is None else self.namesake(extension)
         parent_id = parent.id
-        if isinstance(live, Extension) and isinstance(old, SchemaObject):
+        if isinstance(live, Extension) and isinstance(old, InSchema):
             parent_id = live.home_id or parent_id  # It may be in another schema now.
         if isinstance(old, Schema):
             return self.target.schema(parent_id, old.name)

@@ -18,10 +18,6 @@ from cluster.metadata.command import (
     ChangeSlot,
     ClusterVersionBump,
     Command,
-    DescriptorDrainEnd,
-    DescriptorDrainStart,
-    DescriptorLeaseGrant,
-    DescriptorLeaseRelease,
     EndEpoch,
     FinishDecommission,
     ForgetDecisions,
@@ -95,11 +91,6 @@ GOLDEN: list[tuple[Command, str]] = [
     (Setting(0, "a", "b"), "02941000a161a162"),
     (Setting(3, "a", None), "02941003a161c0"),
     (BootstrapCluster("c0ffee"), "029211a6633066666565"),
-    (DescriptorLeaseGrant(0, 9, 3, 100, 200), "02961200090364ccc8"),
-    (DescriptorLeaseRelease(3), "0293130390"),
-    (DescriptorLeaseRelease(3, (5, 6)), "02931303920506"),
-    (DescriptorDrainStart(5, 9, 100, 200), "029514050964ccc8"),
-    (DescriptorDrainEnd(5), "02921505"),
     (CaTrustChange(b"\x30", "ab"), "029316c40130a26162"),
     (
         JoinTokenTransition(b"\x01\x02", "begin", 5, 9, 3, "h:1"),
@@ -128,7 +119,7 @@ def test_every_command_has_golden_bytes_and_a_tag_of_its_own() -> None:
     classes = Command.__args__  # type: ignore[attr-defined]
     assert {type(command) for command, _ in GOLDEN} == set(classes)
     tags = [cls.__struct_config__.tag for cls in classes]
-    assert sorted(tags) == [*range(1, 32), 60, 61, 90]
+    assert sorted(tags) == [*range(1, 18), *range(22, 32), 60, 61, 90], "18 to 21 are retired"
 
 
 def test_commands_written_by_version_1_are_still_decoded() -> None:

@@ -10,10 +10,6 @@ from cluster.metadata.command import (
     CatalogFence,
     CaTrustChange,
     ClusterVersionBump,
-    DescriptorDrainEnd,
-    DescriptorDrainStart,
-    DescriptorLeaseGrant,
-    DescriptorLeaseRelease,
     ForgetDecisions,
     GroupReplicas,
     JoinTokenTransition,
@@ -123,8 +119,6 @@ def test_a_batch_with_a_refused_member_leaves_no_trace() -> None:
                 SetGroups((GroupReplicas(2, (4,)),)),
                 ReassignVshards((VshardRange(0, 9, 2),)),
                 Setting(4, "x", "1"),
-                DescriptorLeaseGrant(0, 1, 4, at(0), at(9)),
-                DescriptorDrainStart(5, 1, at(0), at(9)),
                 CaTrustChange(b"certificate"),
                 JoinTokenTransition(b"t", "register", at(0), at(9)),
                 CatalogFence(9, 4),
@@ -363,63 +357,6 @@ def test_a_node_has_its_own_setting_before_the_clusters() -> None:
 
 def test_a_standalone_node_has_settings_before_it_has_members() -> None:
     assert Log(Setting(1, "a", "1")).state.setting("a", 1) == "1"
-
-
-# Leases and drains: M5
-
-
-def test_expired_descriptor_lease_does_not_block_a_drain() -> None:
-    """M5: node 3 was killed at 0 s; its lease runs out at 300 s and no command ever ends it."""
-    log = three_nodes()
-    log.apply(DescriptorLeaseGrant(7, 4, 2, at(0), at(10)))
-    log.apply(DescriptorLeaseGrant(7, 4, 3, at(0), at(300)))
-    log.apply(DescriptorLeaseGrant(8, 4, 3, at(0), at(300)))
-    log.apply(DescriptorDrainStart(7, 4, at(1), at(66)))
-    state = log.state
-
-    def blockers(seconds: float) -> list[int]:
-        log.apply(DescriptorDrainStart(7, 4, at(seconds), at(seconds + 65)))
-        return sorted(node_id for descriptor_id, node_id in state.leases if descriptor_id == 7)
-
-    assert blockers(1) == [2, 3]
-    assert blockers(10) == [3]
-    assert blockers(299) == [3]
-    assert blockers(300) == []
-    log.apply(DescriptorDrainStart(7, 4, at(301), at(366)))
-    assert state.leases == {}, "expired ones are dropped"
-
-
-def test_a_drain_refuses_old_versions_until_it_ends_or_expires() -> None:
-    log = three_nodes()
-    log.apply(DescriptorDrainStart(7, 4, at(0), at(60)))
-    reason = "descriptor 7 is being changed: no lease on version 4"
-    assert log.refuse(DescriptorLeaseGrant(7, 4, 1, at(1), at(10))) == reason
-    assert log.apply(DescriptorLeaseGrant(7, 5, 1, at(1), at(10))) == APPLIED
-    assert log.apply(DescriptorLeaseGrant(8, 1, 1, at(1), at(10))) == APPLIED
-    log.apply(DescriptorDrainEnd(7))
-    assert log.apply(DescriptorLeaseGrant(7, 4, 1, at(2), at(10))) == APPLIED
-    log.apply(DescriptorDrainStart(7, 9, at(3), at(4)))
-    assert log.apply(DescriptorLeaseGrant(7, 4, 1, at(4), at(10))) == APPLIED, "the drain ran out"
-    assert log.apply(DescriptorDrainEnd(7)) == APPLIED
-
-
-def test_leases_are_released_and_of_members_only() -> None:
-    log = three_nodes()
-    for descriptor_id in (5, 6, 7):
-        log.apply(DescriptorLeaseGrant(descriptor_id, 1, 2, at(0), at(9)))
-    log.apply(DescriptorLeaseGrant(5, 1, 3, at(0), at(9)))
-    log.apply(DescriptorLeaseRelease(2, (5, 99)))
-    assert set(log.state.leases) == {(6, 2), (7, 2), (5, 3)}
-    log.apply(DescriptorLeaseRelease(2))
-    assert set(log.state.leases) == {(5, 3)}
-    for command, reason in (
-        (DescriptorLeaseGrant(5, 1, 9, at(0), at(9)), "node 9 is no member: it gets no lease"),
-        (DescriptorLeaseGrant(5, 1, 1, at(9), at(9)), "the lease would have expired already"),
-        (DescriptorLeaseGrant(5, 1, 1, at(0), at(601)), "a lease lasts at most 600 s"),
-        (DescriptorDrainStart(5, 1, at(9), at(8)), "the drain would have expired already"),
-        (DescriptorDrainStart(5, 1, at(0), at(601)), "a drain lasts at most 600 s"),
-    ):
-        assert log.refuse(command) == reason
 
 
 # Trust

@@ -3,7 +3,6 @@
 import pytest
 
 from cluster.metadata.command import (
-    DescriptorLeaseGrant,
     FinishDecommission,
     GroupReplicas,
     NodeJoin,
@@ -154,7 +153,6 @@ def test_only_an_operator_makes_a_draining_node_active() -> None:
 def test_a_node_is_decommissioned_step_by_step() -> None:
     members = Members(4)
     members.apply(Setting(3, "drain_lease_wait", "1s"))
-    members.apply(DescriptorLeaseGrant(0, 1, 3, 0, 1 << 20))
     assert members.refuse(FinishDecommission(3)) == "node 3 is active, not draining"
     assert members.refuse(NodeLeave(3)) == "node 3 is active: decommission it first"
     members.apply(StartDecommission(3))
@@ -175,7 +173,6 @@ def test_a_node_is_decommissioned_step_by_step() -> None:
     assert members.apply(NodeLeave(3)) == APPLIED
     assert 3 not in members.states()
     assert members.state.settings == {}
-    assert members.state.leases == {}
 
 
 def test_a_node_that_is_gone_stays_gone() -> None:
