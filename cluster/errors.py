@@ -5,9 +5,9 @@
   57P03 with the group in the detail.
 * ``OutcomeUnknown``: **may have been applied**. Never retried by us unless idempotent; 40003.
 
-None of them is ever raised in apply. SQLSTATEs are not written here: who turns errors into
-messages has them (ADR 0007). The families are abstract, but for ``OutcomeUnknown``, which says all
-there is to say.
+None of them is ever raised in apply. SQLSTATEs are not written here: the layer that turns errors
+into messages has them (ADR 0007). The families are abstract, but for ``OutcomeUnknown``, which says
+all there is to say.
 """
 
 
@@ -20,7 +20,7 @@ class ClusterError(Exception):
 
 
 class Redirect(ClusterError):
-    """Abstract: somebody else can do it; nothing was done here."""
+    """Abstract: another node can do it; nothing was done here."""
 
 
 class Unavailable(ClusterError):

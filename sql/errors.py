@@ -1,9 +1,9 @@
 """Every error a client's statement can earn, one class per SQLSTATE.
 
 Only ``SqlError`` subclasses may be raised for a client's fault. ``position`` is a 1-based character
-index into the statement (0: none), filled from a ``Span`` by whoever knows one. Messages follow
-PostgreSQL's wording: lower case, no full stop, names in double quotes; detail and hint are
-sentences.
+index into the statement (0: none), filled from a ``Span`` by the first caller that knows one.
+Messages follow PostgreSQL's wording: lower case, no full stop, names in double quotes; detail and
+hint are sentences.
 
 Source: PostgreSQL docs, appendix "PostgreSQL Error Codes", "Error and Notice Message Fields".
 """

@@ -1,4 +1,10 @@
-"""Closed timestamps, and the reads that other replicas than the leader serve under them.
+"""Closed timestamps, and the stale reads that followers serve under them.
+
+A group's leader *closes* a timestamp by promising that nothing more will commit at or below it
+(``tracker.ClosedTimestampTracker``). A replica may read at that timestamp without asking the
+leader, but only once it has applied the log up to the index that came with the promise
+(``replica.ClosedTimestamps``). ``level`` has the staleness that a session may ask for, and ``gate``
+decides whether the local replicas satisfy it.
 
 Limits and differences: Stale reads and AS OF SYSTEM TIME
 
@@ -18,8 +24,8 @@ Limits and differences: Stale reads and AS OF SYSTEM TIME
   A time in the future is 22023, a write 25006, and a time before the last 48 restarts or changes of
   that leader 72000.
 * A table that was dropped since is not found.
-* After a restart of a node by itself, a time within an earlier large commit (32,768 writes or more)
-  is 72000; the error names the next time that can be read.
+* After a restart of a standalone node, a time within an earlier large commit (32,768 writes or
+  more) is 72000; the error names the next time that can be read.
 * Before cluster version 10, with one data group, a time within the commit of a transaction that
   creates and fills a table may show it empty.
 """

@@ -42,7 +42,7 @@ if TYPE_CHECKING:
 
 ROLES = ("voter", "replica")
 CLOCK_SECONDS_MAX = 60.0
-"""How far a newcomer's clock may be off: timestamps follow that of whoever leads."""
+"""How far a newcomer's clock may be off: timestamps follow the leader's clock."""
 
 
 class LeaderView(NamedTuple):
@@ -116,7 +116,7 @@ def decide(request: JoinRequest, data: ClusterData, view: LeaderView) -> Verdict
 
 
 def _fault_of_request(request: JoinRequest, oldest: int) -> str:
-    """Return what is wrong with a request by itself, "" if nothing is.
+    """Return what is wrong with a request on its face, "" if nothing is.
 
     ``oldest`` is the lowest wire version that the cluster still makes do with.
     """

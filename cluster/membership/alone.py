@@ -1,4 +1,4 @@
-"""What to tell who gives ``--join`` to a store with the rows of a node that ran by itself."""
+"""The errors for ``--join`` on a store that has the rows of a standalone node."""
 
 from __future__ import annotations
 

@@ -2,9 +2,9 @@
 
 Three records, each replaced as a whole and durable before the next is begun: **identity** (cluster
 id and node id), then **topology**, then **routing**. A node with a complete set restarts without
-the network. One that died in between has at least its identity, and so never founds or joins
-another cluster: who was founding goes on founding the same cluster, who was joining asks again and
-is recognised by its store id.
+the network. One that died in between has at least its identity, and so never bootstraps or joins
+another cluster: a node that was bootstrapping finishes the same cluster, and one that was joining
+asks again and is recognised by its store id.
 
 The metadata group's own state supersedes topology and routing once the node has applied it; they
 are what the node starts with before that.

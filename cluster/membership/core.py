@@ -1,18 +1,18 @@
-"""The start of a node as a pure automaton: restart, found a cluster, or join one.
+"""The start of a node as a pure automaton: restart, bootstrap a cluster, or join one.
 
 ::
 
     saved record complete ------------------------------------------> Restart   (no network)
-    saved record of a founder, cut short ---------------------------> Found     (same cluster id)
-    no --join at all -----------------------------------------------> Found
-    rows of a node that ran by itself, no cluster at the seeds -----> Found     (its own id)
+    saved record of an interrupted bootstrap -----------------------> Bootstrap (same cluster id)
+    no --join at all -----------------------------------------------> Bootstrap
+    rows of a standalone node, no cluster at the seeds -------------> Bootstrap (its own id)
     otherwise, attempt after attempt:
         greet every seed
           a seed names a cluster --> ask its members, in order, to join
                  success -------------------------------------------> Join
                  "not leader; retry at A" --> ask A next, three times at most
           nobody does, this node is the smallest seed, and a majority of
-          the seeds, itself counted, said "empty store" in this start -> Found
+          the seeds, itself counted, said "empty store" in this start -> Bootstrap
         wait: 0, 0.25, 0.5, 1, 2, 4, 8, 16 s, then 32 s each
     120 s spent, or a refusal that will not change -----------------> GiveUp
 
@@ -20,18 +20,20 @@ A greeting that tells something new about a seed (its start, or that it is a mem
 back-off anew. Only news do, and a start makes at most two of them, so nodes that wait together do
 not keep each other awake.
 
-Why this is safe. Who founds has the votes of a majority of its seeds (``greeting.Greeter``), none
-of which had heard of a cluster; and as soon as one seed has named a cluster, in whatever order the
-answers came, this start never founds. So a smallest seed that lost its disk finds its cluster again
-as long as a majority of the seeds belong to it or one that answers does.
+Why this is safe. The bootstrap node has the votes of a majority of its seeds
+(``greeting.Greeter``), none of which had heard of a cluster; and as soon as one seed has named a
+cluster, in whatever order the answers came, this start never bootstraps. So a smallest seed that
+lost its disk finds its cluster again as long as a majority of the seeds belong to it or one that
+answers does.
 
-A store with rows of its own never joins: nobody could merge them. It becomes the first member of
-the cluster that it has been alone in, which needs no votes, for its id exists already; the seeds
-are asked so that a wrong ``--join`` is refused before anything is changed. It presents itself as a
-member from the beginning, and the others join it.
+A store with rows of its own never joins: they cannot be merged with the cluster's. It becomes the
+first member of the cluster that it has been alone in, which needs no votes, for its id exists
+already; the seeds are asked so that a wrong ``--join`` is refused before anything is changed. It
+presents itself as a member from the beginning, and the others join it.
 
 What it costs: if most of the seeds were never started, and those that were cannot be reached, a
-smallest seed with a lost disk founds a second cluster. The two refuse each other when they meet.
+smallest seed with a lost disk bootstraps a second cluster. The two refuse each other when they
+meet.
 
 The driver (``driver``) carries out ``effects``, reports results, wakes the core at ``due_at``, and
 stops at a ``decision``. Reasons: docs/adr/0018.
@@ -95,7 +97,7 @@ class Restart(NamedTuple):
 
 
 class Bootstrap(NamedTuple):
-    """Found a cluster of this node alone, or finish founding it."""
+    """Bootstrap a cluster of this node alone, or finish doing so."""
 
     identity: Identity
 
@@ -116,7 +118,7 @@ Decision = Restart | Bootstrap | Join | GiveUp
 
 
 class Started(NamedTuple):
-    """A membership that is on disk. A founder, or one that died founding, makes the first catalog.
+    """A membership that is on disk. The bootstrap node makes the first catalog, if it has not yet.
 
     ``topology`` and ``routing`` are what to start the groups with where the node's own replica of
     the metadata group has applied nothing yet.
@@ -154,8 +156,8 @@ class StartCore:
     ) -> None:
         """Begin. ``request`` is what to send to a leader; the core fills in what the store knows.
 
-        ``new_cluster_id`` is a fresh random one, used if this node founds a cluster. ``alone``: the
-        store has the rows of a node that ran by itself, under this identity.
+        ``new_cluster_id`` is a fresh random one, used if this node bootstraps a cluster. ``alone``:
+        the store has the rows of a standalone node, under this identity.
         """
         self._settings = settings
         self._local = local
@@ -172,7 +174,7 @@ class StartCore:
         # By store id, for one node may be known under several names.
         self._known: dict[str, Greeting] = {}
         self._answered: dict[str, str] = {}
-        # Never forgotten: once there was a cluster, this start founds none.
+        # Never forgotten: once there was a cluster, this start bootstraps none.
         self._clusters_named: set[str] = set()
         self._outstanding: set[str] = set()
         self._walk: Walk | None = None
@@ -194,7 +196,7 @@ class StartCore:
     def _begin(self, is_clustered: bool, now: float) -> None:  # noqa: FBT001
         identity, topology, routing = self._saved
         if self._alone is not None:
-            assert is_clustered, "a node by itself that stays so has no start of this kind"
+            assert is_clustered, "a node that stays standalone has no start of this kind"
             self.due_at = now
         elif identity is not None and topology is not None and routing is not None:
             self.decision = Restart(identity, topology, routing)
@@ -252,7 +254,7 @@ class StartCore:
         self._conclude_greetings(now)
 
     def on_greeting(self, greeting: Greeting, now: float) -> None:
-        """Take a greeting that another node sent by itself."""
+        """Take a greeting that another node sent unasked."""
         if self.decision is not None or greeting.store_id == self._local.store_id:
             return
         if greeting.address in self._seeds:
@@ -330,7 +332,7 @@ class StartCore:
             is_same_start = greeting.incarnation == known.incarnation
             if is_same_start and known.store == "member" != greeting.store:
                 return False  # An answer from before it joined, overtaken by its greeting.
-        # Whoever was at this address before has lost its store, or was another one's.
+        # The node that had this address has lost its store, or was another node.
         for store_id in [s for s, each in self._known.items() if each.address == greeting.address]:
             del self._known[store_id]
         self._known[greeting.store_id] = greeting
@@ -348,7 +350,7 @@ class StartCore:
             self._conclude_greetings(now)
 
     def _conclude_greetings(self, now: float) -> None:
-        """Go on to joining with the first name of a cluster, to founding with the last answer."""
+        """Join as soon as a seed names a cluster; bootstrap only after the last answer."""
         if self._walk is not None:
             return
         if self._alone is not None:

@@ -90,10 +90,10 @@ class MembershipDriver:
     ) -> None:
         """Begin to answer greetings.
 
-        ``request`` is what a leader is sent, without cluster id. Without any seed the node founds
-        a cluster by itself. ``group_ids`` are those that a founder makes, the metadata group first.
-        ``on_phase`` hears the labels of the life cycle: restarting, bootstrapping, joining, ready,
-        failed, each with a detail. ``alone``: see ``StartCore``.
+        ``request`` is what a leader is sent, without cluster id. Without any seed the node
+        bootstraps a cluster alone. ``group_ids`` are those that the bootstrap node makes, the
+        metadata group first. ``on_phase`` hears the labels of the life cycle: restarting,
+        bootstrapping, joining, ready, failed, each with a detail. ``alone``: see ``StartCore``.
         ``wall_ms`` is the wall clock, of which a leader is told.
         """
         self._transport = transport
@@ -268,7 +268,7 @@ class MembershipDriver:
             join_order=1,
         )
 
-    # The life of a member
+    # Running as a member
 
     def serve(
         self, identity: Identity, answer_join: JoinHandler, on_foreign: Callable[[str], None]

@@ -1,9 +1,9 @@
 """What each process tells all others about the groups that it leads, and what is made of it. Pure.
 
-A *bulletin* is whole, and numbered within its sender's incarnation, so it may be lost, late or
-doubled. Two processes exchange theirs whenever one has news or has started; otherwise nothing is
-sent. That a process leads is a hint. The members of a group as of a committed entry are a fact,
-however old: it is on that word that a replica is removed.
+A *gossiped status* is complete in itself, and numbered within its sender's incarnation, so it may
+be lost, late or doubled. Two processes exchange theirs whenever one has news or has started;
+otherwise nothing is sent. That a process leads is a hint. The members of a group as of a committed
+entry are a fact, however old: it is on that word that a replica is removed.
 """
 
 from __future__ import annotations
@@ -64,13 +64,13 @@ class StatusBoard:
         self.members: dict[int, LedGroup] = {}
         """By group: the word about its latest entry, which need not be the latest leader's."""
         self.full: dict[int, str] = {}
-        """The processes that lack room, with what they say of it."""
+        """The processes that lack free space, with what they say of it."""
         self.plan = PlacementPlan()
         self.version = 0
         """Rises with news of groups or of the plan."""
 
     def take(self, sender: int, status: GossipedStatus) -> None:
-        """Note a bulletin, unless a later one of its sender is known."""
+        """Note a status, unless a later one of its sender is known."""
         known = self.statuses.get(sender)
         if known is not None:
             if (status.incarnation, status.number) <= (known.incarnation, known.number):

@@ -1,10 +1,10 @@
 """How a node presents itself, and what it makes of others that do. Pure.
 
 ``Greeter`` lives as long as the process. While the store is empty its answers carry this node's
-vote: the smallest of its seeds, which alone may found the cluster. The vote is fixed at its first
-use, even if DNS names a smaller seed later, so two nodes can found two clusters only if their seed
-lists share no majority. Once the node is a member it tells nodes of other clusters, and shows its
-operator, that they have no business here.
+vote: the smallest of its seeds, which alone may bootstrap the cluster. The vote is fixed at its
+first use, even if DNS names a smaller seed later, so two nodes can found two clusters only if their
+seed lists share no majority. Once the node is a member it tells nodes of other clusters, and shows
+its operator, that they have no business here.
 
 ``Announcement`` is what a member does after its start: it greets the seeds until each has shown
 that it is a member too, so that nobody sits out a long back-off beside a cluster that is there. It
@@ -71,7 +71,7 @@ class Greeter:
 
     @property
     def is_own_vote(self) -> bool:
-        """Tell whether this node waits for itself: it is the one to found the cluster."""
+        """Tell whether this node waits for itself: it is the one to bootstrap the cluster."""
         return self.vote in self.own_names
 
     def bind_vote(self) -> str:
@@ -84,7 +84,7 @@ class Greeter:
         return self._present(Greet)
 
     def on_greet(self, greet: Greeting) -> GreetReply:
-        """Return the answer to a greeting, noting who belongs elsewhere."""
+        """Return the answer to a greeting, noting senders of other clusters."""
         self.note_stranger(greet)
         return self._present(GreetReply)
 
@@ -186,7 +186,7 @@ class Announcement:
     def foreign_sentence(self) -> str:
         """Say that this store is stale: most seeds are members of one other cluster.
 
-        "" while that is not so. A node that learns it stops: its cluster has been founded anew
+        "" while that is not so. A node that learns it stops: its cluster has been bootstrapped anew
         without it, or it was given the wrong seeds. With half of the seeds or less it might be they
         whose stores are stale.
         """

@@ -1,7 +1,7 @@
-"""Who of the members answers, and which of them know an old topology. Pure.
+"""Which members answer, and which of them know an old topology. Pure.
 
 Every member pings every other one each ``ping_interval_seconds``; pings and pongs carry the version
-of the topology that their sender knows, which is the metadata index of its last change. Whoever
+of the topology that their sender knows, which is the metadata index of its last change. A node that
 learns that another is behind pushes it the topology, one push at a time per peer. A push is taken
 only if it is newer than what is known, and its version is taken with it, so pushes end.
 
@@ -127,7 +127,7 @@ class HealthMonitor:
         return Pong(self._node_id, self.topology.version)
 
     def on_tick(self, now: float) -> None:
-        """Ping whoever is due; a ping that is still out is not doubled."""
+        """Ping the members that are due; a ping that is still out is not doubled."""
         for node_id, peer in self._peers.items():
             if now >= peer.due_at and not peer.ping_is_out:
                 peer.ping_is_out = True

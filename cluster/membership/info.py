@@ -18,7 +18,7 @@ _HASH_LABEL = b"nodedb cluster secret\0"
 def secret_hash(secret: bytes) -> str:
     """Return 16 hex digits that tell secrets apart and do not give them away; "" without one.
 
-    A secret may be a phrase that somebody has thought of, and the hash gets pasted into tickets. So
+    A secret may be a phrase that a person has chosen, and the hash gets pasted into tickets. So
     it is scrypt's, which makes each guess cost 16 MiB and some 40 ms. The label keeps it from being
     a value that anything else derives from the secret; a salt of the cluster's own would keep a
     node that cannot join from comparing.

@@ -39,7 +39,7 @@ class Greeting(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """Who a node is and what its store holds; said in both directions.
 
     ``cluster_id`` is "" and ``node_id`` may be 0 while the store is empty. ``bootstrapper`` is the
-    seed that this node waits for to found a cluster, "" when it has none: its vote, which stays
+    seed that this node waits for to bootstrap a cluster, "" when it has none: its vote, which stays
     the same from its first use until the process ends. ``incarnation`` rises with each start.
     """
 

@@ -20,8 +20,8 @@ in the metadata group to the last: what it leads it hands over only if it hears 
 **Order.** Learner first; it votes when it is live and within ``CAUGHT_UP_ENTRIES`` of a commit
 index above 0 (at 0 everybody would seem to have caught up). An even number of voters tolerates no
 more than the odd one below and needs one more node for a quorum, so it is passed through only with
-the next step at hand: a second learner that has caught up, or a voter to take away. Whoever goes is
-taken away after its replacement votes. One change at a time.
+the next step ready: a second learner that has caught up, or a voter to take away. The voter that
+goes is taken away after its replacement votes. One change at a time.
 
 **Loss.** A voter that is merely down keeps its place. One that is lost for good is replaced, or, if
 there is nobody, taken away only while three live voters remain: a cluster never falls back to fewer
@@ -89,7 +89,7 @@ class GroupView(NamedTuple):
 
 
 class TransferLeadership(NamedTuple):
-    """The leader is to go: somebody else leads first."""
+    """The leader is to go: another voter takes over first."""
 
     target: int
 
@@ -272,7 +272,7 @@ def _reduce_voters(
     by_id = {node.node_id: node for node in nodes}
     machines = [by_id[voter].machine for voter in voters if voter in by_id]
     doubled = {node.node_id for node in nodes if machines.count(node.machine) > 1}
-    # Those that answer nobody first, then who shares its machine with a voter, the leader last.
+    # Unreachable voters first, then those on a machine with another voter, the leader last.
     surplus.sort(key=lambda v: (v in live, v not in doubled, v == view.leader_id, v))
     voter = surplus[0]
     node = by_id.get(voter)
@@ -294,7 +294,7 @@ def _reduce_voters(
 
 
 def _waits_for_replacement(view: GroupView, target: TargetPlacement) -> bool:
-    """Tell whether somebody is to vote first, in place of those that go."""
+    """Tell whether another node is to vote first, in place of those that go."""
     voters = view.configuration.voters
     is_missing = any(node_id not in voters for node_id in target.voters)
     return is_missing and len(voters) <= len(target.voters)

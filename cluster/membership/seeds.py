@@ -3,7 +3,7 @@
 Static addresses and those behind DNS SRV names stand side by side. A name is looked up again while
 the node waits; its last answer is kept when a later look-up fails, and so is the error. The list is
 sorted ascending and has each address once: every node that was given the same names has the same
-list, whose smallest address is the one to found the cluster.
+list, whose smallest address is the one to bootstrap the cluster.
 
 Source of the SRV form: RFC 2782. Priority and weight are for clients that want one server of many;
 here all targets are asked, so they play no part.
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 SRV_PREFIX: Final = "srv:"
 SEEDS_MAX: Final = 100
 SRV_BOOTSTRAP_NODES_MIN: Final = 2
-"""A list that DNS gave must have grown to this before anybody founds a cluster by it."""
+"""A list that DNS gave must have grown to this before a node bootstraps a cluster from it."""
 
 
 class SeedSettings(NamedTuple):
@@ -88,10 +88,11 @@ class SeedList:
 
     @property
     def may_bootstrap(self) -> bool:
-        """Tell whether the list is one to found a cluster by.
+        """Tell whether the list is fit to bootstrap a cluster from.
 
         DNS may know only the first few nodes yet. A node that finds itself alone there would found
-        a cluster of one, and so would the next; who wants that lists the address itself.
+        a cluster of one, and so would the next; an operator who wants that lists the address
+        itself.
         """
         is_static = not self._settings.srv_names
         return is_static or len(self.addresses) >= SRV_BOOTSTRAP_NODES_MIN

@@ -86,13 +86,13 @@ def groups_with_rows(cluster: ClusterState) -> set[int]:
 
 
 def initial_voters_for(cluster: ClusterState, absent: Collection[int] = ()) -> tuple[int, ...]:
-    """Return who should vote in a new group; those ``absent`` only for want of others."""
+    """Return the voters of a new group; those ``absent`` only for want of others."""
     nodes = [node._replace(is_live=node.node_id not in absent) for node in _active(cluster)]
     with_rows = groups_with_rows(cluster)
     had_rows = {moved.group_id for moved in cluster.moved}
     shares = _Shares(nodes)
     for group_id, record in cluster.groups.items():
-        # One that never had rows was founded to get some.
+        # One that never had rows was created to get some.
         if group_id > FIRST_DATA_GROUP and (group_id in with_rows or group_id not in had_rows):
             shares.counts.update(record.voters)
     voters: list[int] = []
@@ -303,7 +303,7 @@ def spread_leaders(
 def _relieve(
     giver: int, counts: dict[int, float], leaders: dict[int, int], options: dict[int, list[int]]
 ) -> bool:
-    """Pass one lead on, by the shortest chain that ends at somebody who has clearly fewer."""
+    """Pass one lead on, by the shortest chain that ends at a node that has clearly fewer."""
     chains: dict[int, dict[int, int]] = {giver: {}}
     reached = [giver]
     for node_id in reached:

@@ -20,7 +20,7 @@ class CatalogOrder(msgspec.Struct, frozen=True, gc=False, array_like=True):
 
     index: int = 0
     by_node: tuple[tuple[int, int], ...] = ()
-    """(node, index of its last change): who has got no answer looks here."""
+    """(node, index of its last change): a node whose proposal got no answer looks here."""
     abort_records: tuple[tuple[int, int], ...] = ()
     """(transaction, index) of the newest that a group was told have not committed."""
     forgotten_index: int = 0

@@ -43,7 +43,7 @@ class TimestampWindow(_Strict, frozen=True, tag=1):
 class CatalogCommand(_Strict, frozen=True, tag=2):
     """A change of descriptors; only ``sql.access`` reads the payload.
 
-    ``fence`` is the life, or term of data group 1, in which it was made (0: not checked). A
+    ``fence`` is the epoch, or term of data group 1, in which it was made (0: not checked). A
     ``transaction_id`` other than 0 leaves a decision record: the transaction has committed, and the
     same id never takes effect twice (PROTOCOL rule 55).
     """
@@ -62,7 +62,7 @@ class CatalogChangeWithRows(CatalogCommand, frozen=True, tag=26):
 class CatalogChangeAt(CatalogChangeWithRows, frozen=True, tag=60):
     """The same, with or without rows, by any process (``cluster.metadata.catalog_order``).
 
-    Its ``fence`` is the process's life.
+    Its ``fence`` is the process's epoch.
     """
 
     node_id: int = 0
@@ -304,18 +304,18 @@ class ForgetDecisions(_Strict, frozen=True, tag=25):
     upto_transaction_ids: tuple[int, ...]
 
 
-# Lives
+# Epochs
 
 
 class BeginEpoch(_Strict, frozen=True, tag=30):
-    """A process coordinates from now on. That ends the life of an earlier run of its store."""
+    """A process coordinates from now on. That ends the epoch of an earlier run of its store."""
 
     node_id: int
     incarnation: int
 
 
 class EndEpoch(_Strict, frozen=True, tag=31):
-    """A life is over, and so is its lease: nothing of it commits at a later timestamp."""
+    """An epoch is over, and so is its lease: nothing of it commits at a later timestamp."""
 
     epoch: int
 

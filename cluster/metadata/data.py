@@ -30,7 +30,7 @@ DATA_FORMAT: Final = 1
 FIRST_CLUSTER_VERSION: Final = 1
 DISTRIBUTED_VERSION: Final = 9
 FIRST_EPOCH: Final = 1 << 32
-"""A life is this plus the index of the entry that began it: above every leader's term."""
+"""An epoch is this plus the index of the entry that began it: above every leader's term."""
 _GROUPS_WITHOUT_CHOICE: Final = 2
 """That of the metadata, and one with all rows."""
 ALL_VSHARDS_IN_FIRST_GROUP: Final = (VshardRange(0, VSHARD_COUNT, FIRST_DATA_GROUP),)
@@ -62,7 +62,7 @@ class GroupRecord(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """A group's replicas by node id, sorted, and who should lead it (0: anybody).
 
     ``initial_voters`` voted when it was made while the cluster ran: they begin it alike, with empty
-    logs. The groups that the cluster began with have none, its founder was their only voter.
+    logs. The groups that the cluster began with have none, the bootstrap node was their only voter.
     """
 
     group_id: int
@@ -208,7 +208,7 @@ class ClusterData:
         self.epochs: dict[int, EpochRecord] = {}
         """By node."""
         self.live_epochs: dict[int, EpochRecord] = {}
-        """The same, by life."""
+        """The same, by epoch."""
         self.epochs_version = 0
         self.catalog_order = CatalogOrder()
         self.slots: dict[str, ReplicationSlot] = {}
@@ -305,9 +305,9 @@ class ClusterData:
         )
 
     def has_ended(self, epoch: int) -> bool:
-        """Tell whether a life is over; not so one that this replica has yet to hear of.
+        """Tell whether an epoch has ended; False for one that this replica has yet to hear of.
 
-        Where there are lives, the terms of the one coordinator that there was have all ended.
+        Under distributed coordination, all terms of the earlier central coordinator have ended.
         """
         return (
             epoch not in self.live_epochs

@@ -1,4 +1,4 @@
-"""Lives begin and end (PROTOCOL rule 73); the leases that go with them are in no log."""
+"""The commands that begin and end epochs (PROTOCOL rule 73). Their leases are not logged."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 
 def begin(data: ClusterData, command: BeginEpoch, index: int) -> Outcome:
-    """Give a process a life, unless this run of it, or a later one, has one."""
+    """Give a process an epoch, unless this run of it, or a later one, has one."""
     node_id = command.node_id
     if not data.is_distributed:
         return CommandRefused("one process coordinates in this cluster", "state")
@@ -30,7 +30,7 @@ def begin(data: ClusterData, command: BeginEpoch, index: int) -> Outcome:
 
 
 def end(data: ClusterData, command: EndEpoch, index: int) -> Outcome:
-    """End a life, if it has not."""
+    """End an epoch, unless it has ended already."""
     record = data.live_epochs.pop(command.epoch, None)
     if record is not None:
         del data.epochs[record.node_id]

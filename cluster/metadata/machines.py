@@ -1,4 +1,4 @@
-"""Members that share a machine, and the ids that newcomers get.
+"""The members that make up a multi-process node (one machine), and the ids that newcomers get.
 
 A machine goes by the id of its first process. Machines are numbered upwards, as operators expect
 and may ask for (``--node-id``); further processes downwards, so that they take no such id.

@@ -1,14 +1,14 @@
 """The timestamp oracle as a pure core: unique, increasing timestamps from a durable window.
 
 A timestamp is 64 bits: 46 of milliseconds since the Unix epoch, 18 of counter. The oracle hands out
-nothing at or above ``reserved_until`` before that bound has been raised in the log, so whoever
-leads next starts above everything its predecessor gave. The clock may step backwards: timestamps go
-on from the highest one given, the counter carrying over into the milliseconds.
+nothing at or above ``reserved_until`` before that bound has been raised in the log, so the node
+that leads next starts above everything its predecessor gave. The clock may step backwards:
+timestamps go on from the highest one given, the counter carrying over into the milliseconds.
 
 How far ahead of the clock they may run: the reference is the highest wall time this oracle has
 seen, or where it started if that is later. It leads that by less than ``LEAD_MS_MAX`` as long as
-whoever asks for a timestamp waits while ``wait_ms`` says so. A clock that steps back therefore
-stops nobody: the reference stays, and there are 1.3 billion timestamps to count through before
+a request for a timestamp waits while ``wait_ms`` says so. A clock that steps back therefore
+stops no request: the reference stays, and there are 1.3 billion timestamps to count through before
 anybody has to wait for the clock to come back.
 
 Source: TiDB's and Percolator's timestamp oracle (Peng, Dabek 2010, section 2.3). Left to the

@@ -3,7 +3,7 @@
 from typing import Final, Literal, NamedTuple
 
 RefusalCode = Literal[
-    "conflict",  # the id, address or name belongs to somebody else
+    "conflict",  # the id, address or name belongs to another node
     "unknown",  # what it is about does not exist
     "state",  # not in the state that this is
     "replicas",  # too few replicas would be left
@@ -20,7 +20,7 @@ class Applied(NamedTuple):
 
 
 class CommandRefused(NamedTuple):
-    """Nothing changed, and why: a sentence for whoever asked for it."""
+    """Nothing changed, and why: a sentence for the proposer."""
 
     reason: str
     code: RefusalCode

@@ -1,7 +1,7 @@
 """The settings that the cluster agrees on: names, types, bounds, defaults.
 
-``ALTER CLUSTER SET`` and ``ALTER NODE n SET`` check a value here before they propose it; whoever
-reads a setting asks ``ClusterState.setting`` for its text and ``value_of`` for its meaning.
+``ALTER CLUSTER SET`` and ``ALTER NODE n SET`` check a value here before they propose it; code
+that reads a setting asks ``ClusterState.setting`` for its text and ``value_of`` for its meaning.
 Applying checks nothing of this, so releases with other tables still agree on the state.
 
 Texts are canonical: ``on`` and ``off``, plain digits, durations as ``750ms``, ``10s``, ``5min``
@@ -71,7 +71,7 @@ ELECTION_SETTINGS: Final = ("election_timeout_min", "election_timeout_max", "hea
 class ClusterSetting(NamedTuple):
     """One setting. Bounds are inclusive, of durations in milliseconds, of texts in characters.
 
-    ``per_node``: a node may have its own value. ``is_fixed``: decided when the cluster is founded.
+    ``per_node``: a node may have its own value. ``is_fixed``: decided when the cluster is created.
     """
 
     name: str

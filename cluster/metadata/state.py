@@ -197,9 +197,9 @@ def _abort_change(data: ClusterData, command: AbortChange, index: int) -> Outcom
 
 
 def _behind_fence(data: ClusterData, fence: int) -> CommandRefused | None:
-    """Refuse what an ended life or an earlier leader has decided, however late it comes."""
+    """Refuse what an ended epoch or an earlier leader has decided, however late it comes."""
     if fence >= FIRST_EPOCH and fence not in data.live_epochs:
-        return CommandRefused("the change was made in a life that has ended", "fenced")
+        return CommandRefused("the change was made in an epoch that has ended", "fenced")
     newest, _ = data.fence
     if not fence or fence >= newest:
         return None
@@ -275,9 +275,9 @@ def _version_is_newer(data: ClusterData, wanted: int) -> CommandRefused:
 
 
 def _set(data: ClusterData, command: Setting, index: int) -> Outcome:
-    """Set or reset; whether the value makes sense was checked by whoever proposed it.
+    """Set or reset; the proposer has checked that the value makes sense.
 
-    A store without members is that of a node by itself, whatever its id.
+    A store without members is that of a standalone node, whatever its id.
     """
     if command.node_id and data.nodes and command.node_id not in data.nodes:
         return CommandRefused(f"node {command.node_id} does not exist", "unknown")

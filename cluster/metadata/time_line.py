@@ -2,8 +2,8 @@
 
 Timestamps never go back. When the oracle's clock does, by more than a moment, they go on from the
 highest one given, at half the pace of the clock, until it has caught up: so a time ago is still a
-place among them. Each such *step* is remembered in the metadata group, for whoever turns a time of
-a clock into a timestamp (AS OF SYSTEM TIME, the age at which versions are collected).
+place among them. Each such *step* is remembered in the metadata group, for any node that turns a
+time of a clock into a timestamp (AS OF SYSTEM TIME, the age at which versions are collected).
 
 What the wrong clock said while it was ahead nobody knows afterwards: times before a step are taken
 as they are, and rows from then show as written at the step.

@@ -1,4 +1,4 @@
-"""The life of a member in the metadata group: join, update, promote, decommission, leave.
+"""A member's life cycle in the metadata group: join, update, promote, decommission, leave.
 
 States: ``learner`` after the join, ``active`` once it has caught up, ``draining`` while an operator
 has it decommissioned, ``decommissioned`` when it holds no replica. Only an operator's command makes
@@ -132,7 +132,7 @@ def start_decommission(data: ClusterData, command: StartDecommission, index: int
 
 
 def processes_of(data: ClusterData, node_id: int) -> list[int]:
-    """Return whom an operator means by an id: a machine's processes, the first one first."""
+    """Return the members that an operator's id stands for: a node's processes, in order."""
     return [node_id, *(n for n in sorted(data.nodes) if n != node_id == data.machine_of(n))]
 
 
@@ -224,7 +224,7 @@ def recommission(data: ClusterData, command: Recommission, index: int) -> Outcom
 
 
 def leave(data: ClusterData, command: NodeLeave, index: int) -> Outcome:
-    """Forget a node that holds nothing; its id and store stay barred."""
+    """Forget a node that holds nothing; its id and store can never join again."""
     node_id = command.node_id
     known = data.nodes.get(node_id)
     if known is None:

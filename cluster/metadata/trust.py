@@ -1,8 +1,9 @@
 """Whom the cluster trusts: certificate authorities and one-time join tokens.
 
 A token is ``issued``, then ``in_flight`` while one address uses it, then ``consumed``; or it has
-``expired`` or was ``aborted``. Whoever took it may try again; another address may take it over only
-``IN_FLIGHT_SECONDS`` later: a joiner that died does not keep it for ever, and no timer is needed.
+``expired`` or was ``aborted``. The node that took it may try again; another address may take it
+over only ``IN_FLIGHT_SECONDS`` later: a joiner that died does not keep it for ever, and no timer is
+needed.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ TOKENS_MAX: Final = 1000
 
 
 def change_ca(data: ClusterData, command: CaTrustChange, index: int) -> Outcome:
-    """Trust one more authority, then one less; somebody stays trusted."""
+    """Trust one more authority, then one less; at least one stays trusted."""
     added, removed = command.add_certificate, command.remove_fingerprint
     if len(added) > CERTIFICATE_BYTES_MAX:
         return CommandRefused(

@@ -1,16 +1,16 @@
-"""The replicas of one node as one pure state machine: what each group's core does, per turn.
+"""The replicas of one node as one pure state machine: what each group's core does in a cycle.
 
 Inputs are messages, ticks and proposals; after the log was flushed ``after_flush`` gathers what
 all groups have to send, by peer, and what may be applied. Groups in which nothing happened cost
 nothing there, and quiescent groups cost nothing per tick.
 
 **Quiescence.** A quiescent group exchanges no messages. In its place the node that leads such
-groups says to each peer of them that it lives, once per heartbeat interval (``Beat``), unless it
+groups says to each peer of them that it is alive, once per heartbeat interval (``Beat``), unless it
 has told it something else meanwhile. A follower that does not hear from the leader's node for the
 longest election timeout wakes its groups, and they elect. A beat carries a digest of the groups it
 speaks for: when the peer's own list differs for ``DISAGREEMENTS_MAX`` beats in a row (the leader
 has lost one of them to a third node and this one has not heard of it), the peer wakes its groups.
-No lease lives on beats: the first read of a quiescent group wakes it and asks a quorum (PROTOCOL
+Beats renew no lease: the first read of a quiescent group wakes it and asks a quorum (PROTOCOL
 rule 43).
 
 Left to the driver: the log, the clock, the transport, applying.
@@ -57,7 +57,7 @@ class MultiRaft:
     # Replicas
 
     def add(self, core: RaftCore) -> None:
-        """Take a replica; its first turn follows."""
+        """Take a replica; its first replication cycle follows."""
         assert core.group_id not in self.cores, core.group_id
         self.cores[core.group_id] = core
         self._dirty[core.group_id] = core
@@ -77,14 +77,14 @@ class MultiRaft:
             core.reconfigure(config)
 
     def touch(self, group_id: int) -> RaftCore:
-        """Return a replica's core to be given something: its group takes part in this turn."""
+        """Return a replica's core to be given something: its group takes part in this cycle."""
         core = self.cores[group_id]
         self._dirty[group_id] = core
         return core
 
     @property
     def has_work(self) -> bool:
-        """Tell whether anything happened since the last turn."""
+        """Tell whether anything happened since the last cycle."""
         return bool(self._dirty)
 
     @property
@@ -117,7 +117,7 @@ class MultiRaft:
         for group_id, core in self._awake.items():
             term = core.term
             core.tick(now)
-            # A tick in which nothing was due costs the group no turn.
+            # A tick in which nothing was due costs the group no cycle.
             if core.has_output or core.is_quiescent or core.term != term:
                 self._dirty[group_id] = core
         if not self._asleep or now - self._watched < self._config.heartbeat_ms / 1000:
@@ -146,7 +146,7 @@ class MultiRaft:
     # Output
 
     def after_flush(self, now: float) -> CycleOutput:
-        """Gather what follows from the turn, now that all that was appended is durable."""
+        """Gather what follows from the cycle, now that all that was appended is durable."""
         turn = CycleOutput({}, [], [], [])
         dirty, self._dirty = self._dirty, {}
         for group_id, core in dirty.items():
@@ -183,7 +183,7 @@ class MultiRaft:
         is_alone = core.is_leader and not configuration.learners and len(configuration.voters) == 1
         if core.is_quiescent and not is_alone:
             under = core.term, core.leader_id
-            # Between two turns a group may have woken up and fallen asleep under another leader.
+            # Between two cycles a group may have woken up and fallen asleep under another leader.
             if group_id not in self._asleep or self._asleep_under[group_id] != under:
                 self._awake.pop(group_id, None)
                 self._asleep[group_id] = core

@@ -6,7 +6,7 @@ from cluster.raft.message import Message
 
 
 class CycleOutput(msgspec.Struct, frozen=True):
-    """What follows from one turn; everything it promises is durable."""
+    """What follows from one replication cycle; everything it promises is durable."""
 
     outbox: dict[int, list[Message]]
     """Messages by node."""

@@ -1,8 +1,8 @@
 """The sign of life that stands in for the heartbeats of quiescent groups.
 
 What groups have to say travels in batches of Raft messages (``cluster.raft.message``), one per peer
-and turn, so the heartbeats of all awake groups share a frame. A *beat* speaks for the others: its
-sender lives, and a digest tells which quiescent groups it still leads.
+and replication cycle, so the heartbeats of all awake groups share a frame. A *beat* speaks for the
+others: its sender is alive, and a digest tells which quiescent groups it still leads.
 
 Shape: ``version:1 | MessagePack array [sender, digest]``.
 """

@@ -12,7 +12,7 @@ leader when that round left:
   until it is the only voter no longer.
 
 A leader that a quorum has not answered for the longest election timeout steps down: it could not
-commit anything, and those who ask it should ask another (thesis §6.2).
+commit anything, and its clients should ask another node (thesis §6.2).
 """
 
 import math
@@ -24,7 +24,7 @@ from cluster.raft.progress import newest_reached_by_quorum
 from cluster.raft.state import LEADER, ReplicaState
 
 ROUND_SECONDS: Final = 0.005
-"""Shortens leases by as much; spares a table with an element for each turn of the loop."""
+"""Shortens leases by as much; spares a table with an element for each loop iteration."""
 
 
 class Authority(ReplicaState):
@@ -103,7 +103,7 @@ class Authority(ReplicaState):
     # Lease
 
     def _lease_seconds(self, answered: int) -> float:
-        """Return how long those who have answered a round keep from helping anybody else.
+        """Return how long the voters that answered a round refuse to elect another leader.
 
         Each says itself what it promises: the settings change on one node after the other.
         """
@@ -122,7 +122,7 @@ class Authority(ReplicaState):
     def may_serve(self, now: float) -> bool:
         """Tell whether strong reads, locks and validation may be done at this very moment.
 
-        ``now`` is a fresh reading of the clock, taken after the request was read, in the turn that
+        ``now`` is a fresh reading of the clock, taken after the request was read, in the cycle that
         reads the state (PROTOCOL rule 37). True for a leader whose own empty entry is applied (rule
         4) and whose lease is valid (rule 35).
         """
@@ -170,7 +170,7 @@ class Authority(ReplicaState):
 
         The answer is in ``Ready.read_states``, once a quorum has answered a round that began after
         this call and the term's empty entry is committed; (context, -1) if leadership is lost or
-        was never there. Reads of one turn share a round: nobody joins one that has left.
+        was never there. Reads of one cycle share a round; a read never joins one already sent.
         """
         if self.role is not LEADER:
             self._read_states.append((context, -1))

@@ -21,7 +21,7 @@ class RaftConfig:
     """Also: how long a leader goes on without a quorum, and how long a replica keeps silent after
     its start (PROTOCOL rule 36). The wider the window, the rarer the split votes."""
     heartbeat_ms: int = 150
-    """How often an idle leader shows that it lives; renews the lease, so it must fit into it."""
+    """How often an idle leader shows that it is up; renews the lease, so it must fit into it."""
     tick_ms: int = 25
     """How often the driver calls ``tick``."""
     silence_ms: int = 0

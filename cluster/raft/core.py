@@ -1,10 +1,10 @@
 """Raft for one group as a pure state machine: no socket, disk, clock or global randomness.
 
-**The driver's turn.** Feed what came (``step``, ``tick``, ``propose`` ...); flush the log if it
+**The driver's cycle.** Feed what came (``step``, ``tick``, ``propose`` ...); flush the log if it
 needs it; call ``on_flushed``, then ``ready``; send its messages, serve its reads, start its
-snapshots, apply up to its commit index, call ``on_applied``. Many inputs may share one turn and one
-flush. All times are one monotonic clock that goes on while the machine sleeps, read afresh for each
-call.
+snapshots, apply up to its commit index, call ``on_applied``. Many inputs may share one cycle and
+one flush. All times are one monotonic clock that goes on while the machine sleeps, read afresh for
+each call.
 
 **What must be durable before what.** Term and vote go to the log when they change, entries when
 they are appended; both are durable after the driver's flush, and everything that promises them
@@ -191,7 +191,7 @@ class RaftCore(Following):
     def on_flushed(self, now: float) -> None:
         """Go on with what has become durable: the log's, up to its ``durable_index``.
 
-        Called in every turn, before ``ready``, whether or not there was something to flush.
+        Called in every cycle, before ``ready``, whether or not there was something to flush.
         """
         self._now = now
         if self.role is LEADER:

@@ -1,12 +1,12 @@
 """Elections: pre-vote, vote, and who may start one.
 
 A replica that hears from no leader first asks whether it would be elected (pre-vote, thesis §9.6),
-which changes nothing at anybody; so one that was cut off does not disturb the others with a high
-term when it comes back (mistake R5). Whoever has heard a leader within the shortest election
+which changes no replica's state; so one that was cut off does not disturb the others with a high
+term when it comes back (mistake R5). A replica that has heard a leader within the shortest election
 timeout answers neither pre-vote nor vote (§6, last paragraph): the leader's lease stands on that.
 Only a leader may lift it, by TimeoutNow, and it has no lease from then on.
 
-Votes are kept as the set of voters that granted; those who are no voters in the configuration of
+Votes are kept as the set of voters that granted; nodes that are not voters in the configuration of
 the candidate do not count. A replica votes even if it takes itself for a learner, or the candidate
 for a stranger: it may not have heard yet that it was promoted, and nobody could be elected without
 it (thesis §4.2, "servers process requests without consulting their configuration").
@@ -114,11 +114,11 @@ class Election(Replication):
 
         The promises: those given before a restart, which nobody remembers (PROTOCOL rule 36), and
         that to a leader that was heard within the shortest election timeout (rule 37). A leader
-        gives way to nobody who does not show it a higher term.
+        steps down only for a higher term.
 
         An election forced in term T+1 was asked for by the leader of T, which has no lease since;
-        leases of terms before ended with the election of T, and whoever promised something to a
-        later leader has that later term on its disk and refuses T+1. So no promise speaks against
+        leases of terms before ended with the election of T, and a voter that promised something to
+        a later leader has that later term on its disk and refuses T+1. So no promise speaks against
         it, remembered or not.
         """
         if is_forced:
@@ -147,7 +147,7 @@ class Election(Replication):
         )
 
     def _on_vote_request(self, request: VoteRequest, now: float) -> None:
-        """Vote for the first who asks in a term and whose log is at least ours (§5.2, §5.4.1)."""
+        """Vote for a term's first candidate whose log is at least ours (§5.2, §5.4.1)."""
         assert request.term == self.term
         if not self._may_help_elect(now, is_forced=request.is_forced):
             return
@@ -209,7 +209,7 @@ class Election(Replication):
     # Time
 
     def _tick_leader(self, now: float) -> None:
-        """Show that this leader lives; see whether it still is one."""
+        """Send heartbeats, and check that this replica still leads."""
         if self.transferring_to and now >= self._transfer_deadline:
             self._give_transfer_up(now)
             return

@@ -2,7 +2,7 @@
 
 An acknowledgement names what has matched: ``prev_index`` and the entries behind it, never the
 follower's own last index, which may be a stale tail of another term (mistake R2). It leaves
-in ``ready``, after the flush, once for all appends of a turn.
+in ``ready``, after the flush, once for all appends of a cycle.
 """
 
 from cluster.raft.election import Election
@@ -69,20 +69,20 @@ class Following(Election):
         return max(request.prev_index + len(request.entries), self.commit_index)
 
     def _acknowledge(self, matched_index: int, answered_round: int) -> None:
-        """Have the turn's acknowledgement name the most that has matched in this term."""
+        """Have the cycle's acknowledgement name the most that has matched in this term."""
         self._matched_index = max(self._matched_index, matched_index)
         newer_than = self._ack_round if self._ack_is_due else 0
         self._ack_round = max(newer_than, answered_round)
         self._ack_is_due = True
 
     def _emit_acknowledgement(self) -> None:
-        """Put the turn's acknowledgement into the outbox, if what it names is durable."""
+        """Put the cycle's acknowledgement into the outbox, if what it names is durable."""
         if not self._may_acknowledge(self._matched_index):
             return
         self._ack_is_due = False
         if not self.leader_id:
             return
-        # It goes before the turn's answers to heartbeats: when such an answer reaches the leader
+        # It goes before the cycle's answers to heartbeats: when such an answer reaches the leader
         # first, the leader takes the acknowledgement for lost.
         self._outbox.insert(
             0,

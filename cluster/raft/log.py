@@ -12,7 +12,7 @@ from cluster.raft.message import Entry, HardState
 
 
 class LogStore(Protocol):
-    """One group's log. Whoever implements it keeps no promise but durability to ``flush``."""
+    """One group's log. An implementation need make entries durable only at ``flush``."""
 
     def hard_state(self) -> HardState:
         """Return the newest hard state, flushed or not; (0, 0, 0) at first."""

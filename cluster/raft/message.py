@@ -218,7 +218,7 @@ class Ready(NamedTuple):
     read_states: list[tuple[int, int]]
     """(context, index): the read may be served once ``index`` is applied; -1 refuses it."""
     snapshot_peers: list[int]
-    """Who needs a snapshot; each is named once until ``on_snapshot_result``."""
+    """Peers that need a snapshot; each is named once until ``on_snapshot_result``."""
 
 
 class BadMessage(Exception):

@@ -49,8 +49,8 @@ class Replication(Authority):
     def propose(self, payload: bytes) -> EntryId:
         """Append an entry; it is sent by ``on_flushed``, once it is durable here.
 
-        Raises NotLeader, or TransferInProgress; nothing was appended then. Whoever waits for the
-        entry waits for this id: another term at the index is another entry (mistake R9).
+        Raises NotLeader, or TransferInProgress; nothing was appended then. A caller that waits for
+        the entry waits for this id: another term at the index is another entry (mistake R9).
         """
         if self.role is not LEADER:
             raise NotLeader(self.leader_id)
@@ -230,9 +230,9 @@ class Replication(Authority):
     def _send_commit_index(self) -> None:
         """Tell the peers what was committed, unless an append that has just left did.
 
-        Only who holds the whole log is told, and only when all of it is committed. Others hear of
-        it with the next append, or after their next acknowledgement, at the latest with the next
-        heartbeat: a message for each commit would wake every peer twice as often.
+        Only a follower that holds the whole log is told, and only when all of it is committed.
+        Others hear of it with the next append, or after their next acknowledgement, at the latest
+        with the next heartbeat: a message for each commit would wake every peer twice as often.
         """
         commit_index = self.commit_index
         if self.log.last_index() > commit_index:
@@ -359,8 +359,8 @@ class Replication(Authority):
     def commit_alone(self) -> int:
         """Commit what is durable, if nobody else is of the group and nothing else is to be done.
 
-        The commit index; or -1, and the turn goes the long way. Not a rule of its own: it is what
-        ``on_flushed`` and ``ready`` come to here, for a node that is a database by itself and pays
+        The commit index; or -1, and the cycle goes the long way. Not a rule of its own: it is what
+        ``on_flushed`` and ``ready`` come to here, for a standalone node, which pays
         for it with every commit.
         """
         if (

@@ -91,7 +91,7 @@ class ReplicaState:
         self._read_states: list[tuple[int, int]] = []
         self._snapshot_peers: list[int] = []
 
-        # A follower's acknowledgement: one per turn, of the most that has matched.
+        # A follower's acknowledgement: one per cycle, of the most that has matched.
         self._matched_index = self.commit_index
         self._ack_is_due = False
         self._ack_round = 0

@@ -1,4 +1,9 @@
-"""Circuit breakers that stand open are tried again without waiting for a user's request."""
+"""Background probes of peers whose circuit breaker is open.
+
+``ReachabilityCore`` picks, in each interval, a bounded number of peers whose breaker is not closed,
+and ``driver`` probes them. Without that, a peer that no request needs would stay unreachable after
+a partition has healed.
+"""
 
 from cluster.reachability.config import InvalidReachabilitySetting, ReachabilitySettings
 from cluster.reachability.core import CircuitState, ReachabilityCore

@@ -1,6 +1,6 @@
 """Which open breakers are tried when: a pure core.
 
-A breaker lets a trial call through once its cool-down is over, but only when somebody calls. A peer
+A breaker lets a trial call through once its cool-down is over, but only when a call is made. A peer
 that nobody needs for a while would stay cut off; so every interval all peers whose breaker is not
 closed are probed, up to a cap. That includes half-open ones: with an interval above the cool-down
 that is what an open breaker has become by the time of the tick. Where there are more than the cap,

@@ -1,9 +1,9 @@
 """How full the stores are under each data group: which must give rows away, which may take some.
 
-One store that is full stops all inserts, however much room the others have. So from ``FULL_SHARE``
-on, stores are kept about equally full, and that goes before an even load.
+One store that is full stops all inserts, however much free space the others have. So from
+``FULL_SHARE`` on, stores are kept about equally full, and that goes before an even load.
 
-Only rows that are routed to a store count, not what its file takes: the room of those that have
+Only rows that are routed to a store count, not what its file takes: the space of those that have
 moved comes back later, and until then the store would give away more and more.
 """
 
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 FULL_SHARE: Final = 1 / 3
 """Of a store's capacity. With their pages' slack and old versions, rows take about twice that."""
 TOLERANCE: Final = 0.1
-"""A store may be so much fuller than those of the group with the most room."""
+"""A store may be so much fuller than those of the group with the most free space."""
 
 
 class StoreUse(NamedTuple):

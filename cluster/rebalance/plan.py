@@ -16,8 +16,8 @@ Before all that, a store that is much fuller than others gives rows away, and no
 (``cluster.rebalance.free_space``).
 
 Nothing moves while it would hurt: while a group has no leader, or vshards are still on their way;
-and only for room while a node is short of processor time. Every decision is a sentence too, those
-to leave things as they are included.
+and only for free space while a node is short of processor time. Every decision is a sentence too,
+those to leave things as they are included.
 """
 
 from __future__ import annotations
@@ -147,7 +147,7 @@ def _largest(vshards: Sequence[VshardLoad], byte_count: int) -> list[VshardLoad]
 
 
 def _evened(groups: Groups, fullness: Fullness, limits: Limits) -> Plan:
-    """Return moves from the most loaded groups to the least loaded ones that have room."""
+    """Return moves from the most loaded groups to the least loaded ones that have free space."""
     loads = {group_id: sum(each.score for each in held) for group_id, held in groups.items()}
     if len(loads) < 2:
         return Plan((), ("all rows are in one data group",))
@@ -234,7 +234,7 @@ def _mib(byte_count: int) -> str:
 def half(vshards: Sequence[VshardLoad]) -> tuple[int, ...]:
     """Return vshards of one group that make half of its load; of the halves the one with less data.
 
-    One that is heavier than all others together is a half by itself.
+    One that is heavier than all others together forms a half alone.
     """
     halves: tuple[list[VshardLoad], list[VshardLoad]] = [], []
     scores = [0.0, 0.0]

@@ -1,8 +1,8 @@
 """How many data groups have rows, and which vshards go to new ones. Pure and deterministic.
 
-Each process is to lead a group, so there are as many as processes, unless the cluster was founded
-with a number of its own. Every process has a replica of the first group, for the system's rows;
-where that is more replicas than are wanted, it has no vshards.
+Each process is to lead a group, so there are as many as processes, unless the cluster was
+bootstrapped with a number of its own. Every process has a replica of the first group, for the
+system's rows; where that is more replicas than are wanted, it has no vshards.
 
 Nothing is measured for this: vshards are hash buckets, and so about alike. But the few rows of a
 small table are in few of them, so vshards are dealt out in the order in which such tables fill
@@ -39,7 +39,7 @@ def goal_for(num_groups: int, *, process_count: int, copy_count: int) -> GroupGo
 def spread(
     owners: Sequence[int], goal: GroupGoal, order: Sequence[int] = ()
 ) -> dict[int, tuple[int, ...]]:
-    """Return the vshards that groups are to get, which may have to be founded; {}: it is reached.
+    """Return the vshards that groups are to get, which may have to be created; {}: it is reached.
 
     ``owners`` has the group of each vshard. Every beginning of ``order`` ends up evenly spread.
     """
@@ -58,7 +58,7 @@ def spread(
 def _deal(
     owners: Sequence[int], counts: Counter[int], order: Sequence[int]
 ) -> dict[int, tuple[int, ...]]:
-    """Bring the groups to ``counts``: each vshard goes to who has the fewest of those before it."""
+    """Bring the groups to ``counts``: a vshard goes to the group with the fewest earlier ones."""
     held = Counter(owners)
     to_keep, to_give, to_take = held & counts, held - counts, counts - held
     shares: dict[int, list[int]] = {group_id: [] for group_id in sorted(to_take)}

@@ -42,7 +42,7 @@ class SwimSettings:
     ``suspect_pings``, ``suspect_pings_total``: how often per interval a holder of a suspicion tells
     the suspect, and how often all holders together do at most.
     ``unknown_pings``: seeds without a known id that are pinged per interval.
-    ``announce_fanout``: members that a node tells by itself that it has come, or that it leaves.
+    ``announce_fanout``: members that a node tells directly that it has come, or that it leaves.
     """
 
     probe_interval_seconds: float = 1.0

@@ -19,8 +19,8 @@ more time-out the member is accused. There is one probe at a time.
   probe fails (by the number of Nacks that helpers owed us and did not send; by one without
   helpers) and when we have to refute; it falls with every probe that is answered.
 * LHA-Suspicion: see ``suspicion``.
-* Buddy system: a message to a member that we hold for suspect, dead or of an older life carries
-  that record first, so that it can refute.
+* Buddy system: a message to a member that we hold for suspect, dead or of an older incarnation
+  carries that record first, so that it can refute.
 
 **What goes beyond the papers**, because each is a failure that they leave open:
 
@@ -29,9 +29,9 @@ more time-out the member is accused. There is one probe at a time.
 * One DEAD member in turn is pinged per interval, with its death in it. Otherwise two halves of a
   healed partition, each holding the other for dead, would never speak again.
 * A boot number, see ``member``: restarting and leaving in order do not burn the node's id.
-* A seed whose id is unknown is no member: it is pinged until somebody answers there, and can
+* A seed whose id is unknown is no member: it is pinged until a node answers there, and can
   neither die nor be gossiped.
-* Whoever has just become known by its own Ping is told the whole table, and speaks to the first
+* A node that has just become known by its own Ping is told the whole table, and speaks to the first
   members that it hears of at once.
 * Time in which this process did not run does not count (``tick``). A node that was stopped for a
   minute would otherwise wake up with every suspicion expired and declare its members dead.
@@ -39,7 +39,7 @@ more time-out the member is accused. There is one probe at a time.
 **Source**: Das, Gupta, Motivala 2002 (SWIM), sections 3 and 4.
 
 **Not done here, and what that costs.** Full tables are not exchanged over a stream (push_pull): a
-member whose every update is lost everywhere would stay unknown until somebody pings it, and each
+member whose every update is lost everywhere would stay unknown until a member pings it, and each
 member that knows it does so in every round. Clocks of the nodes are never compared.
 """
 
@@ -168,7 +168,7 @@ class SwimCore:
     # Inputs
 
     def join_addresses(self, addresses: Iterable[str], now: float) -> None:
-        """Look for members at these addresses, at once and until somebody answers there.
+        """Look for members at these addresses, at once and until a node answers there.
 
         Our own address and those of members that are alive are skipped. Raises ValueError for text
         that is no address; nothing is joined then.
@@ -240,7 +240,7 @@ class SwimCore:
 
         Its content counts for nothing. A Ping is answered by a Nack that names the boot to exceed,
         once per interval: the sender may have lost its count, and would not be heard again for
-        long. If it was recorded and sent again by somebody else, the Nack answers nothing that its
+        long. If it was recorded and sent again by a third party, the Nack answers nothing that its
         sender still asks, and does nothing.
         """
         sender = NodeId(message.sender.node_id)

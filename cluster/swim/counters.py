@@ -19,7 +19,7 @@ class SwimCounters:
     (no datagram of this protocol, or one with a body that breaks it), ``bad_version``,
     ``bad_cluster`` (of another cluster), ``bad_authentication`` (another secret, or changed on the
     way), ``bad_recipient`` (meant for another node), ``bad_replay`` (seen before, or too old to
-    tell), ``bad_boot`` (of an earlier life of the sender). ``faults_dropped``: lost by a fault
+    tell), ``bad_boot`` (of an earlier run of the sender). ``faults_dropped``: lost by a fault
     policy.
     """
 

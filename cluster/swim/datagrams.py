@@ -50,7 +50,7 @@ class Datagrams:
         return Received(message, opened.flaw is not None, opened.known_boot)
 
     def _message_in(self, opened: Opened) -> Message | None:
-        """Return the message; None if it is none, or its sender is not who signed it."""
+        """Return the message; None if it is none, or another node than its sender signed it."""
         try:
             message = decode_message(opened.body)
         except UndecodableMessage:

@@ -54,7 +54,7 @@ class SwimDriver(asyncio.DatagramProtocol):
         clock: Callable[[], float] = time.monotonic,
         faults: FaultPolicy | None = None,
     ) -> None:
-        """Make a detector that ``start`` brings to life.
+        """Make a detector that runs from ``start`` on.
 
         Raises InvalidSwimSetting, and ValueError where ``local.address`` is no address.
         """
@@ -108,7 +108,7 @@ class SwimDriver(asyncio.DatagramProtocol):
         """Return the addresses at which nobody has answered yet."""
         return self._core.unknown_seeds()
 
-    # Life
+    # Starting and stopping
 
     async def start(self, host: str, port: int) -> int:
         """Bind, begin to probe, and return the port. Raises OSError where that cannot be had."""
@@ -135,7 +135,7 @@ class SwimDriver(asyncio.DatagramProtocol):
         self._subscribers.append(subscriber)
 
     def join_addresses(self, addresses: Iterable[str]) -> None:
-        """Look for members at these addresses until somebody answers there.
+        """Look for members at these addresses until a node answers there.
 
         Raises ValueError for text that is no address; nothing is joined then.
         """
@@ -150,7 +150,7 @@ class SwimDriver(asyncio.DatagramProtocol):
     async def leave(self) -> None:
         """Announce that this node leaves in order; call ``close`` afterwards.
 
-        Returns when those who were told have acknowledged it, or after half a second.
+        Returns when the members that were told have acknowledged it, or after half a second.
         """
         for _ in range(LEAVE_ATTEMPTS):
             self._core.leave(self._clock())

@@ -3,8 +3,8 @@
 The order of records is lexicographic on (boot, incarnation, precedence of the state). The boot
 number is ours: it counts the starts of a node, only the node itself raises it, and it makes two
 things true that SWIM alone does not give. A node that restarts is alive at once, whatever was said
-about its earlier life, and ``Left``, which is terminal, is terminal for that life only: a node that
-leaves for an upgrade comes back under its own id.
+about its earlier incarnation, and ``Left``, which is terminal, is terminal for that incarnation
+only: a node that leaves for an upgrade comes back under its own id.
 
 Source: Das, Gupta, Motivala 2002 (SWIM), section 4.2, for the order within one boot.
 """
@@ -72,9 +72,9 @@ class MergeOutcome(Enum):
 def merge_outcome(stored: Member | None, incoming: Member) -> MergeOutcome:
     """Return what becomes of a record about another node.
 
-    INSERT: the node is unknown. TERMINAL_LEFT: it has left, and the record is about the life that
-    ended. APPLY: the record is newer. IGNORE: it says nothing new. REFUTE: it is older, and whoever
-    believes it should hear the stored one.
+    INSERT: the node is unknown. TERMINAL_LEFT: it has left, and the record is about the incarnation
+    that ended. APPLY: the record is newer. IGNORE: it says nothing new. REFUTE: it is older, and
+    a node that believes it should hear the stored one.
     """
     if stored is None:
         return MergeOutcome.INSERT

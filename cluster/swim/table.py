@@ -121,7 +121,7 @@ class MemberTable:
         return True
 
     def forget(self, node_id: NodeId) -> None:
-        """Drop a member that has been removed for good, and what others still say of its lives."""
+        """Drop a member that has been removed for good, and what others still say of it."""
         member = self.members.pop(node_id, None)
         self.suspicions.pop(node_id, None)
         self.dissemination.discard(node_id)

@@ -1,8 +1,8 @@
 """Listening sockets whose connections are accepted a few at a time.
 
 asyncio and uvloop accept all that stand in line before anybody can refuse one: hundreds of file
-descriptors, which are then missing elsewhere. Here it is ``ACCEPTED_AT_ONCE`` per turn of the loop,
-so the owner's bound holds up to that many. Without a descriptor, or without memory for a
+descriptors, which are then missing elsewhere. Here it is ``ACCEPTED_AT_ONCE`` per event-loop
+iteration, so the owner's bound holds up to that many. Without a descriptor, or without memory for a
 connection, accepting rests for ``REST_SECONDS`` while clients wait in line; that is logged once.
 """
 
@@ -91,7 +91,7 @@ class Acceptor:
             accepted.close()  # Gone before it was there.
 
     def _rest(self, listener: socket.socket, error: OSError) -> None:
-        """Let who stands in line wait: the socket would be readable all the time."""
+        """Leave queued connections waiting: the socket would be readable all the time."""
         if not self._has_told or error.errno not in _EXHAUSTED:
             self._has_told = True
             reason = os.strerror(error.errno or 0).lower()

@@ -137,7 +137,7 @@ class DuplexOwner(Protocol):
 class Transport(Protocol):
     """Speaks to peers by address and hears what they say.
 
-    Its coroutines may be awaited by asyncio tasks and, without any loop, by whoever drives
+    Its coroutines may be awaited by asyncio tasks and, without any loop, by any code that drives
     coroutines over single-shot waiters (an object with ``done`` and ``on_done``). The same holds
     for handlers: they may await either.
     """

@@ -6,10 +6,10 @@
                                        ^                        |
                                        +-------- failure -------+
 
-While half-open one attempt is let through at a time. ``on_evidence`` that the peer lives, which is
-its own connection to us, ends the waiting early: else nothing would be said to a node that has come
-back for the rest of ``open_seconds``, and an election that needs it would take as long. No clock:
-``now`` is given.
+While half-open one attempt is let through at a time. ``on_evidence`` that the peer is alive, which
+is its own connection to us, ends the waiting early: else nothing would be said to a node that has
+come back for the rest of ``open_seconds``, and an election that needs it would take as long. No
+clock: ``now`` is given.
 """
 
 from __future__ import annotations

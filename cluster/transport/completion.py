@@ -3,7 +3,7 @@
 A ``Completion`` is a single-shot value that two kinds of drivers can await:
 
 * those that drive coroutines over waiters (``done``, ``on_done``), as statements are and as the
-  simulation does: they are resumed in the very turn in which the value arrives;
+  simulation does: they are resumed in the same loop iteration in which the value arrives;
 * tasks of an event loop: it speaks the duck-typed protocol of futures, and wakes the task by the
   loop's ``call_soon``. The loop is handed in; without one only the first kind may await.
 
@@ -25,10 +25,10 @@ class Loop(Protocol):
     """What a completion needs of an event loop."""
 
     def call_soon(self, callback: Callable[..., object], *arguments: Any, context: Any) -> object:
-        """Call it in one of the next turns."""
+        """Call it in one of the next event-loop iterations."""
 
 
-# Whoever completes something while another coroutine is being resumed only puts it in line, so
+# Code that completes something while another coroutine is being resumed only puts it in line, so
 # that chains of completions do not grow the stack. One thread, one loop: one line.
 _line: Final[deque[Callable[[], None]]] = deque()
 
@@ -41,7 +41,7 @@ def _resume_in_turn(resume: Callable[[], None]) -> None:
     while _line:
         try:
             _line[0]()
-        except BaseException as caught:  # noqa: BLE001  handed to whoever completed
+        except BaseException as caught:  # noqa: BLE001  handed to the completing caller
             first_error = first_error or caught
         _line.popleft()
     if first_error is not None:
@@ -123,7 +123,7 @@ class Completion(Generic[T]):
     def cancel(self, msg: object = None) -> bool:  # noqa: ARG002  the task keeps the message
         """Wake the task that waits; it raises the cancellation itself.
 
-        The completion is over then: whoever completes it later finds that nobody waits.
+        The completion is over then: completing it later wakes nothing.
         """
         if not self.done:
             self.done = True

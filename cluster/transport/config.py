@@ -25,7 +25,7 @@ transactions.
 4: the catalog has enum types, materialized views, and columns of more built-in types.
 5: voters tell their leader for how long they follow it, so the election window may change.
 6: tables have statistics of several columns together (CREATE STATISTICS).
-7: with several data groups, long transactions come in pieces, timestamps are closed, and
+7: with several data groups, long transactions come in chunks, timestamps are closed, and
 vshards that move are fenced in their old group's log.
 8: the catalog has routines, triggers, rules, types of users and schedules.
 9: with several data groups every process coordinates, and has only its share of the replicas.

@@ -135,7 +135,7 @@ class PeerConnection:
             self._owner.later(_LAST_WORDS_SECONDS, self.socket.abort)
 
     def flush_soon(self) -> None:
-        """Flush the session in the next turn."""
+        """Flush the session in the next event-loop iteration."""
         if self.session is not None and self._owner.loop is not None:
             self._owner.loop.call_soon(self.session.flush, context=None)
 

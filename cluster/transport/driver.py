@@ -2,8 +2,8 @@
 
 One connection per direction and peer: the dialler's messages and requests and their answers. It is
 dialled when something is to be said, and kept. Frames are read into the decoder's own buffer; what
-a turn of the loop has to say to a peer leaves in one write, but for messages, which leave at once.
-Works on asyncio's loop and on uvloop.
+one event-loop iteration has to say to a peer leaves in one write, but for messages, which leave at
+once. Works on asyncio's loop and on uvloop.
 
 Handlers run on the stack of the read until they first wait for something of the event loop; only
 then a task is made of them. So before its first such wait a handler has no current task, and may
@@ -110,7 +110,7 @@ class TcpTransport:
         self._dial_count = 0
         self._is_closed = False
 
-    # Its life.
+    # Starting and stopping.
 
     async def start(self, host: str, port: int) -> int:
         """Listen; port 0 takes a free one. Returns the port. Raises OSError."""
@@ -120,7 +120,8 @@ class TcpTransport:
         if not self.identity.address:
             self.identity.address = join_address(host, bound)
         self._sweep_timer = loop.call_later(self.settings.ping_interval_seconds, self._sweep)
-        # The processes of a machine by itself speak over loopback, with a secret of their own.
+        # The processes of a multi-process node without peers speak over loopback, with a secret of
+        # their own.
         if self.credentials is None and not (self.settings.secret and host == "127.0.0.1"):
             _LOGGER.warning("INSECURE: nodes speak without encryption on %s", self.identity.address)
         return bound
@@ -345,7 +346,7 @@ class TcpTransport:
         for link in list(self._links.values()):
             if link.address != peer.address and not (peer.node_id and link.node_id == peer.node_id):
                 continue
-            # The peer lives: do not wait to dial it. If it lives anew, what we have is dead.
+            # The peer is up: dial it at once. If it has restarted, our connection is dead.
             link.on_evidence(self.now())
             known = None if link.session is None else link.session.peer
             if known is not None and known.incarnation != peer.incarnation:
@@ -368,7 +369,7 @@ class TcpTransport:
             key = next((key for key, each in self.accepted.items() if each is connection), None)
             if key is not None:
                 del self.accepted[key]
-            # Who has another connection to us has only put this one away.
+            # A peer that has another connection to us has only put this one away.
             others = (each.peer for each in self.accepted.values())
             is_news = is_news and all(
                 peer is None or peer.address != session.address for peer in others
@@ -386,7 +387,7 @@ class TcpTransport:
     def enter(self, connection: PeerConnection) -> None:
         """Take an accepted connection, in the place of the oldest that has proved nothing.
 
-        A node needs milliseconds for that: whoever has stood there longest is the least likely one.
+        A node needs milliseconds for that: the oldest connection is the least likely to be one.
         """
         if len(self._entering) >= self.settings.handshakes_max:
             next(iter(self._entering)).abort("too many handshakes are under way")
@@ -567,7 +568,7 @@ class _TlsSocket:
     # connection.Socket
 
     def write(self, data: bytes) -> None:
-        """Encrypt and send, in pieces: OpenSSL is slow to grow its memory for much at once."""
+        """Encrypt and send, in chunks: OpenSSL is slow to grow its memory for much at once."""
         view = memoryview(data)
         while view:
             view = view[self._tls.write(view[:_TLS_WRITE_BYTES]) :]

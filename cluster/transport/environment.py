@@ -1,4 +1,4 @@
-"""What a connection needs of its surroundings: a socket, time, handlers, somebody to run them."""
+"""What a connection needs of its surroundings: a socket, time, handlers, and their runner."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class SessionIo(Protocol):
         """Close the connection and report its loss with this reason."""
 
     def flush_soon(self) -> None:
-        """Call ``flush`` of the session in the next turn."""
+        """Call ``flush`` of the session in the next event-loop iteration."""
 
     def pause_input(self) -> None:
         """Stop reading."""
@@ -43,7 +43,7 @@ class SessionIo(Protocol):
 
 
 class Environment(Protocol):
-    """What a session needs of its surroundings: handlers, time, and somebody to run coroutines."""
+    """What a session needs of its surroundings: handlers, time, and a runner for coroutines."""
 
     settings: TransportSettings
     loop: Loop | None

@@ -157,7 +157,7 @@ class FrameDecoder:
             self._end += count
 
     def feed(self, data: bytes) -> list[Frame]:
-        """Put bytes in and return the frames completed; for whoever has no socket."""
+        """Put bytes in and return the frames completed; for callers without a socket."""
         frames: list[Frame] = []
         view = memoryview(data)
         while view and not self.error:

@@ -11,9 +11,9 @@ Dialler and accepter exchange, each in a frame of the envelope that stays as it 
 Either side may send REFUSED with a sentence instead, and both remember it. The proof shows that its
 maker knows the cluster secret; nonces in both hellos make it worthless on any other connection. The
 **binding** ties it to the TLS session below: the hashes of both certificates as each side sees them
-(RFC 5929, ``tls-server-end-point``, for both ends). So whoever holds a certificate of our authority
-but not the secret, or the secret but no certificate, stays out, and so does who relays between two
-TLS sessions of his own.
+(RFC 5929, ``tls-server-end-point``, for both ends). So a peer that holds a certificate of our
+authority but not the secret, or the secret but no certificate, stays out, and so does a proxy that
+relays between two TLS sessions of his own.
 
 Not done here, and what that costs: without TLS the frames after the handshake are not
 authenticated; plain TCP is for development on loopback.

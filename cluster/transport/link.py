@@ -79,7 +79,7 @@ class Link:
         self.breaker.on_evidence(now)
 
     def put_away(self) -> PeerSession | None:
-        """Let go of the connection; it goes on to its end by itself."""
+        """Let go of the connection; it finishes closing on its own."""
         session, self.session = self.session, None
         if session is not None:
             self.dropped_count += session.dropped_count

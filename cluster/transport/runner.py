@@ -1,8 +1,8 @@
 """Runs handlers' coroutines: without a task for as long as they only wait for waiters.
 
-A handler that needs nothing of the event loop answers in the very turn in which the request was
-read. One that yields a future of the loop is continued in a task, which first yields that same
-future, and bridges waiters from then on.
+A handler that needs nothing of the event loop answers in the same loop iteration in which the
+request was read. One that yields a future of the loop is continued in a task, which first yields
+that same future, and bridges waiters from then on.
 """
 
 from __future__ import annotations

@@ -131,7 +131,7 @@ class PeerSession:
         return not (self._calls or self._streams or is_awaited) and self._outbox.is_empty
 
     def duplex_owner(self) -> DuplexOwner | None:
-        """Return who speaks on this connection's duplex; None while the node has nobody."""
+        """Return the handler of this connection's duplex; None while the node has none."""
         if self._duplex is None and self._environment.own_duplex is not None:
             self._duplex = self._environment.own_duplex(self)
         return self._duplex
@@ -215,8 +215,9 @@ class PeerSession:
     def send_message(self, kind: int, payload: bytes) -> bool:
         """Send a message; False when there is no room.
 
-        It leaves at once, not at the end of the turn like all else: peers go on with what a turn
-        of the groups has to say while this node applies and answers. Their owner sends one a turn.
+        It leaves at once, not at the end of the loop iteration like all else: peers go on with what
+        a replication cycle has to say while this node applies and answers. Their owner sends one in
+        each cycle.
         """
         if self.lost_by or not self._outbox.has_room(len(payload)):
             self.dropped_count += 1

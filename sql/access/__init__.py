@@ -1,1 +1,6 @@
-"""The catalog of a node: descriptors, DDL and the tables behind pg_catalog."""
+"""A session's access to the catalog: name resolution and privileges.
+
+``session_catalog.SessionCatalog`` is the ``Catalog`` that the binder and planner ask: one snapshot,
+seen along one search path by one role. ``acl`` evaluates access control lists. Neither changes a
+descriptor; GRANT and REVOKE are in ``sql.ddl``.
+"""

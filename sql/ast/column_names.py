@@ -126,7 +126,7 @@ def _one_by_one(assignment: Assignment) -> list[Assignment]:
 
 
 def with_all_labels(statement: DmlStatement) -> DmlStatement:
-    """Label the results that have no name, as is done where somebody sees the names."""
+    """Label the results that have no name, as is done where the names are visible."""
 
     def labelled(targets: tuple[Target, ...]) -> tuple[Target, ...]:
         return tuple(

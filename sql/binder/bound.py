@@ -436,7 +436,7 @@ class TableScan:
 
 @dataclass(frozen=True, slots=True, eq=False)
 class HierarchyScan:
-    """All rows of a table and of its partitions or heirs.
+    """All rows of a table and of its partitions or child tables.
 
     ``columns`` has one entry per ``table.columns``, NULL for dropped and hidden ones; then come
     ``origin``, ``key`` and ``stored``.
@@ -795,7 +795,7 @@ class TargetTable:
     update_policy: BoundExpr | None = None
     """Row security: they raise for a new row that it refuses, before the checks see that."""
     origin: OutputColumn | None = None
-    """Where partitions or heirs are written too: ``tableoid`` of the row that is written."""
+    """Where partitions or child tables are written too: ``tableoid`` of the row that is written."""
     shown: Table | None = None
     """Of a partition that is written for its ancestor: that one, whose columns ``written`` are."""
     role_id: int = 0

@@ -43,7 +43,7 @@ class _Uses:
         self.used: dict[tuple[int, str], set[int]] = {}
         self.scanned: set[int] = set()
         self.keys: dict[int, Table] = {}
-        """By the column that has the keys of their partitions' or heirs' rows."""
+        """By the column that has the keys of their partitions' or child tables' rows."""
 
     def know(self, relation: int, columns: tuple[OutputColumn, ...]) -> None:
         """Note where each column id of a table comes from."""

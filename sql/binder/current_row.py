@@ -73,7 +73,7 @@ def _current_of(state: BindState, node: CurrentOf, scope: Scope) -> BoundExpr:
             parts = []
             tests.append(CallExpr(IS_CURRENT_KEY, (*names, var_of(scan.key)), BOOL))
         parts.append((0, scan.origin))
-    elif has_members(table):  # With ONLY, the key of an heir's row says nothing.
+    elif has_members(table):  # With ONLY, the key of a child table's row says nothing.
         origin = CallExpr(key_function(OID), (*names, Const(0, INT4)), OID)
         tests.append(
             make_operator(state, OperatorName("="), Const(table.id, OID), origin, node.span)

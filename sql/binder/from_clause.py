@@ -225,7 +225,7 @@ def scan_table(
     """Make the scan of a table and its namespace item (dropped and hidden columns have no name).
 
     With ``width`` only the columns before that place have one. ``whole``: with the rows of its
-    partitions or heirs.
+    partitions or child tables.
     """
     shown = table.name if alias is None else alias.name
     table_id = table.id

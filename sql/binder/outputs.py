@@ -1,4 +1,4 @@
-"""The output columns of a bound query, for those who match them to others: count, place, type."""
+"""The output columns of a bound query, to match them to others by count, place, type."""
 
 from __future__ import annotations
 

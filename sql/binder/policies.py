@@ -8,7 +8,7 @@ Source: PostgreSQL docs, "CREATE POLICY", "Policies Applied by Command Type".
 Limits and differences: Row security
 
 * ``AS OF SYSTEM TIME`` applies today's policies and roles to the rows of that time, also in the
-  tables that the policies look into: who was listed there then reads what was there then.
+  tables that the policies look into: a role that was listed there then reads what was there then.
 * A policy with a sub-query costs a point statement its fast path. Queries under policies are never
   computed on columns.
 * The WHERE of ``ON CONFLICT DO UPDATE`` is not shown a hidden row unless it is leakproof. The
@@ -77,7 +77,7 @@ def guarded_read(state: BindState, plan: b.LogicalPlan, item: Item, scope: Scope
 def policies_of(state: BindState, table: Table, role_id: int) -> TablePolicies | None:
     """Return what binds a role (0: the user), None if nothing does.
 
-    Raises 42501 where ``row_security`` is off: who says so wants all rows, or none.
+    Raises 42501 where ``row_security`` is off: that setting asks for all rows, or none.
     """
     if not table.has_row_security or state.any_target or state.is_definition:
         return None

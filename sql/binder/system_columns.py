@@ -19,7 +19,7 @@ Limits and differences: System columns
   locks.
 * ``cmin`` and ``cmax`` count the statements of the own transaction, those that only read too; for
   others' rows they are 0.
-* Whoever sees a ``ctid`` can work the key out, also through a view that hides that.
+* A user who sees a ``ctid`` can work the key out, also through a view that hides that.
 * A ``ctid`` names no page, and ``ctid = '(0,1)'`` finds no row. Where ``<``, ``<=``, ``>``, ``>=``
   or BETWEEN compares the column itself with the address of a page, all rows count as being on page
   0. Ranges of pages therefore give each row once, all in the first range; the others read nothing.
@@ -29,9 +29,11 @@ Limits and differences: System columns
   drivers that ask for that need ``ctid::text``. DuckDB updates and deletes only such rows.
 * ``ctid = value`` finds its row by the key. So do ``IN`` and ``= ANY`` if the key has one column,
   and ranges of ctids and ORDER BY if it is one integer or the hidden one. Other conditions read the
-  whole table, as do all on a table with heirs, or with partitions and no integer primary key.
-* Two heirs with the same integer key have the same ``ctid`` if their OIDs differ by a multiple of
-  4,093; with another key they always have. As in PostgreSQL, ``tableoid`` tells them apart.
+  whole table, as do all on a table with child tables, or with partitions and no integer primary
+  key.
+* Two child tables with the same integer key have the same ``ctid`` if their OIDs differ by a
+  multiple of 4,093; with another key they always have. As in PostgreSQL, ``tableoid`` tells them
+  apart.
 * System catalogs have no ``ctid``. Their ``xmin`` is a hash of the row, so it changes when a value
   does. Views, and ``OLD`` and ``NEW`` of triggers and rules, have none of these five columns.
 * RETURNING of a partitioned table has only ``xmin``, ``xmax`` without ON CONFLICT, and

@@ -141,7 +141,7 @@ def _column_key(table: Table, columns: tuple[OutputColumn, ...], position: int) 
 
 @cache
 def _own_nextval() -> Function:
-    """Return nextval as an identity column calls it: who may insert needs no privilege for it."""
+    """Return nextval as an identity column calls it: the privilege to insert is enough."""
     [function] = REGISTRY.functions["nextval"]
     return replace(function, implementation=next_identity)
 

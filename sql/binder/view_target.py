@@ -75,7 +75,7 @@ _ENABLING = {
 class NotWritable(Exception):
     """What cannot be written here, as ``error`` says.
 
-    Whoever binds the statement sees first what else is wrong with it, as PostgreSQL does: there a
+    The binder reports first what else is wrong with it, as PostgreSQL does: there a
     later stage knows what can be written.
     """
 
@@ -123,7 +123,7 @@ class Destination:
     computed: dict[str, tuple[str, str]] = field(default_factory=dict)
     defaults: dict[int, Expression] = field(default_factory=dict)
     only: bool = False
-    """Whether the rows of the table's partitions or heirs are left alone."""
+    """Whether the rows of the table's partitions or child tables are left alone."""
     is_read: bool = False
     """Whether the statement reads any column of what it writes."""
     scan: Scan | None = None
@@ -165,8 +165,8 @@ class Destination:
         """Note for which of a view's columns the statement needs a privilege.
 
         ``positions`` are the table's; a view that computes what is read is asked for as a whole.
-        Who reads through a view reads all that its query names of the relation below, as in
-        PostgreSQL.
+        A statement that reads through a view reads all that its query names of the relation below,
+        as in PostgreSQL.
         """
 
         def note(relation_id: int, places: Iterable[int]) -> None:

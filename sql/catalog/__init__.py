@@ -1,1 +1,11 @@
-"""Descriptors of what the catalog knows, and the snapshot that statements are bound to."""
+"""Descriptors of what the catalog knows, and the snapshot that statements are bound to.
+
+A ``base.Descriptor`` is an immutable value for one object, such as a table, type or role;
+``descriptor.AnyDescriptor`` lists all kinds. A ``snapshot.CatalogSnapshot`` holds all descriptors
+at one moment, and is replaced as a whole when a change commits. A transaction's uncommitted DDL is
+in a ``changes.CatalogOverlay``, which only that transaction sees. ``catalog.Catalog`` is the
+interface that the binder and planner use.
+
+Descriptors are stored as MessagePack arrays, tagged with their class names. Never rename such a
+class or reorder its fields; a new field goes last and has a default.
+"""

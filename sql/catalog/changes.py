@@ -126,7 +126,7 @@ class IdAllocator:
     """Gives out object ids to all sessions of a node.
 
     An id given out is never given again while the node runs. Where every process runs DDL, each
-    draws from a range that the book has given it.
+    draws from a range that the global lock manager has given it.
     """
 
     __slots__ = ("_committed", "_end", "_next")

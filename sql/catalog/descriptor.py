@@ -527,7 +527,7 @@ class Table(SchemaObject, frozen=True, kw_only=True):
 
     @cached_property
     def child_ids(self) -> tuple[int, ...]:
-        """Its partitions, or its heirs. Their columns match its own by name, not by position."""
+        """Its partitions or child tables. Their columns match its own by name, not by position."""
         if self.partitioning is None:
             return self.inheritor_ids
         return tuple(each.table_id for each in self.partitioning.partitions)

@@ -15,7 +15,7 @@ class AvailableExtension(NamedTuple):
     earlier: str = ""
     """Versions, with blanks between, that may be asked for too. They have the same objects."""
     trusted: bool = True
-    """Whether anybody may create it who may create schemas."""
+    """Whether every role that may create schemas may create it."""
     requires: tuple[str, ...] = ()
     has_module: bool = True
     """Whether it is in ``sql.extensions``; the others belong to pg_catalog."""

@@ -1,4 +1,4 @@
-"""A table with all its partitions or heirs, and theirs, as one catalog has them."""
+"""A table with all its partitions or child tables, at any depth, in one catalog."""
 
 from __future__ import annotations
 
@@ -13,7 +13,8 @@ if TYPE_CHECKING:
 class Hierarchy:
     """``tables`` by id, the root first and then level by level; ``members`` are those with rows.
 
-    Temporary heirs of other sessions than ``session_id`` are left out; None leaves out nothing.
+    Temporary child tables of other sessions than ``session_id`` are left out; None leaves out
+    nothing.
     """
 
     __slots__ = ("members", "root", "tables", "top")

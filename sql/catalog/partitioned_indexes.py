@@ -57,7 +57,7 @@ def find_index(snapshot: CatalogSnapshot, oid: int) -> tuple[Table, Index] | Non
 
 
 def partitions_of(snapshot: CatalogSnapshot, table: Table) -> list[Table]:
-    """Return the direct partitions of a table; heirs are none."""
+    """Return the direct partitions of a table; child tables are none."""
     return list(filter(None, map(snapshot.table, table.child_ids))) if table.partitioning else []
 
 

@@ -15,8 +15,9 @@ Limits and differences: Partitions
 * ``enable_partitionwise_join`` and ``enable_partitionwise_aggregate``, once on, are used wherever
   they can be.
 * Without statistics of the whole, the values are taken to lie as in the largest partition.
-* ``ANALYZE`` of a table with heirs keeps statistics of its own rows only.
-* ``constraint_exclusion = on`` does what ``partition`` does. Heirs are ruled out by parameters too.
+* ``ANALYZE`` of a table with child tables keeps statistics of its own rows only.
+* ``constraint_exclusion = on`` does what ``partition`` does. Child tables are ruled out by
+  parameters too.
 * Tables whose bounds differ are not joined by partition.
 * ``RETURNING`` gives ``tableoid`` and ``xmin`` of a row written through its parent, but no
   ``cmin`` or ``cmax``, and ``ctid`` only with an integer primary key (0A000).

@@ -55,7 +55,7 @@ def renumbered(
     ``place_of`` is applied instead where it may be a database or a schema: the first ones have
     numbers that built-in types and functions have too. Unless it ``keeps_entries``, an index gets
     the orders that its collations have now. ``constant`` gathers the identities of the parts that
-    stay as they are, for who renumbers the same value in the same manner again.
+    stay as they are, for a caller that renumbers the same value in the same manner again.
     """
     result: ValueT = _Renumbering(id_of, place_of or id_of, keeps_entries, constant).of(value)
     return result

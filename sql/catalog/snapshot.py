@@ -181,7 +181,7 @@ class CatalogSnapshot:
         self._type_owners: SharedMap[int, int] = SharedMap()
         """Descriptors of types, by the OIDs of all types that they bring."""
         self._users: SharedMap[int, frozenset[int]] = SharedMap()
-        """Who mentions an object (``sql.catalog.mentions``)."""
+        """The descriptors that mention an object (``sql.catalog.mentions``)."""
         self._of_kind: _ByKind = dict.fromkeys(_OFTEN_NONE, ())
         """What ``all`` has found."""
 

@@ -1,7 +1,7 @@
 """Types that users have made: found by name, and named in what is stored and shown.
 
 Stored trees name such a type by its id, for it may be renamed. Printed, that is ``"type 16400"``,
-and so it stands in system tables; whoever shows the text puts the name in its place.
+and so it stands in system tables; the function that shows the text puts the name in its place.
 """
 
 from __future__ import annotations

@@ -1,19 +1,29 @@
-r"""Execution of data definition statements: one module per family of objects.
+r"""Execution of data definition statements: one module for each kind of object.
+
+``execute.execute_ddl`` checks a statement and writes the changed descriptors into the transaction's
+``sql.catalog.changes.CatalogOverlay``. Other sessions see them only after the commit, and a
+rollback discards them. What needs the node, such as locks or rewriting rows, goes through
+``environment.DdlEnvironment``.
 
 To add a DDL statement:
 
-1. ``sql/ast/``: a frozen node, syntax only. For a new kind of object it is an ``ObjectDdl``, with a
-   line in the parser's ``PRODUCTIONS`` and one in DDL's ``HANDLERS``.
-2. ``sql/parser/``: one function per production; cases in ``tests/golden/parser/accepted.sql`` and
-   ``rejected.sql``, recorded with ``tools/gen_parser_golden.py``.
-3. ``sql/catalog/descriptor.py``: what the catalog must remember; decoding of older descriptors must
-   still work. A new kind builds on ``sql/catalog/base.py``, and says by ``needs`` what it depends
-   on.
-4. ``sql/ddl/``: the change, on a ``sql.catalog.changes.CatalogOverlay``: privileges,
-   dependencies, conflicts with what others committed meanwhile.
+1. ``sql/ast/``: a frozen subclass of ``ObjectDdl``, syntax only; its ``command`` is the command
+   tag.
+2. ``sql/parser/``: a function for the production, under its first words in the module's
+   ``PRODUCTIONS``. A new module's table joins ``_PRODUCTIONS`` in ``statements.py``. Put cases into
+   ``tests/golden/parser/accepted.sql`` and ``rejected.sql``, and record them with
+   ``tools/gen_parser_golden.py``.
+3. ``sql/catalog/``: what the catalog must remember; older descriptors must still decode. A new kind
+   builds on ``sql/catalog/base.py``, joins ``AnyDescriptor`` in ``descriptor.py``, and says by
+   ``needs`` what it depends on. ``sql/ddl/newer.py`` refuses, during an upgrade, what older
+   releases cannot read.
+4. ``sql/ddl/``: a handler that checks privileges, dependencies and conflicts with concurrent
+   commits, and changes the overlay. List it in the module's ``HANDLERS``; a new module's table
+   joins ``_HANDLERS`` in ``execute.py``. ``policies.py`` is a short example.
 5. If rows must be rewritten or checked:
    ``nodedb.session.statements.ddl.ddl_environment.SessionDdlEnvironment``.
-6. ``sql/system_catalogs/``: how pg_catalog shows it, and by which columns one relation's rows
-   are found (``by_relation.py``); try psql's ``\d``.
-7. Tests: unit, undo by ROLLBACK and ROLLBACK TO, a restart, the oracle.
+6. ``sql/system_catalogs/``: how pg_catalog shows it, and by which columns one relation's rows are
+   found (``by_relation.py``); try psql's ``\d``.
+7. Tests: unit, undo by ROLLBACK and ROLLBACK TO, a restart, the oracle. Record the new tags in
+   ``tests/golden/names``.
 """

@@ -1,8 +1,8 @@
 """ALTER TABLE ... ATTACH PARTITION and DETACH PARTITION.
 
 DETACH CONCURRENTLY takes two transactions. The first takes the partition from those that new
-statements use and blocks nobody. The second locks the partition alone, and so waits for whoever
-has reached it through its parent before; FINALIZE is that one by itself.
+statements use and blocks nobody. The second locks the partition alone, and so waits for every
+transaction that has reached it through its parent before; FINALIZE runs only that step.
 
 Source: PostgreSQL docs, "ALTER TABLE".
 """

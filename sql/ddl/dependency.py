@@ -437,7 +437,7 @@ class DropPlan:
         )
 
     async def lock(self) -> None:
-        """Lock what goes, before anything is said about it: who else drops it may be first.
+        """Lock the objects to drop before reporting on them: a concurrent DROP may come first.
 
         Of a part the table's descriptor; its rows are locked only when it really goes.
         """
@@ -563,7 +563,8 @@ def _lines(lines: list[str]) -> str:
 async def _unlink(env: DdlEnvironment, old: Table, new: Table) -> None:
     """Take ``old`` out of ``referenced_by`` of the tables that ``new`` no longer references.
 
-    Who is changing them may be about to look into ``old``, so they are locked as PostgreSQL does.
+    A transaction that is changing them may be about to look into ``old``, so they are locked as
+    PostgreSQL does.
     """
     kept = {key.referenced_table_id for key in new.foreign_keys}
     acted_for = {key.referenced_table_id for key in old.foreign_keys if key.acts}

@@ -70,7 +70,7 @@ class TableEditor:
             self.env.overlay.put(msgspec.structs.replace(self.table, **bare))
 
     def note_sequence(self, name: str, column: Column) -> None:
-        """Tell who asks for DEBUG of a sequence that comes with a column."""
+        """Send a DEBUG notice about a sequence that comes with a column."""
         command = "CREATE TABLE" if self.old is None else "ALTER TABLE"
         self._debug(
             f'{command} will create implicit sequence "{name}" '
@@ -78,7 +78,7 @@ class TableEditor:
         )
 
     def note_index(self, name: str, constraint_kind: str) -> None:
-        """Tell who asks for DEBUG of an index that comes with a constraint."""
+        """Send a DEBUG notice about an index that comes with a constraint."""
         command = "CREATE TABLE /" if self.old is None else "ALTER TABLE / ADD"
         self._debug(
             f'{command} {constraint_kind} will create implicit index "{name}" '

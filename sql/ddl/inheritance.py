@@ -13,7 +13,7 @@ Limits and differences: Inheritance and ALTER TABLE
 * ``inhseqno`` has no gaps after ``NO INHERIT``, and ``relhassubclass`` is false as soon as the last
   child is gone.
 * A cascade that would take an inherited column from a child and leave it to the parent is refused.
-* A foreign table can be a parent or an heir; its server alone enforces its constraints.
+* A foreign table can be a parent or a child table; its server alone enforces its constraints.
 """
 
 from __future__ import annotations
@@ -112,7 +112,7 @@ def require_parents_columns(env: DdlEnvironment, dropped: Collection[ObjectAddre
 
 
 def unlink_child(env: DdlEnvironment, parent_id: int, child_id: int) -> None:
-    """Have a parent, if it is still there, forget an heir."""
+    """Have a parent, if it is still there, forget a child table."""
     parent = env.overlay.snapshot.table(parent_id)
     if parent is not None and child_id in parent.inheritor_ids:
         env.overlay.put(
@@ -121,14 +121,14 @@ def unlink_child(env: DdlEnvironment, parent_id: int, child_id: int) -> None:
 
 
 def link_child(env: DdlEnvironment, parent_id: int, child_id: int) -> None:
-    """Tell a parent of a new heir. Heirs are read oldest first."""
+    """Tell a parent of a new child table. Child tables are read oldest first."""
     parent = env.overlay.snapshot.table(parent_id)
     assert parent is not None, parent_id
     env.overlay.put(replace(parent, inheritor_ids=tuple(sorted((*parent.inheritor_ids, child_id)))))
 
 
 class Heritage:
-    """The merging for one new table, heir or partition; without parents it does nothing.
+    """The merging for one new table, child table or partition; without parents it does nothing.
 
     ``take`` comes before the table's own columns, ``finish`` after them.
     """

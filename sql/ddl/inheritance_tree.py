@@ -1,4 +1,4 @@
-"""The tables that one ALTER TABLE changes: the one that it names, and its heirs or partitions.
+"""The tables that one ALTER TABLE changes: the named one, and its child tables or partitions.
 
 Source: PostgreSQL docs, "ALTER TABLE" (Notes).
 """
@@ -85,7 +85,7 @@ class InheritanceTree:
             raise InvalidTableDefinition(message)
 
     def require_all_partitions(self, action: str) -> None:
-        """Refuse ONLY for what heirs may keep when their parent loses it, but partitions not."""
+        """Refuse ONLY when partitions must lose a thing with their parent; child tables need not."""
         table = self.root.table
         if self.only and table.partitioning is not None and table.child_ids:
             raise InvalidTableDefinition(

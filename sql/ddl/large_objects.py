@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 
 async def create_store(env: DdlEnvironment) -> str:
-    """Make the relations of the database's large objects, unless somebody else just has."""
+    """Make the relations of the database's large objects, unless another session just has."""
     database_id = env.catalog.database_id
     if find_store(env.overlay.snapshot, database_id) is None:
         schema, tables = new_store(database_id, env.overlay.allocate_id)

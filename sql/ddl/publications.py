@@ -160,7 +160,7 @@ def _schema_ids(env: DdlEnvironment, names: tuple[str, ...]) -> list[int]:
 async def _named_tables(
     env: DdlEnvironment, items: tuple[TableToPublish, ...]
 ) -> list[tuple[Table, TableToPublish]]:
-    """Return the tables that a list means, each once and locked: heirs too, but no partitions."""
+    """Lock and return a list's tables, each once, with child tables but without partitions."""
     found: dict[int, tuple[Table, TableToPublish]] = {}
     for item in items:
         root = _table_named(env, item.name)

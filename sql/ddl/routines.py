@@ -4,9 +4,9 @@ Source: PostgreSQL docs, "CREATE FUNCTION", "CREATE PROCEDURE", "ALTER FUNCTION"
 
 Limits and differences: Definitions of programs
 
-* Who creates something that needs a function or a type locks it until the transaction ends. A
-  concurrent ``DROP`` waits and then sees the new dependent (2BP01). Two sessions that replace one
-  function take turns, and the later wins.
+* A statement that creates something that needs a function or a type locks it until the transaction
+  ends. A concurrent ``DROP`` waits and then sees the new dependent (2BP01). Two sessions that
+  replace one function take turns, and the later wins.
 * Languages: ``sql``, ``plpgsql``, ``plpython3u`` and ``internal``; ``c`` only for extensions. No
   ``CREATE LANGUAGE ... HANDLER``, ``TRANSFORM``, ``SUPPORT`` or ``DEPENDS ON EXTENSION`` (0A000).
 * ``LANGUAGE internal``: the body is the SQL name of a built-in function, whose argument and result

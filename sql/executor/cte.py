@@ -213,7 +213,7 @@ class RecursiveUnionNode(PlanNode):
         simple_step = _simple_step(step, context)
         operator: RunningNode | None = None
         ahead = 1
-        """Rows that are made at once, though who reads may want fewer; their faults wait."""
+        """Rows that are made at once, though the reader may want fewer; their faults wait."""
         try:
             while True:
                 work: list[Row] = []

@@ -1,8 +1,8 @@
 """Exclusion constraints: before a row is written, the rows that it would conflict with are sought.
 
-Nobody sees what another transaction has not committed. So a writer first locks the values that the
-constraint compares by ``=``, until its transaction ends: whoever could conflict with it has the
-same ones, and looks only afterwards (ADR 0070).
+A transaction cannot see what another has not committed. So a writer first locks the values that the
+constraint compares by ``=``, until its transaction ends: a conflicting writer locks
+the same ones, and looks only afterwards (ADR 0070).
 
 Source: PostgreSQL docs, "Exclusion Constraints", "CREATE TABLE" (EXCLUDE).
 """

@@ -1,6 +1,6 @@
 """Sorting of more rows than fit in memory: sorted runs in a temporary file, then merged.
 
-Merging works on blocks of rows, not on single ones: the blocks at hand of all runs are sorted
+Merging works on blocks of rows, not on single ones: the loaded blocks of all runs are sorted
 together, which Python does fast where they are in order already, and what lies before the last row
 of each run is final.
 """
@@ -93,7 +93,7 @@ class SortedRuns:
         """Yield rows and their keys in order, as many at a time as are certain."""
         waiting = [deque(run) for run in runs]
         rows: list[Row] = []
-        """The rows at hand of all runs, one run behind the other."""
+        """The loaded rows of all runs, one run behind the other."""
         keys: list[Keys] = []
         ends = [0] * len(runs)
         least = [0] * len(runs)

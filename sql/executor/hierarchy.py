@@ -93,7 +93,7 @@ class HierarchyNode(PlanNode):
             await context.checkpoint()
 
     def few_rows(self, context: ExecutionContext, wanted: int | None = None) -> list[Row] | None:
-        """Return the rows in one plain call where at most one part is left."""
+        """Return the rows in one synchronous call where at most one part is left."""
         code = self.choice.values
         if code is None or code.is_async:
             return None

@@ -1,7 +1,8 @@
 """Large objects as rows: each one's owner and privileges, and its bytes in pages.
 
 A page that was never written reads as zeros, and so does the end of a short one that has another
-behind it. Who writes pages holds the object's row FOR KEY SHARE, so only its removal waits for him.
+behind it. A transaction that writes pages holds the object's row FOR KEY SHARE, so only its removal
+waits for the writer.
 
 Privileges are the caller's to check. Source: PostgreSQL docs, "Large Objects".
 """

@@ -5,7 +5,7 @@ asynchronous generator of batches (non-empty lists of tuples) for one execution.
 it in an ``RunningNode``, whose ``close`` is synchronous: no node awaits while it cleans up, so an
 abandoned operator never needs a task. Columns have ids (``layout`` gives their order in the
 tuples); values of enclosing queries' columns travel in ``context.cache[SLOTS]``, one slot per
-column id, set by whoever runs a correlated sub-plan just before it does.
+column id, set by the operator that runs a correlated sub-plan just before it does.
 
 Every node that keeps rows accounts for them with a ``RowMeter``.
 """
@@ -24,7 +24,7 @@ _FREED_AT_ONCE_BYTES: Final = 4 << 20
 """Nothing suspends the interpreter while it frees rows: this is a few milliseconds."""
 BATCH_ROWS: Final = 1024
 FEW_ROWS: Final = 64
-"""So many rows are read in one plain call (``PlanNode.few_rows``)."""
+"""So many rows are read in one synchronous call (``PlanNode.few_rows``)."""
 SYNCHRONOUS_CALLS_MAX: Final = 64
 """So many of these calls come between two checkpoints."""
 SLOTS: Final = "executor.slots"
@@ -157,13 +157,13 @@ class PlanNode:
         context: ExecutionContext,  # noqa: ARG002
         wanted: int | None = None,  # noqa: ARG002
     ) -> list[Row] | None:
-        """Return all rows, or the first ``wanted`` and perhaps more, in one plain call.
+        """Return all rows, or the first ``wanted`` and perhaps more, in one synchronous call.
 
         None where they may be many, or where something has to be awaited: ``run`` gives them then,
         and repeats what was done so far. So nothing volatile may be asked in this way.
 
-        For who runs a node again for each row of an outer query: its generators would take more
-        than the few rows do.
+        It serves an operator that runs a node again for each row of an outer query: its generators
+        would take more than the few rows do.
         """
         return None
 
@@ -226,7 +226,7 @@ class RowMeter:
         return self._memory.is_short_for(self.bytes)
 
     def release(self, *unused: list[Any] | dict[Any, Any]) -> None:
-        """Give everything back; ``unused`` are its containers, at which nobody looks again."""
+        """Give everything back; ``unused`` are its containers, which are never read again."""
         if self.bytes > _FREED_AT_ONCE_BYTES:
             for container in unused:
                 self._memory.discard(container)

@@ -53,7 +53,7 @@ _BACKWARD_WITH_INPUT: Final = (AppendNode, LimitNode, OneTimeFilterNode, StageNo
 
 
 class Pace:
-    """How many rows are wanted now; whoever fetches sets it."""
+    """How many rows are wanted now; the fetching cursor sets it."""
 
     __slots__ = ("rows",)
 

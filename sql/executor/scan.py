@@ -115,7 +115,7 @@ class OneRowNode(StagedNode):
         context: ExecutionContext,
         wanted: int | None = None,  # noqa: ARG002
     ) -> list[Row] | None:
-        """Return it in one plain call."""
+        """Return it in one synchronous call."""
         return self.staged_now([()], context)
 
 
@@ -344,7 +344,7 @@ class TableScanNode(StagedNode):
             store.count_scan(scanned, 1, 0)
 
     def few_rows(self, context: ExecutionContext, wanted: int | None = None) -> list[Row] | None:
-        """Return the rows of a few keys in one plain call."""
+        """Return the rows of a few keys in one synchronous call."""
         if self.spans is None or self.spans_async or self.stage_is_async:
             return None
         count = FEW_ROWS

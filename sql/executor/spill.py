@@ -2,8 +2,8 @@
 
 An operator asks after each batch whether it holds too much (``RowMeter.is_short``), writes what it
 has, and goes on with empty hands. One file serves an operator however many runs or partitions it
-makes: whoever writes a batch keeps its ``Block``. The file has no name, so it is gone with its
-descriptor, also after a crash.
+makes: the operator that writes a batch keeps its ``Block``. The file has no name, so it is gone
+with its descriptor, also after a crash.
 """
 
 from __future__ import annotations
@@ -108,7 +108,7 @@ class SpooledRows:
             self._meter.release()
 
     def charge(self, byte_count: int) -> None:
-        """Account for what somebody notes of the rows."""
+        """Account for what an operator notes about the rows."""
         self._meter.add_bytes(byte_count)
 
     def read(self, place: ReadPosition) -> list[Row]:

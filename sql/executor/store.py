@@ -238,7 +238,7 @@ class Store(Protocol):
         reverse: bool = False,
         columns: frozenset[int] | None = None,
     ) -> list[Row] | None:
-        """Return the first ``count`` rows of a scan in one plain call; None: it has to wait.
+        """Return the first ``count`` rows of a scan in one synchronous call; None: it has to wait.
 
         ``columns`` as ``scan``. PRIMARY_INDEX_ID is the clustering key.
         """
@@ -271,7 +271,7 @@ class Store(Protocol):
     async def lock_values(
         self, table: Table, index_id: int, values: Sequence[tuple[SqlType, Datum]]
     ) -> None:
-        """Lock values in the name of an index: whoever asks for equal ones waits."""
+        """Lock values in the name of an index: a request for equal ones waits."""
 
     async def insert(self, access: TableAccess, rows: Sequence[Row]) -> None:
         """Insert rows with their index entries; UniqueViolation (23505).
@@ -290,8 +290,8 @@ class Store(Protocol):
     ) -> Row | None:
         """Insert one row, or return the row that conflicts on an arbiter, locked, as it is now.
 
-        Without ``strength`` it is not locked (DO NOTHING), and nobody who only locks it is waited
-        for.
+        Without ``strength`` it is not locked (DO NOTHING), and no transaction that only locks it is
+        waited for.
 
         ``arbiters`` () means every unique index; a deferrable one raises
         ObjectNotInPrerequisiteState (55000). A conflict on another unique index raises
@@ -324,7 +324,7 @@ class Store(Protocol):
         """Delete rows already locked."""
 
     async def move_out(self, access: TableAccess, rows: Sequence[Row]) -> None:
-        """Delete locked rows that go to another partition: who has read them cannot lock them."""
+        """Delete locked rows that go to another partition; earlier readers cannot lock them."""
 
     def parents(self) -> Store:
         """Return a view for finding the parents of this statement's rows, and locking children.

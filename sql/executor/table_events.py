@@ -69,7 +69,7 @@ class TableEvents:
     """Implements ``sql.executor.modify.ChangeNotes``.
 
     ``operations`` are what the statement may do, each with the columns that it assigns. Without
-    ``captures`` somebody else fills the transition tables.
+    ``captures`` the caller fills the transition tables.
     """
 
     __slots__ = (

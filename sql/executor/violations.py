@@ -35,7 +35,7 @@ def failing_row(
 ) -> str:
     """Return ``Failing row contains (1, null).``: the visible columns' texts, long ones cut.
 
-    Who may not read the whole table sees the columns that it may read or has given a value
+    A role that may not read the whole table sees the columns that it may read or has given a value
     (``written``), with their names, and "" if there are none.
     """
     if context is not None and is_restricted(context.catalog, table):
@@ -72,7 +72,7 @@ def _listed(values: Iterable[tuple[SqlType, Datum]], context: ExecutionContext |
 def describe_key(
     table: Table, positions: tuple[int, ...], key: Row, context: ExecutionContext
 ) -> str:
-    """Return ``Key (a, b)=(1, 2)``, only ``Key`` for who may not read these columns."""
+    """Return ``Key (a, b)=(1, 2)``, only ``Key`` if the role may not read the columns."""
     if not may_read_key(context.catalog, table, positions):
         return "Key"
     columns = [table.columns[p] for p in positions]
@@ -84,7 +84,7 @@ def describe_key(
 
 
 def no_partition(table: Table, key: Row, context: ExecutionContext) -> CheckViolation:
-    """Return the error for a key that no partition takes, shown only to who may read it."""
+    """Return the error for a key that no partition takes, shown if the role may read it."""
     keys, detail = bounds_of(context.catalog, table).keys, ""
     if may_read_key(context.catalog, table, [each.position for each in keys]):
         names = ", ".join(key_name(context.catalog, each) for each in keys)
@@ -174,7 +174,7 @@ class RowFaults:
 
 
 def hide_key(catalog: Catalog, error: UniqueViolation) -> None:
-    """Take the key out of an error for who may not read its columns.
+    """Take the key out of an error if the role may not read its columns.
 
     Storage, which finds the other row, knows nothing of roles.
     """

@@ -87,7 +87,7 @@ class ForeignReader(Protocol):
 class ForeignChange(NamedTuple):
     """What a statement does to each row; ``verb`` is "Insert", "Update" or "Delete".
 
-    ``assigned`` are positions. With ``returns`` somebody looks at the rows as they were stored.
+    ``assigned`` are positions. With ``returns`` the statement needs the rows as they were stored.
     """
 
     verb: str

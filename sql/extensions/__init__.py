@@ -1,13 +1,17 @@
 r"""Extensions: each module has a ``MODULE``, which ``sql.catalog.modules`` loads by its name.
 
+A ``sql.catalog.modules.Module`` declares an extension's types, functions, operators and operator
+classes. CREATE EXTENSION makes ordinary descriptors for them, which name their Python code by
+module and symbol. So those names are stored, and must not change.
+
 Limits and differences: Extensions
 
 * ``ALTER EXTENSION ... UPDATE`` changes only the number: an earlier version has the objects of the
   newest. ``pg_cron`` and ``plpython3u`` ignore ``SCHEMA`` and ``VERSION``. A base type cannot leave
   its extension.
-* A superuser, or for a trusted extension anybody with ``CREATE`` on the database. That role then
+* A superuser, or for a trusted extension any role with ``CREATE`` on the database. That role then
   owns the extension and may drop it; the members belong to the first superuser. If the script would
-  replace or refer to an object that somebody has put into the schema before, the statement fails
+  replace or refer to an object that a user has put into the schema before, the statement fails
   (42710, 42723 or 55000).
 * Variables such as ``pg_trgm.similarity_threshold`` and ``hnsw.ef_search`` exist in every session,
   with or without their extension. ``SET`` checks their values at once.

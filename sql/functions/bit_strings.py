@@ -19,7 +19,7 @@ from sql.functions.strings import slice_bounds
 from sql.types.bits import fit_bit, fit_varbit
 
 _LENGTH_MAX: Final = 83_886_080
-"""As long as a column may be; whoever asks for more gets the default length."""
+"""As long as a column may be; a request for more gets the default length."""
 _INTEGER_MASK: Final = (1 << 64) - 1
 
 register("bitcat(varbit,varbit)", operator.add, inline="({0} + {1})")

@@ -1,8 +1,7 @@
 """``REGISTRY``: every built-in function, operator, cast, aggregate and window function.
 
 Importing the modules below fills ``implementation.FUNCTIONS`` and ``AGGREGATES``; here they are
-joined with
-the signature, operator and cast tables.
+joined with the signature, operator and cast tables.
 """
 
 from typing import Final

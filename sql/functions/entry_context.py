@@ -30,5 +30,5 @@ class EntryContext:
 
     @property
     def catalog(self) -> Catalog:
-        """That of whoever runs the table's routines."""
+        """That of the session that runs the table's routines."""
         return self.session.programs.catalog

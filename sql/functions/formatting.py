@@ -217,7 +217,7 @@ def _word(keyword: str, item: TemplateItem, moment: _Moment) -> str:
         case "TZH" | "TZM" | "OF":
             return _offset(keyword, item, moment.offset)
         case _:
-            # FX says something to those who read only.
+            # FX matters only for parsing.
             return ""
 
 

@@ -1,10 +1,8 @@
 """How the modules of built-ins say what they implement: by PostgreSQL's signature.
 
 ``implements("lower(text)")`` attaches a Python function to a row of the signature table;
-everything else
-about it (OID, result, strictness, volatility, defaults) comes from there. What the table has and
-nobody
-implements does not exist for the binder.
+everything else about it (OID, result, strictness, volatility, defaults) comes from there. A
+signature without an implementation does not exist for the binder.
 """
 
 from collections.abc import Callable

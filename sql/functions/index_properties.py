@@ -1,4 +1,4 @@
-"""What access methods, indexes and their columns can do, and the functions of their upkeep.
+"""What access methods, indexes and their columns can do, and the maintenance functions.
 
 Source: PostgreSQL docs, "System Catalog Information Functions".
 """

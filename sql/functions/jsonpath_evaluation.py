@@ -1,8 +1,8 @@
 """Evaluates a path on a document.
 
-Items are JSON trees (``sql.types.json``) and ``JsonDatetime``. They come one after the other: who
-needs only the first never meets the errors behind it, as in PostgreSQL's lax mode. A predicate is
-true, false or None for unknown, and turns the errors of its operands into unknown.
+Items are JSON trees (``sql.types.json``) and ``JsonDatetime``. They come one after the other: a
+caller that needs only the first never meets the errors behind it, as in PostgreSQL's lax mode. A
+predicate is true, false or None for unknown, and turns the errors of its operands into unknown.
 
 Lax mode takes arrays apart where a step needs something else, and finds nothing where strict mode
 reports that the document has another structure.

@@ -1,13 +1,13 @@
 """Calls that take long: a value may keep one function busy for minutes.
 
 A statement lets others run between batches of rows, never amid a call: functions are plain code.
-Who runs statements (``nodedb.runtime.preemption``) may still suspend one there, for a value's
-computation shares nothing with others. Where that cannot be, since what was read a moment ago must
-still hold, the computation is given up with ``TakesLong``, and done elsewhere: such functions are
-marked here. The marks cost nothing when the functions run.
+The scheduler of statements (``nodedb.runtime.preemption``) may still suspend one there, for a
+value's computation shares nothing with others. Where that cannot be, since what was read a moment
+ago must still hold, the computation is given up with ``TakesLong``, and done elsewhere: such
+functions are marked here. The marks cost nothing when the functions run.
 
 Parsing and planning share nothing either: they work on a text and on a catalog that never changes.
-Who can stand a wait amid them calls them through ``self_contained``.
+A caller that can stand a wait amid them calls them through ``self_contained``.
 """
 
 import importlib
@@ -39,7 +39,7 @@ class LibraryCall(NamedTuple):
 
 
 ON_LIBRARY_CALL: Final[list[Callable[[LibraryCall, FrameType], bytes | None]]] = []
-"""Who has another process make a call, in a process with that timer; None: nobody may wait."""
+"""Runs a call out of process, in a process with that timer; None: no call may wait."""
 
 
 class TakesLong(StatementTooComplex):

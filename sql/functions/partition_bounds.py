@@ -58,7 +58,7 @@ class PartitionKey(NamedTuple):
     ordered_type: SqlType
     """``type``, or a collated one where bytes do not decide."""
     class_id: int = 0
-    """A user's hash class, whose function nobody can call who only plans."""
+    """A user's hash class, whose function cannot be called during planning."""
 
     def ordered(self, value: Datum) -> Any:
         """Return a value that is not NULL as bounds hold it."""

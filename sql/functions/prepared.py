@@ -24,7 +24,7 @@ class Preparation(NamedTuple):
 
 
 PREPARED: Final[dict[Callable[..., Any], Preparation]] = {}
-"""By the functions' own implementations: who replaces those is not concerned."""
+"""By the functions' own implementations: a replaced one is not affected."""
 
 
 def prepares(function: Callable[..., Any], position: int) -> Callable[[Make], Make]:

@@ -166,7 +166,7 @@ def _no_caller(_table: Table) -> RoutineCaller:
 INDEX_CALLER: Final[ContextVar[Callable[[Table], RoutineCaller]]] = ContextVar(
     "index caller", default=_no_caller
 )
-"""Finds who runs the routines in a table's indexes; each stack that may wait has its own."""
+"""Finds the host for routines in a table's indexes; each stack that may wait has its own."""
 
 
 class IndexSession:
@@ -177,5 +177,5 @@ class IndexSession:
 
     @property
     def programs(self) -> RoutineCaller:
-        """Those of whoever is making the entry."""
+        """Those of the session that is making the entry."""
         return INDEX_CALLER.get()(self._table)

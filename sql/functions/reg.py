@@ -202,7 +202,7 @@ class RegResolver:
             raise SqlSyntaxError(f'invalid type name "{text}"')
         try:
             name = parse_type_name(text)
-        except SqlError as error:  # Its position is in the text: who reads a literal knows better.
+        except SqlError as error:  # Its position is in the text: the literal's binder knows better.
             error.where = f'invalid type name "{text}"'
             raise
         try:

@@ -1,6 +1,6 @@
 """Which of PostgreSQL's own tables, views and functions are not everybody's, and whose they are.
 
-Superusers may use all of them, pg_read_all_data read all. Whoever implements a function that is
+Superusers may use all of them, pg_read_all_data read all. The implementation of a function that is
 listed here need not think of it: ``sql.access`` and the calls' code ask this list.
 
 Source: PostgreSQL 15's system_functions.sql and system_views.sql, and ``relacl``, ``proacl`` there.
@@ -126,7 +126,7 @@ def may_call(context: ExecutionContext, role_id: int, name: str) -> bool:
 
 
 def guarded(name: str, function: Callable[..., Any], *, with_context: bool) -> Callable[..., Any]:
-    """Return a function that takes the context and calls another one for who may; 42501."""
+    """Return a function that takes the context and calls another, if the role may; 42501."""
 
     def call(context: ExecutionContext, *arguments: Any) -> Any:
         if not may_call(context, context.catalog.user_id, name):

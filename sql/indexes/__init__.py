@@ -1,5 +1,10 @@
 """Operator classes of the built-in types, and finding those of an index (ADR 0066).
 
+GIN, GiST, SP-GiST and BRIN indexes are all inverted indexes here. An ``OperatorClass`` turns a
+value into *tokens*, which the index stores, and a condition into a query over tokens. That query
+must find every matching row. It may find more, and the executor rechecks the rows unless the class
+calls the query exact.
+
 Limits and differences: GIN, GiST, SP-GiST and BRIN indexes
 
 * A search that the index cannot narrow, such as ``tags @> '{}'`` or a path with ``.*``, reads the
@@ -25,7 +30,7 @@ Limits and differences: GIN, GiST, SP-GiST and BRIN indexes
 To add a class:
 
 1. An ``OperatorClass`` (``sql/catalog/operator_classes.py``) in ``CLASSES`` of a module of
-   ``sql/indexes/``, or in an extension's ``MODULE.operator_classes``. Its tokens are a format on
-   disk.
+   ``sql/indexes/``, or in an extension's ``MODULE.operator_classes``. A new module must be listed
+   in ``sql/indexes/classes.py``. The class's tokens are a format on disk.
 2. A test by ``tests.lib.index_check.check_class``, which compares searches with scans amid changes.
 """

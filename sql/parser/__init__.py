@@ -1,6 +1,9 @@
 """Text to typed statements: our own parser of PostgreSQL 15's grammar (ADR 0009).
 
-Pure functions of the text; nothing is looked up. What parses is syntax only.
+``statements.parse_statements`` is the entry point. ``lexer`` makes tokens, and
+``statements.Parser`` descends recursively; it is a chain of subclasses on ``cursor.TokenCursor``,
+one for each part of the grammar. The result (``sql.ast``) depends only on the text and the lexical
+rules: no name is looked up, and the binder finds all errors of meaning.
 """
 
 from sql.parser.statements import (

@@ -1,6 +1,7 @@
 """What less than its value a statement needs of a column (``sql.executor.store.ColumnUse``).
 
-Only where a scan lies directly below who uses its rows, so that all their uses are in sight.
+Only where a scan lies directly below the node that uses its rows, so that all their uses are in
+sight.
 """
 
 from __future__ import annotations

@@ -286,7 +286,8 @@ def combined(
     """Estimate the share of rows for which all conditions are true.
 
     Bounds of one column are a range: the shares of both sides are no independent facts.
-    ``known`` keeps the shares of equalities between columns, for who tries many sets of them.
+    ``known`` keeps the shares of equalities between columns, for a caller that tries many sets of
+    them.
     """
     share = 1.0
     if origins.groups and len(conditions) > 1:

@@ -123,7 +123,7 @@ def _source(
     """Return the index that has a key's vectors, else its column if that is worth a copy."""
     scan: b.TableScan = descent.path[-1]
     table = scan.table
-    # As in PostgreSQL only an operator takes an index: who calls its function gets exact answers.
+    # As in PostgreSQL only an operator takes an index: a call of its function gets exact answers.
     if descent.distance.operator is not None and not planner.avoids("indexscan"):
         for index in sorted(table.indexes, key=lambda i: (i.predicate is None, i.method)):
             name = index.keys[0].operator_class.rpartition(".")[2] or "vector_l2_ops"

@@ -114,9 +114,9 @@ class PointPlan:
 class PointRoute:
     """A statement on one row of a partitioned table: a point plan for each partition.
 
-    ``find(parameters)`` gives the partition's id, 0 if there is none, and may raise. Whoever runs
-    the plan locks the table that the statement names as well as the partition; ``prepared`` is for
-    what they keep of each. ``sample`` is the plan of some partition.
+    ``find(parameters)`` gives the partition's id, 0 if there is none, and may raise. The caller
+    that runs the plan locks the table that the statement names as well as the partition;
+    ``prepared`` is for what it keeps of each. ``sample`` is the plan of some partition.
     """
 
     __slots__ = ("_make", "_plans", "find", "prepared", "sample", "table_id")
@@ -240,7 +240,7 @@ class Execution:
 
     @property
     def memory(self) -> MemoryBudget:
-        """The statement's budget, for whoever keeps its rows."""
+        """The statement's budget, for the caller that keeps its rows."""
         return self._context.memory
 
     def close(self) -> None:

@@ -3,7 +3,7 @@
 A statement qualifies when its input is one table (or one VALUES row), every key column is
 compared by ``=`` with a constant or parameter, and nothing in it awaits, except the values of
 an INSERT (nextval of a serial column), or hangs on what a constant means at its time ('now').
-Of triggers it may fire BEFORE ROW ones only, and gives up where these do more than set columns.
+Of triggers it may fire BEFORE ROW ones only, and falls back where these do more than set columns.
 """
 
 from __future__ import annotations
@@ -314,7 +314,7 @@ def _row_maker(
 
 
 def _within(fits: Callable[[Row], bool], row: Row) -> Row:
-    """Give up on a row that is of another partition: it takes operators to move or refuse it."""
+    """Fall back for a row of another partition: it takes operators to move or refuse it."""
     if not fits(row):
         raise TakesLong
     return row
@@ -324,7 +324,7 @@ def _firing(table: Table, codes: Sequence[TriggerCode]) -> Callable[..., Row]:
     """Return what fires BEFORE triggers for the one row.
 
     The plan has settled that there is a row, and which of its keys change. Where triggers say
-    otherwise it gives up, which it can because they have had no effect yet.
+    otherwise it falls back, which it can because they have had no effect yet.
     """
     referring = (position for key in table.foreign_keys for position in key.columns)
     keys = itemgetter(*key_positions(table), *table.clustering_key, *referring)

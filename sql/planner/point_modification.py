@@ -1,7 +1,8 @@
 """Updates of one row that can be said without having read it: columns are set, or added to.
 
-Whoever holds the row can then carry one out (``nodedb.kv.leader.read_modify_write``). Nothing else
-may hang on the row's values: no index, check, generated column, policy, trigger or partition bound.
+The leader that holds the row can then carry one out (``nodedb.kv.leader.read_modify_write``).
+Nothing else may hang on the row's values: no index, check, generated column, policy, trigger or
+partition bound.
 """
 
 from __future__ import annotations

@@ -60,8 +60,8 @@ class PushdownForm(msgspec.Struct, frozen=True, array_like=True):
 
     ``columns`` are (type's OID, value in older rows) as the table's descriptor has them, OID 0 for
     dropped ones. ``aggregates`` are (OID, arguments, filter); with ``is_grouping`` groups are
-    wanted, even if ``groups`` is empty. ``order`` has (expression, descending, nulls first) of who
-    wants the first rows only.
+    wanted, even if ``groups`` is empty. ``order`` has (expression, descending, nulls first) of a
+    query that wants the first rows only.
     """
 
     columns: tuple[tuple[int, bytes], ...]

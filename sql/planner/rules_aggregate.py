@@ -136,7 +136,7 @@ def _extremes(self: Planner, plan: b.AggregatePlan) -> b.ProjectPlan | None:
         return None
     columns = {c.id: c for c in source.columns}
     described = zip(source.columns, source.table.columns, strict=False)
-    # An heir may do without its parent's NOT NULL.
+    # A child table may do without its parent's NOT NULL.
     has_children = isinstance(source, b.HierarchyScan) and source.table.partitioning is None
     not_null = {c.id for c, d in described if d.not_null and not has_children}
     if isinstance(source, b.HierarchyScan):

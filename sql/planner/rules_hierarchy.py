@@ -1,4 +1,4 @@
-"""Planning the scan of a table with partitions or heirs (ADR 0072).
+"""Planning the scan of a table with partitions or child tables (ADR 0072).
 
 The largest member that may be read is planned at once, as a *sample*: estimates are made of it.
 """

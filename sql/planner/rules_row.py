@@ -314,7 +314,7 @@ def plan_limit(
     if child.rows > 0 and plan.limit is not None:
         share = min(1.0, node.rows / child.rows)
         node.total_cost = child.startup_cost + (child.total_cost - child.startup_cost) * share
-    # Whoever is told the bounds computes them again.
+    # The node that is given the bounds computes them again.
     if plan.limit is not None and ties is None and not is_volatile((plan.limit, plan.offset)):
         push_bound(self, node.bounds.needed, child)
     return self.finish(node, conditions)

@@ -145,7 +145,7 @@ def _read_paths(
             if scan.access is not None and path.covers(read, plan.columns):
                 scan.is_index_only = not self.avoids("indexonlyscan")
                 if not scan.is_index_only:
-                    scan.columns = None  # Whoever reads all needs the rows.
+                    scan.columns = None  # Asking for all columns fetches the rows.
         scan.rows = max(1.0, est.table_rows(table) * path_share(self, path))
         scan.width = est.table_width(table)
         scan.total_cost = choice.cost / len(scans)

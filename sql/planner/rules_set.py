@@ -234,7 +234,7 @@ def plan_lock(
     child = self.plan(plan.input, conditions, wanted & produced | needed, want)
     at = {column: number for number, column in enumerate(child.layout)}
     targets = [_lock_target(lock, at) for lock in plan.locks if _is_stored(lock.scan)]
-    # Columns of outer queries are at hand too, and sub-queries make their own.
+    # Columns of outer queries are available too, and sub-queries make their own.
     absent = Contents(plan.input).produced - at.keys()
     checks = [c for c in checks if absent.isdisjoint(free_columns(c)) and not _is_drawn_once(c)]
 

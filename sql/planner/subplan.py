@@ -143,13 +143,13 @@ class SubPlan:
         self.hash_keys = hash_keys
         self.number = 0
         self.few = correlated and not is_volatile and not tests_async
-        """Whether it is worth asking for the value in one plain call first."""
+        """Whether it is worth asking for the value in one synchronous call first."""
 
     def value_now(self, context: ExecutionContext) -> Any:
         """Return a correlated sub-query's value for the current slots if few rows decide it.
 
-        That takes one plain call. MISSING: it has to be awaited, by ``evaluate``; also every now
-        and then, for others to have their turn.
+        That takes one synchronous call. MISSING: it has to be awaited, by ``evaluate``; also every
+        now and then, for others to have their turn.
         """
         context.synchronous_calls += 1
         if context.synchronous_calls > SYNCHRONOUS_CALLS_MAX or INSTRUMENTATION in context.cache:

@@ -26,7 +26,7 @@ def as_one_table(root: Table, members: Sequence[Table], sample: Table) -> Table:
     """
     rows, partitioning = sum(map(table_rows, members)), root.partitioning
     if partitioning is not None and root.statistics is not None and root.statistics.rows:
-        # Nothing analyzes it by itself, and new partitions have other values.
+        # Nothing analyzes it automatically, and new partitions have other values.
         is_fresh = rows / 1.1 < root.statistics.rows < rows * 1.1
         if is_fresh:
             return replace(root, statistics=replace(root.statistics, rows=round(rows)))

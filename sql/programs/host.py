@@ -57,7 +57,7 @@ class ProgramCursor(Protocol):
 
 
 class ProgramStatement(Protocol):
-    """A statement of any kind, planned again by itself when catalog, role or search path change."""
+    """A statement of any kind, planned again when catalog, role or search path change."""
 
     @property
     def statement(self) -> Statement:
@@ -113,7 +113,7 @@ class ReturnedSet(Protocol):
 
 
 class ProgramHost(Protocol):
-    """A session as its programs see it. One object for the session's life."""
+    """A session as its programs see it. One object for the whole session."""
 
     context: ExecutionContext
     """For expressions without tables. Always the same object, kept up to date; its ``parameters``

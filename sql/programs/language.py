@@ -1,4 +1,4 @@
-"""What a procedural language provides: checks of a body, and plain callables made of it.
+"""What a procedural language provides: checks of a body, and synchronous callables made of it.
 
 A callable is made once per session, definition and argument types, and may be entered again while
 it runs. Its caller sees to STRICT, SECURITY DEFINER, SET clauses, read-only execution and the depth

@@ -1,5 +1,23 @@
 r"""System tables and views computed from a catalog snapshot.
 
+Nothing here is stored. Each table is a ``VirtualTable`` whose *producer* (``registry``) makes rows
+from the descriptors, as a ``catalog_view.CatalogView`` shows them. A table without a producer is
+empty.
+
+To add a system catalog:
+
+1. Its columns. Those of PostgreSQL 15 are in ``sql/system_catalogs/columns_table.py``, which
+   ``tools/gen_virtual_columns.py`` writes.
+2. A producer that yields a dictionary for each row: ``@system_table`` if the rows depend only on
+   the catalog, ``@role_table`` if on the role too, ``@live_table`` if they change without DDL. A
+   new module must be imported in ``virtual_tables`` below.
+3. If its rows are about relations, the columns that find them:
+   ``sql/system_catalogs/by_relation.py``.
+4. Tests: a corpus file in ``tests/oracle``, recorded from PostgreSQL.
+
+A view of ``nodedb_internal`` has its columns in ``sql/system_catalogs/cluster_views.py`` instead,
+and its rows in ``nodedb/session/statements/views/``.
+
 Limits and differences: Programs in the catalogs
 
 * OIDs: A row type has the OID of its relation, its array type 2^30 more. Arrays of system tables'

@@ -390,7 +390,7 @@ def _index_attributes(table: Table, index: Index) -> Iterator[Record]:
 
 @system_table("pg_inherits")
 def pg_inherits(view: CatalogView) -> Iterator[Record]:
-    """Heirs and partitions with their parents; the indexes of partitions likewise."""
+    """Child tables and partitions with their parents; the indexes of partitions likewise."""
     for table in view.tables:
         is_leaving = any(
             above.partitioning.detaching and above.partitioning.detaching.table_id == table.id

@@ -107,7 +107,7 @@ def pg_indexes(context: ExecutionContext, view: CatalogView) -> Iterator[Record]
 
 @live_table("pg_sequences")
 def pg_sequences(context: ExecutionContext, view: CatalogView) -> Iterator[Record]:
-    """Sequences; last_value is NULL before the first nextval, and for who may not read it."""
+    """Sequences; last_value is NULL before the first nextval, or if the role may not read it."""
     for sequence in view.sequences:
         is_readable = context.catalog.has_privilege(sequence, "rU")
         yield {

@@ -1,5 +1,9 @@
 """SQL types: identity, text and binary input and output, numbers, dates, arrays, JSON.
 
+A ``base.SqlType`` identifies a type, and ``catalog`` finds one by its OID. A value is a *datum*: a
+plain Python object, with None for NULL. A datum does not carry its SQL type, so code takes that
+from the column or expression.
+
 To add a SQL type:
 
 1. ``sql/types/base.py``: how its datum looks in memory, if that is new.

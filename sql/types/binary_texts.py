@@ -2,8 +2,8 @@
 
 In binary format too the client gets and sends text in its own encoding, however deep in an array or
 a record it stands; numbers, times and bytea are the same for everybody. A form that is malformed is
-left as it is from there on: whoever reads it says what is wrong. XML is sent with the name of its
-encoding, and is read in the encoding that it names, whatever the client's is.
+left as it is from there on: the type's input function says what is wrong. XML is sent with the name
+of its encoding, and is read in the encoding that it names, whatever the client's is.
 
 Source: PostgreSQL docs, "Message Formats", DataRow; the layouts are those of ``sql.types.binary``.
 """

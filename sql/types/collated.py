@@ -1,7 +1,7 @@
 """Types that stand for texts in a locale's order (ADR 0075).
 
 No column has one. The binder labels a value so where it is sorted or compared, and an index its
-key; whoever orders by type then orders by the locale.
+key; code that orders by type then orders by the locale.
 """
 
 from __future__ import annotations

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
 
 ON_LOAD: Final[list[Callable[[Callable[[], None]], None]]] = []
-"""Who runs the library's import while other sessions go on, in a process that has any."""
+"""Runs the library's import while other sessions go on, in a process that has any."""
 KEPT_MAX: Final = 20_000
 KEPT_CHARACTERS_MAX: Final = 200
 """The key of a longer text is not kept."""

@@ -1,6 +1,6 @@
 """Room for a value that is parsed: as objects, a text can take thirty times its own size.
 
-Input functions have no execution context, so whoever runs statements sets ``MEMORY_CHECK``. A
+Input functions have no execution context, so the code that runs statements sets ``MEMORY_CHECK``. A
 parser asks before it begins, with a guess from the separators that it counts. Only long texts are
 counted.
 """

@@ -2,7 +2,7 @@
 
 Rows and states that go to temporary files (``sql.executor.spill``) refer to some that are compared
 by identity, or belong to the statement. They come back as they are, in this process and while
-somebody has them.
+something refers to them.
 """
 
 from collections.abc import Callable

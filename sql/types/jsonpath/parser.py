@@ -59,7 +59,7 @@ NESTING_MAX: Final = 100
 """Levels of parentheses, and operators of one rank in a row, that may stand in each other."""
 METHODS: Final = frozenset(("abs", "size", "type", "floor", "double", "ceiling", "keyvalue"))
 PATTERN_CHECKS: Final[list[Callable[[str, str], object]]] = []
-"""Who compiles regular expressions adds a function of pattern and flags here that raises 2201B."""
+"""The regex compiler adds a check of pattern and flags here, which raises 2201B."""
 _COMPARISONS: Final = {
     "==": "==",
     "!=": "!=",
