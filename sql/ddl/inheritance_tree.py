@@ -85,7 +85,7 @@ class InheritanceTree:
             raise InvalidTableDefinition(message)
 
     def require_all_partitions(self, action: str) -> None:
-        """Refuse ONLY when partitions must lose a thing with their parent; child tables need not."""
+        """Refuse ONLY for a removal that partitions must share; child tables need not."""
         table = self.root.table
         if self.only and table.partitioning is not None and table.child_ids:
             raise InvalidTableDefinition(

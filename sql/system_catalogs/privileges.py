@@ -9,7 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from sql.access import acl
-from sql.catalog.descriptor import AclItem, Role, Table, View
+from sql.catalog.descriptor import AclItem, Role, Sequence, Table, View
 from sql.catalog.foreign import ForeignDataWrapper, ForeignServer
 from sql.catalog.user_types import Composite, Domain
 from sql.system_catalogs.information_schema import RoleView, information_table, yes
@@ -137,7 +137,8 @@ _FOREIGN_KINDS: Final[dict[str, type[ForeignDataWrapper | ForeignServer]]] = {
 
 
 def _usage(view: RoleView, *, with_public: bool) -> Iterator[Record]:
-    for each in (*view.catalog.defined(Domain), *view.catalog.sequences):
+    usable: list[Domain | Sequence] = [*view.catalog.defined(Domain), *view.catalog.sequences]
+    for each in usable:
         # Of a sequence PostgreSQL has no row for what is so by default.
         items = acl.effective_acl(each) if isinstance(each, Domain) else each.acl or ()
         kind = "DOMAIN" if isinstance(each, Domain) else "SEQUENCE"
