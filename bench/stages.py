@@ -59,7 +59,7 @@ STAGES: Final = [
         "statistics, clock",
         r"nodedb/(runtime/(latency|clock)|session/context/statement_statistics)\.py",
     ),
-    ("statistics, clock", r".*:FastStatement\._(note|begin)"),
+    ("statistics, clock", r".*:FastStatement\.(_note|start_clock)"),
     ("engine: commit, log recycling", r".*:Applier\.(commit|_on_commit_timer)"),
     ("flush", r"nodedb/storage/(wal.*|log_file)\.py"),
     ("apply", r"nodedb/kv/group\.py:DataGroup\.(apply|_apply.*)|.*:Applier\._?apply"),

@@ -25,14 +25,14 @@ Source: PostgreSQL docs, "Message Flow".
 
 import logging
 from collections.abc import Awaitable, Callable
+from functools import lru_cache
 from typing import TYPE_CHECKING, Final, NoReturn, cast
 
 from nodedb.pgwire import asynchronous_messages, backend
 from nodedb.pgwire import message as m
-from nodedb.pgwire.buffers import Share
+from nodedb.pgwire.buffers import SMALL_BYTES, Share
 from nodedb.pgwire.codec import FrontendDecoder
 from nodedb.pgwire.config import PgWireSettings
-from nodedb.pgwire.direct import SYNC_TAG, DirectAnswers
 from nodedb.pgwire.errors import (
     ConnectionLost,
     FatalError,
@@ -47,17 +47,29 @@ from nodedb.pgwire.function_calls import answer_call
 from nodedb.pgwire.gate import Gate
 from nodedb.pgwire.io import ConnectionIo
 from nodedb.pgwire.long_input import LongInput
-from nodedb.pgwire.parameters import check_text_parameters, in_utf8
+from nodedb.pgwire.parameters import check_text_parameters, in_utf8, is_long
 from nodedb.pgwire.phases import phase_after
+from nodedb.pgwire.results import check_size, write_result, write_simple_result
+from nodedb.pgwire.rows import FORMAT_CODES
 from nodedb.pgwire.runner import FlushingRunner
-from nodedb.pgwire.shapes import Shapes
+from nodedb.pgwire.shapes import Shapes, spread_formats
 from nodedb.pgwire.single_calls import HANDLERS, statements_of
 from nodedb.pgwire.startup import StartupDecoder
 from nodedb.pgwire.templates import (
+    DESCRIBE_EXECUTE_SYNC,
+    EXECUTE_SYNC,
     SYNC,
+    Template,
+    head_of,
+    query_text,
+    recognise,
 )
+from nodedb.runtime.errors import SurelyNotCommitted
 from nodedb.runtime.waiter import Waiter
 from nodedb.session.context.api import (
+    AnswerAtOnce,
+    FastPath,
+    FastPathOutcome,
     FrontEndSession,
     Result,
 )
@@ -68,23 +80,31 @@ from sql.errors import (
 
 if TYPE_CHECKING:
     from nodedb.session.session import Session
+    from sql.types.encoding import Encoding
 
 _LOGGER: Final = logging.getLogger("nodedb.pgwire")
+_SYNC_TAG: Final = ord("S")
+_READ_TAG: Final = "SELECT"
+"""Other statements may be committed when they are answered: it is too late to refuse that."""
+_TEMPLATES_MAX: Final = 256
 _TICKS_MAX: Final = 1
 """For so long messages are worked off without a break; the first tick may come at any time."""
 _WORK: Final = (m.Parse, m.Bind, m.EncodedBind, m.Execute, m.Query, m.FunctionCallMessage)
 
 
-class Connection(DirectAnswers):
+class Connection:
     """One client. ``handshake`` makes the session; see ``nodedb.pgwire.handshake``.
 
     ``on_end`` is called once when everything is over and the session is closed.
     """
 
     __slots__ = (
-        "_batch_start", "_feed", "_handshake", "_held_output", "_is_amid_batch", "_is_flush_wanted",
-        "_is_input_paused", "_long_input", "_on_end", "_room", "_runner", "is_lost",
-        "may_answer_directly", "run_command", "startup_decoder",
+        "_batch_start", "_farewell", "_feed", "_gate", "_handshake", "_has_fallen_back",
+        "_held_output", "_input", "_is_amid_batch", "_is_flush_wanted", "_is_input_paused",
+        "_long_input", "_on_end", "_repeatable", "_room", "_runner", "_templates", "_unfinished",
+        "decoder", "encoding", "io", "is_copying", "is_eof", "is_lost", "is_write_paused",
+        "may_answer_directly", "out", "run_command", "session", "settings", "shapes",
+        "startup_decoder", "steps",
     )  # fmt: skip
 
     def __init__(
@@ -94,18 +114,23 @@ class Connection(DirectAnswers):
         handshake: Callable[["Connection"], Awaitable[FrontEndSession]],
         on_end: Callable[[], None],
     ) -> None:
-        super().__init__(settings)
+        self.settings = settings
+        self.out = bytearray()
+        self.decoder = FrontendDecoder()
+        self.is_copying = False
+        self.shapes = Shapes()
         self.io = io
         self.startup_decoder = StartupDecoder()
-        self.encoding = None
+        self.encoding: Encoding | None = None
+        """The client's encoding, or None for UTF-8."""
         self.run_command: Callable[[str], Awaitable[Result | None]] | None = None
         """Of a replication connection; it returns None for a text that is SQL."""
-        self.session = None
+        self.session: FrontEndSession | None = None
         self.steps = 0
         self._handshake = handshake
         self._on_end = on_end
         self._feed = self.startup_decoder.feed
-        self._input = None
+        self._input: Waiter[None] | None = None
         self._is_input_paused = False
         self._long_input = LongInput(settings.buffers)
         self._held_output = Share(settings.buffers)
@@ -114,17 +139,22 @@ class Connection(DirectAnswers):
         self.is_eof = False
         self.is_lost = False
         self._is_flush_wanted = False
-        self._farewell = None
-        self._gate = None
+        # An error to raise as soon as the connection is idle outside a transaction block.
+        self._farewell: FatalError | None = None
+        self._gate: Gate | None = None
         self._is_amid_batch = False
         # Length of ``out`` where the batch began, -1 once any of its answer has left.
         self._batch_start = -1
-        self._templates = {}
+        self._templates: dict[bytes, Template] = {}
         # True while the coroutine waits for the first message of what comes next.
         self.may_answer_directly = False
+        # True if the fast path has just fallen back on the messages that the coroutine sees next.
         self._has_fallen_back = False
-        self._unfinished = None
-        self._repeatable = None
+        # A fast-path statement that waits for its commit or for a row: the statement, its template
+        # (None for a simple query), the coroutine's waiter for input, and the client's packet.
+        self._unfinished: tuple[FastPath, Template | None, Waiter[None], bytes] | None = None
+        # The client's packet, if another node may run it should this one lose its leadership.
+        self._repeatable: bytes | None = None
         self._runner = FlushingRunner(self.run(), self.ended, self.after_step)
 
     # What the driver calls.
@@ -243,7 +273,7 @@ class Connection(DirectAnswers):
 
     def deliver_asynchronous(self) -> None:
         """Send what the session has pending now if the client has the turn, and reads."""
-        if self._input is None or self._is_copying or self.is_write_paused:
+        if self._input is None or self.is_copying or self.is_write_paused:
             return
         if self.session is not None and self.session.has_asynchronous():
             self._append_asynchronous(self.session)
@@ -263,7 +293,7 @@ class Connection(DirectAnswers):
         # No cycle may keep a dead connection, for the collector comes late.
         self._farewell = None
         self.run_command = None
-        self._shapes.clear()
+        self.shapes.clear()
         self._templates.clear()
         if self.session is not None:
             self.session.follow_encoding(lambda _name: None)
@@ -366,9 +396,12 @@ class Connection(DirectAnswers):
     def send_notices(self) -> None:
         """Send the notices of a statement that goes on."""
         byte_count = len(self.out)
-        self._append_notices(cast("FrontEndSession", self.session))
+        self.append_notices(cast("FrontEndSession", self.session))
         if len(self.out) > byte_count:
             self.flush()
+
+    def on_copy_in(self) -> None:
+        """Hear that CopyInResponse has been written. Only a forwarded connection acts on that."""
 
     def start_messages(self, message_bytes_max: int) -> None:
         """Expect tagged messages from now on, of at most so many bytes."""
@@ -387,7 +420,7 @@ class Connection(DirectAnswers):
             return
         self.encoding = encoding
         self.decoder.use(encoding)
-        self._shapes = Shapes(encoding)
+        self.shapes = Shapes(encoding)
         self._templates.clear()
         self.may_answer_directly = False
 
@@ -403,7 +436,7 @@ class Connection(DirectAnswers):
         """Tell whether no transaction is open, not even the implicit one before a Sync."""
         return self.session is None or (
             self.session.transaction_status == b"I"
-            and not self._is_copying
+            and not self.is_copying
             and phase_after(self.decoder.last_tag).may_be_left
         )
 
@@ -522,14 +555,14 @@ class Connection(DirectAnswers):
                 if columns is None:
                     out += backend.NO_DATA
                 else:
-                    out += self._shapes.find(session.format, columns, formats).row_description
+                    out += self.shapes.find(session.format, columns, formats).row_description
             elif type(message) is m.Execute:
                 # Asked before, because the statement may close its own portal (COMMIT, CLOSE ALL).
                 formats = session.portal_formats(message.portal)
                 result = await session.execute(
                     message.portal, message.row_limit, ends_batch=self.decoder.follows(SYNC)
                 )
-                await self._answer(session, result, formats)
+                await write_result(self, session, result, formats)
             elif type(message) is m.Sync:
                 if session.is_recorded:
                     await self._end_recorded(session, is_simple=False)
@@ -539,7 +572,7 @@ class Connection(DirectAnswers):
             elif type(message) is m.Query:
                 await self._on_query(session, message)
             elif type(message) is m.FunctionCallMessage:
-                out += await answer_call(session, message, self._shapes, self.encoding)
+                out += await answer_call(session, message, self.shapes, self.encoding)
                 await self._sync_simple(session)
             elif type(message) is m.Flush:
                 await self._on_flush(session)
@@ -552,7 +585,7 @@ class Connection(DirectAnswers):
             return
         phase = phase_after(self.decoder.last_tag)
         log_unless_expected(error)
-        self._append_notices(session)
+        self.append_notices(session)
         if is_fatal(error):
             assert isinstance(error, SqlError)
             raise FatalError(error)
@@ -583,16 +616,226 @@ class Connection(DirectAnswers):
         self.out += backend.READY_FOR_QUERY[session.transaction_status]
         self._is_flush_wanted = True
 
-    def _append_notices(self, session: FrontEndSession) -> None:
+    def append_notices(self, session: FrontEndSession) -> None:
+        """Write the session's pending notices."""
         asynchronous_messages.append_notices(self.out, session, self.encoding)
 
     def _append_asynchronous(self, session: FrontEndSession) -> None:
-        self._append_notices(session)
+        self.append_notices(session)
         asynchronous_messages.append_notifications(self.out, session, self.encoding)
         self._append_parameter_changes(session)
 
     def _append_parameter_changes(self, session: FrontEndSession) -> None:
         asynchronous_messages.append_parameter_changes(self.out, session, self.encoding)
+
+    # Answers by the fast path.
+
+    def _answer_directly(self, data: bytes) -> bool:
+        """Answer a packet that is one known statement; False when nothing has been done.
+
+        No other input may wait.
+        """
+        session = self.session
+        if (
+            self._input is None
+            or session is None
+            or self.is_write_paused
+            or self._farewell is not None
+        ):
+            return False
+        if self._gate is not None:
+            self._repeatable = data if session.transaction_status == b"I" else None
+        try:
+            template: Template | None
+            if (known := recognise(self._templates, data)) is not None:
+                template, fast_path, values, formats = known
+                outcome = fast_path.run(values, formats)
+            else:
+                template = None
+                text = query_text(data)
+                found = None if text is None else session.query_fast_path(text)
+                if found is None:
+                    return False
+                fast_path = found[0]
+                outcome = fast_path.run_with(found[1])
+        except Exception as error:  # noqa: BLE001  the coroutine reports it like any other
+            self._fail_directly(error)
+            return True
+        if outcome is None:
+            self._has_fallen_back = template is None or not fast_path.is_outdated()
+            return False
+        if outcome is True:
+            self._send_answer(session, fast_path, template)
+        else:
+            self._unfinished = fast_path, template, self._input, data
+            self._input = None
+            outcome.on_done(self._go_on)
+        return True
+
+    async def _answer_at_once(self, session: FrontEndSession, bind: m.Bind) -> bool:
+        """Answer Bind and what usually follows, up to the Sync; False when nothing is done."""
+        decoder = self.decoder
+        if decoder.follows(DESCRIBE_EXECUTE_SYNC):
+            messages = DESCRIBE_EXECUTE_SYNC
+        elif decoder.follows(EXECUTE_SYNC):
+            messages = EXECUTE_SYNC
+        else:
+            return False
+        formats = bind.result_formats
+        if len(formats) > 1 or (formats and formats[0] not in FORMAT_CODES) or is_long(bind):
+            return False
+        answer: AnswerAtOnce | None = None
+        fast_path = None if self._has_fallen_back else session.fast_path(bind.statement)
+        self._has_fallen_back = False
+        if fast_path is not None and await _complete(
+            fast_path, fast_path.run(bind.parameters, bind.parameter_formats)
+        ):
+            answer = fast_path
+            if self.encoding is None:
+                self._keep_template(session, bind, messages, fast_path)
+        else:
+            answer = await session.execute_without_portal(
+                bind.statement, bind.parameters, bind.parameter_formats
+            )
+        if answer is None:
+            return False
+        decoder.skip(messages)
+        columns = answer.columns
+        shape = None
+        if columns is not None:
+            shape = self.shapes.find(session.format, columns, spread_formats(formats, len(columns)))
+        description = None if shape is None else shape.row_description
+        self.out += head_of(description, is_described=messages is DESCRIBE_EXECUTE_SYNC)
+        if shape is not None:
+            start = len(self.out)
+            shape.encode(answer.rows, self.out)
+            if len(self.out) > SMALL_BYTES and answer.tag.startswith(_READ_TAG):
+                check_size(self, start)
+        self.out += backend.command_complete(answer.tag)
+        return True
+
+    async def _answer_query_at_once(self, session: FrontEndSession, text: str) -> bool:
+        """Answer a simple query by the fast path; False when nothing is done."""
+        found = None if self._has_fallen_back else session.query_fast_path(text)
+        self._has_fallen_back = False
+        if found is None:
+            return False
+        fast_path, parameters = found
+        if not await _complete(fast_path, fast_path.run_with(parameters)):
+            return False
+        if fast_path.columns is not None:
+            as_text = spread_formats((), len(fast_path.columns))
+            shape = self.shapes.find(session.format, fast_path.columns, as_text)
+            self.out += shape.row_description
+            start = len(self.out)
+            shape.encode(fast_path.rows, self.out)
+            if len(self.out) > SMALL_BYTES and fast_path.tag.startswith(_READ_TAG):
+                check_size(self, start)
+        self.out += backend.command_complete(fast_path.tag)
+        return True
+
+    def _keep_template(
+        self, session: FrontEndSession, bind: m.Bind, following: bytes, fast_path: FastPath
+    ) -> None:
+        """Have the next execution of a statement that came as one packet recognised whole."""
+        data = self.decoder.sole_execution(following)
+        if data is None:
+            return
+        encode = description = None
+        if fast_path.columns is not None:
+            formats = spread_formats(bind.result_formats, len(fast_path.columns))
+            shape = self.shapes.find(session.format, fast_path.columns, formats)
+            description = shape.row_description
+            encode = shape.encode if shape.settings is None else None
+        head = head_of(description, is_described=following is DESCRIBE_EXECUTE_SYNC)
+        if len(self._templates) >= _TEMPLATES_MAX:
+            self._templates.clear()
+        self._templates[bind.statement.encode()] = Template(
+            data, bind, following, fast_path, head, encode
+        )
+
+    def _go_on(self) -> None:
+        """Go on after the commit, or with the row, that the fast path has waited for."""
+        assert self._unfinished is not None
+        assert self.session is not None
+        (fast_path, template, waiter, data), self._unfinished = self._unfinished, None
+        self._input = waiter
+        try:
+            outcome = fast_path.finish()
+        except Exception as error:  # noqa: BLE001  the coroutine reports it like any other
+            self._fail_directly(error)
+            return
+        if outcome is True:
+            self._send_answer(self.session, fast_path, template)
+            self._take_what_came(waiter)
+            return
+        self._input = None
+        if outcome is None:
+            self.begin_again(data)
+            self._has_fallen_back = True
+            waiter.set_result(None)
+            return
+        self._unfinished = fast_path, template, waiter, data
+        outcome.on_done(self._go_on)
+
+    def _take_what_came(self, waiter: Waiter[None]) -> None:
+        """Leave to the coroutine what came while the fast path waited."""
+        if self.is_eof or self._farewell is not None or not self.decoder.is_empty():
+            self._input = None
+            waiter.set_result(None)
+
+    def _send_answer(
+        self, session: FrontEndSession, fast_path: FastPath, template: Template | None
+    ) -> None:
+        self.steps += 1
+        out = self.out
+        status = session.quiet_status()
+        if (columns := fast_path.columns) is None:
+            head = b"" if template is None else template.head
+            if status and not out:
+                self.io.write(_ended(head, fast_path.tag, status))
+                return
+            out += head
+        elif template is not None and (encode := template.encode) is not None:
+            out += template.head
+            encode(fast_path.rows, out)
+        else:
+            formats = () if template is None else template.result_formats
+            shape = self.shapes.find(session.format, columns, spread_formats(formats, len(columns)))
+            out += shape.row_description if template is None else template.head
+            shape.encode(fast_path.rows, out)
+        if status:
+            out += _ended(b"", fast_path.tag, status)
+        else:
+            out += backend.command_complete(fast_path.tag)
+            self._append_asynchronous(session)
+            out += backend.READY_FOR_QUERY[session.transaction_status]
+        if len(out) > SMALL_BYTES and self._is_refused(fast_path):
+            return
+        self.io.write(bytes(out))
+        out.clear()
+
+    def _is_refused(self, fast_path: FastPath) -> bool:
+        """Tell whether a long answer was one too much for what clients may have us hold."""
+        if fast_path.tag.startswith(_READ_TAG):
+            try:
+                check_size(self, 0)
+            except SqlError as error:
+                self._fail_directly(error)
+                return True
+        return False
+
+    def _fail_directly(self, error: Exception) -> None:
+        """Hand an error to the coroutine, as one of a statement that was complete."""
+        waiter = self._input
+        assert waiter is not None
+        self._input = None
+        if self._repeatable is not None and isinstance(error, SurelyNotCommitted):
+            self.begin_again(self._repeatable)
+            waiter.set_result(None)
+            return
+        self.decoder.last_tag = _SYNC_TAG
+        waiter.set_error(error)
 
     # The less frequent messages.
 
@@ -604,7 +847,7 @@ class Connection(DirectAnswers):
                 self._ready(session)
             return
         if self.run_command is not None and (done := await self.run_command(message.text)):
-            await self._answer_simple(session, done)
+            await write_simple_result(self, session, done)
             await self._sync_simple(session)
             return
         statements = statements_of(session, message)
@@ -613,7 +856,7 @@ class Connection(DirectAnswers):
         last = len(statements) - 1
         for index, statement in enumerate(statements):
             result = await session.execute_simple(statement, is_last=index == last)
-            await self._answer_simple(session, result)
+            await write_simple_result(self, session, result)
         await self._sync_simple(session)
 
     async def _sync_simple(self, session: FrontEndSession) -> None:
@@ -621,14 +864,14 @@ class Connection(DirectAnswers):
             await self._end_recorded(session, is_simple=True)
         else:
             # A failing commit is answered like a failing Sync: one error, then ReadyForQuery.
-            self.decoder.last_tag = SYNC_TAG
+            self.decoder.last_tag = _SYNC_TAG
             await session.sync()
         self._ready(session)
 
     async def _end_recorded(self, session: FrontEndSession, *, is_simple: bool) -> None:
         """Commit a batch whose answer is recorded with its commit: all of it is written by now."""
         del is_simple
-        self.decoder.last_tag = SYNC_TAG
+        self.decoder.last_tag = _SYNC_TAG
         await session.sync()
 
     async def _on_flush(self, session: FrontEndSession) -> None:
@@ -636,3 +879,20 @@ class Connection(DirectAnswers):
         if self._gate is not None and self._gate.ends_at_flush():
             await session.sync()
             self._is_amid_batch = False
+
+
+@lru_cache(maxsize=256)
+def _ended(head: bytes, tag: str, status: bytes) -> bytes:
+    return head + backend.command_complete(tag) + backend.READY_FOR_QUERY[status]
+
+
+async def _complete(fast_path: FastPath, outcome: FastPathOutcome) -> bool:
+    """Wait for what a fast path's run has begun; False when it declined."""
+    while isinstance(outcome, Waiter):
+        failure: BaseException | None = None
+        try:
+            await outcome
+        except Exception as error:  # noqa: BLE001  raised again by finish, which tidies up first
+            failure = error
+        outcome = fast_path.finish(failure)
+    return outcome is not None

@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from nodedb.pgwire.config import PgWireSettings
     from nodedb.pgwire.gate import Gate
     from nodedb.pgwire.templates import Template
-    from nodedb.session.context.api import CopyIn, FastPath, FrontEndSession
+    from nodedb.session.context.api import FastPath, FrontEndSession
     from nodedb.session.manager import SessionManager
 
 FAULT_FORWARD: Final = "NODEDB_FAULT_FORWARD"
@@ -477,7 +477,7 @@ class ForwardedConnection(Connection):
             super()._append_asynchronous(session)
             return
         # What the gateway has comes first, and only it knows when.
-        self._append_notices(session)
+        self.append_notices(session)
         self._append_parameter_changes(session)
 
     def send_fast_path(self, fast_path: FastPath, template: object) -> None:
@@ -561,10 +561,9 @@ class ForwardedConnection(Connection):
             self._forwarded.skip_to_sync()
             await super()._skip_to_sync()
 
-    async def _copy_in(self, copy: CopyIn) -> str:
-        self._begin_copy(copy)
+    def on_copy_in(self) -> None:
+        """Have the gateway pass the client's COPY data on."""
         self._forwarded.begin_copy()
-        return await self._receive_copy(copy)
 
 
 async def _opened(stream: Stream) -> Stream:

@@ -6,21 +6,25 @@ a client that does not read them holds back the execution, not the memory.
 Source: PostgreSQL docs, "Message Flow" (COPY Operations).
 """
 
-from abc import abstractmethod
-from collections.abc import Awaitable, Sequence
-from typing import Final
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, Protocol
 
 from nodedb.pgwire import backend
 from nodedb.pgwire import message as m
 from nodedb.pgwire.buffers import SMALL_BYTES
-from nodedb.pgwire.codec import FrontendDecoder
-from nodedb.pgwire.config import PgWireSettings
 from nodedb.pgwire.errors import ConnectionLost, FatalError, error_fields, framing_lost
-from nodedb.pgwire.rows import RowEncoder
-from nodedb.pgwire.shapes import Shapes
-from nodedb.session.context.api import CopyIn, CopyOut, FrontEndSession, Result
 from sql.errors import ProtocolViolation, SqlError
-from sql.types.base import Row
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Sequence
+
+    from nodedb.pgwire.codec import FrontendDecoder
+    from nodedb.pgwire.config import PgWireSettings
+    from nodedb.pgwire.rows import RowEncoder
+    from nodedb.pgwire.shapes import Shapes
+    from nodedb.session.context.api import CopyIn, CopyOut, FrontEndSession, Result
+    from sql.types.base import Row
 
 # Rows encoded at once: few until their width is known, then about a flush's worth.
 _ROWS_FIRST: Final = 32
@@ -29,202 +33,203 @@ _COPY_STEP_BYTES: Final = 48 * 1024
 """Data of a COPY taken in one step: some five milliseconds of work."""
 
 
-class ResultWriter:
-    """Writes results into ``out``; the connection that it is a part of says how that leaves."""
+class ResultSink(Protocol):
+    """What writing a result needs of a connection."""
 
-    __slots__ = (
-        "_is_copying",
-        "_shapes",
-        "decoder",
-        "out",
-        "settings",
-    )
+    settings: PgWireSettings
+    decoder: FrontendDecoder
+    out: bytearray
+    shapes: Shapes
+    is_copying: bool
 
-    def __init__(self, settings: PgWireSettings) -> None:
-        self.settings = settings
-        self.out = bytearray()
-        self.decoder = FrontendDecoder()
-        self._is_copying = False
-        self._shapes = Shapes()
-
-    @abstractmethod
     async def wait_input(self) -> None:
-        """Send what there is and wait for more input."""
+        """Send the buffered output, and wait for more input."""
 
-    @abstractmethod
     async def give_way(self) -> None:
-        """Send what there is; wait while the socket is full."""
+        """Send the buffered output, and wait while the socket is full."""
 
-    def _check_size(self, start: int) -> None:
-        """Take back what was written since ``start`` if clients have us hold too much (53200)."""
-        if len(self.out) > SMALL_BYTES:
-            try:
-                self.settings.buffers.check(len(self.out))
-            except SqlError:
-                del self.out[start:]
-                raise
+    def append_notices(self, session: FrontEndSession) -> None:
+        """Write the session's pending notices."""
 
-    @abstractmethod
-    def _append_notices(self, session: FrontEndSession) -> None:
-        """Write the pending notices."""
+    def on_copy_in(self) -> None:
+        """Hear that CopyInResponse has been written."""
 
-    def _answer_simple(self, session: FrontEndSession, result: Result) -> Awaitable[None]:
-        """Write what a statement of a simple query answers."""
-        if result.earlier_sets:
-            return self._answer_in_sets(session, result)
-        formats: tuple[int, ...] = ()
-        if result.columns is not None:
-            formats = (int(result.is_binary),) * len(result.columns)
-            self.out += self._shapes.find(session.format, result.columns, formats).row_description
-        return self._answer(session, result, formats)
 
-    async def _answer_in_sets(self, session: FrontEndSession, result: Result) -> None:
-        """Write each set of rows behind its own description, and one tag for all."""
-        sets, result.earlier_sets = result.earlier_sets, ()
-        for columns, count in sets:
-            shape = self._shapes.find(session.format, columns, (0,) * len(columns))
-            self.out += shape.row_description
-            left = count
-            while left:
-                if not result.rows:
-                    assert result.more is not None
-                    result.rows = await result.more()
-                rows, result.rows = result.rows[:left], result.rows[left:]
-                await self._write_rows(rows, shape.encode)
-                left -= len(rows)
-        await self._answer_simple(session, result)
-
-    async def _answer(
-        self, session: FrontEndSession, result: Result, formats: Sequence[int]
-    ) -> None:
-        """Write what an executed statement answers, RowDescription excepted."""
-        out = self.out
-        columns = result.columns
-        if result.copy_in is not None:
-            result.tag = await self._copy_in(result.copy_in)
-        elif result.copy_out is not None:
-            await self._copy_out(result.copy_out)
-        elif columns is not None:
-            rows = result.rows
-            if rows or result.more is not None:
-                encode = self._shapes.find(session.format, columns, formats).encode
-                if result.more is None and len(rows) <= _ROWS_FIRST:
-                    start = len(out)
-                    encode(rows, out)
-                    if len(out) > SMALL_BYTES:
-                        # Encoded they are needed no more, while the client may take its time.
-                        del rows
-                        result.rows = ()
-                        self._check_size(start)
-                else:
-                    await self._stream(result, encode)
-        if result.finish is not None:
-            finish, result.finish = result.finish, None
-            await finish()
-        self._append_notices(session)
-        if result.suspended:
-            out += backend.PORTAL_SUSPENDED
-        elif result.empty:
-            out += backend.EMPTY_QUERY_RESPONSE
-        else:
-            out += backend.command_complete(result.tag)
-        if len(out) >= self.settings.output_bytes_flush:
-            await self.give_way()
-
-    async def _stream(self, result: Result, encode: RowEncoder) -> None:
-        """Write rows batch by batch, in pieces that keep the buffer near its flush size."""
+def check_size(connection: ResultSink, start: int) -> None:
+    """Take back what was written since ``start`` if clients have us hold too much (53200)."""
+    if len(connection.out) > SMALL_BYTES:
         try:
-            rows = result.rows
-            while True:
-                await self._write_rows(rows, encode)
-                if result.more is None:
-                    return
-                rows = await result.more()
-                if not rows:
-                    return
-        except BaseException:
-            # Its functions know the result: a cycle, which would keep the rows of a statement that
-            # ends here until the collector finds them.
-            result.finish = None
+            connection.settings.buffers.check(len(connection.out))
+        except SqlError:
+            del connection.out[start:]
             raise
-        finally:
-            result.more = None
-            result.rows = ()
 
-    async def _write_rows(self, rows: Sequence[Row], encode: RowEncoder) -> None:
-        limit = self.settings.output_bytes_flush
-        out = self.out
-        step = _ROWS_FIRST
-        start = 0
-        while start < len(rows):
-            before = len(out)
-            encode(rows[start : start + step], out)
-            start += step
-            # Wide rows must not pile up to a multiple of the flush size, nor narrow ones cost a
-            # call each.
-            step = min(max(step * limit // (len(out) - before + 1), 1), 2 * step, _ROWS_MAX)
-            if len(out) >= limit:
-                self._check_size(before)
-                await self.give_way()
 
-    async def _copy_in(self, copy: CopyIn) -> str:
-        self._begin_copy(copy)
-        return await self._receive_copy(copy)
+def write_simple_result(
+    connection: ResultSink, session: FrontEndSession, result: Result
+) -> Awaitable[None]:
+    """Write what a statement of a simple query answers."""
+    if result.earlier_sets:
+        return _write_result_sets(connection, session, result)
+    formats: tuple[int, ...] = ()
+    if result.columns is not None:
+        formats = (int(result.is_binary),) * len(result.columns)
+        connection.out += connection.shapes.find(
+            session.format, result.columns, formats
+        ).row_description
+    return write_result(connection, session, result, formats)
 
-    def _begin_copy(self, copy: CopyIn) -> None:
-        backend.copy_in_response(
-            self.out, binary=copy.format_binary, column_count=copy.column_count
-        )
 
-    async def _receive_copy(self, copy: CopyIn) -> str:
-        tag = self.decoder.last_tag
-        self._is_copying = True
-        try:
-            while True:
-                bodies = self.decoder.take_copy_data()
-                if bodies:
-                    data = bodies[0] if len(bodies) == 1 else b"".join(bodies)
-                    # Others get their turn between the steps.
-                    for start in range(0, len(data), _COPY_STEP_BYTES):
-                        await copy.data(data[start : start + _COPY_STEP_BYTES])
-                    continue
-                message = self.decoder.next_message()
-                if message is None:
-                    # Then all that has come by then is one step again.
-                    await self.wait_input()
-                    continue
-                kind = type(message)
-                if kind is m.CopyData:
-                    await copy.data(message.data)  # type: ignore[union-attr]  # kind narrows it
-                elif kind is m.CopyDone:
-                    return await copy.done()
-                elif kind is m.CopyFail:
-                    copy.fail(message.reason)  # type: ignore[union-attr]  # kind narrows it
-                elif kind is m.Terminate:
-                    raise ConnectionLost("terminated")
-                elif kind is not m.Flush and kind is not m.Sync:
-                    # libpq sends a Sync with its Execute, before it knows of the COPY: ignored.
-                    raise self._out_of_step()
-        finally:
-            # An error is answered as one of the message that began the COPY.
-            self.decoder.last_tag = tag
-            self._is_copying = False
+async def _write_result_sets(
+    connection: ResultSink, session: FrontEndSession, result: Result
+) -> None:
+    """Write each set of rows behind its own description, and one tag for all."""
+    sets, result.earlier_sets = result.earlier_sets, ()
+    for columns, count in sets:
+        shape = connection.shapes.find(session.format, columns, (0,) * len(columns))
+        connection.out += shape.row_description
+        left = count
+        while left:
+            if not result.rows:
+                assert result.more is not None
+                result.rows = await result.more()
+            rows, result.rows = result.rows[:left], result.rows[left:]
+            await _write_rows(connection, rows, shape.encode)
+            left -= len(rows)
+    await write_simple_result(connection, session, result)
 
-    def _out_of_step(self) -> FatalError:
-        """Report a message that may not come amid COPY data; who sends it is lost, as are we."""
-        text = f"unexpected message type 0x{self.decoder.last_tag:02X} during COPY from stdin"
-        backend.error_response(self.out, error_fields(ProtocolViolation(text)))
-        return framing_lost("terminating connection because protocol synchronization was lost")
 
-    async def _copy_out(self, copy: CopyOut) -> None:
-        backend.copy_out_response(
-            self.out, binary=copy.format_binary, column_count=copy.column_count
-        )
-        while chunks := await copy.next_chunk():
-            start = len(self.out)
-            for chunk in chunks:
-                backend.copy_data(self.out, chunk)
-            if len(self.out) >= self.settings.output_bytes_flush:
-                self._check_size(start)
-                await self.give_way()
-        self.out += backend.COPY_DONE
+async def write_result(
+    connection: ResultSink, session: FrontEndSession, result: Result, formats: Sequence[int]
+) -> None:
+    """Write what an executed statement answers, RowDescription excepted."""
+    out = connection.out
+    columns = result.columns
+    if result.copy_in is not None:
+        result.tag = await _copy_in(connection, result.copy_in)
+    elif result.copy_out is not None:
+        await _copy_out(connection, result.copy_out)
+    elif columns is not None:
+        rows = result.rows
+        if rows or result.more is not None:
+            encode = connection.shapes.find(session.format, columns, formats).encode
+            if result.more is None and len(rows) <= _ROWS_FIRST:
+                start = len(out)
+                encode(rows, out)
+                if len(out) > SMALL_BYTES:
+                    # Encoded they are needed no more, while the client may take its time.
+                    del rows
+                    result.rows = ()
+                    check_size(connection, start)
+            else:
+                await _stream(connection, result, encode)
+    if result.finish is not None:
+        finish, result.finish = result.finish, None
+        await finish()
+    connection.append_notices(session)
+    if result.suspended:
+        out += backend.PORTAL_SUSPENDED
+    elif result.empty:
+        out += backend.EMPTY_QUERY_RESPONSE
+    else:
+        out += backend.command_complete(result.tag)
+    if len(out) >= connection.settings.output_bytes_flush:
+        await connection.give_way()
+
+
+async def _stream(connection: ResultSink, result: Result, encode: RowEncoder) -> None:
+    """Write rows batch by batch, in pieces that keep the buffer near its flush size."""
+    try:
+        rows = result.rows
+        while True:
+            await _write_rows(connection, rows, encode)
+            if result.more is None:
+                return
+            rows = await result.more()
+            if not rows:
+                return
+    except BaseException:
+        # Its functions know the result: a cycle, which would keep the rows of a statement that
+        # ends here until the collector finds them.
+        result.finish = None
+        raise
+    finally:
+        result.more = None
+        result.rows = ()
+
+
+async def _write_rows(connection: ResultSink, rows: Sequence[Row], encode: RowEncoder) -> None:
+    limit = connection.settings.output_bytes_flush
+    out = connection.out
+    step = _ROWS_FIRST
+    start = 0
+    while start < len(rows):
+        before = len(out)
+        encode(rows[start : start + step], out)
+        start += step
+        # Wide rows must not pile up to a multiple of the flush size, nor narrow ones cost a
+        # call each.
+        step = min(max(step * limit // (len(out) - before + 1), 1), 2 * step, _ROWS_MAX)
+        if len(out) >= limit:
+            check_size(connection, before)
+            await connection.give_way()
+
+
+async def _copy_in(connection: ResultSink, copy: CopyIn) -> str:
+    backend.copy_in_response(
+        connection.out, binary=copy.format_binary, column_count=copy.column_count
+    )
+    connection.on_copy_in()
+    tag = connection.decoder.last_tag
+    connection.is_copying = True
+    try:
+        while True:
+            bodies = connection.decoder.take_copy_data()
+            if bodies:
+                data = bodies[0] if len(bodies) == 1 else b"".join(bodies)
+                # Others get their turn between the steps.
+                for start in range(0, len(data), _COPY_STEP_BYTES):
+                    await copy.data(data[start : start + _COPY_STEP_BYTES])
+                continue
+            message = connection.decoder.next_message()
+            if message is None:
+                # Then all that has come by then is one step again.
+                await connection.wait_input()
+                continue
+            kind = type(message)
+            if kind is m.CopyData:
+                await copy.data(message.data)  # type: ignore[union-attr]  # kind narrows it
+            elif kind is m.CopyDone:
+                return await copy.done()
+            elif kind is m.CopyFail:
+                copy.fail(message.reason)  # type: ignore[union-attr]  # kind narrows it
+            elif kind is m.Terminate:
+                raise ConnectionLost("terminated")
+            elif kind is not m.Flush and kind is not m.Sync:
+                # libpq sends a Sync with its Execute, before it knows of the COPY: ignored.
+                raise _out_of_step(connection)
+    finally:
+        # An error is answered as one of the message that began the COPY.
+        connection.decoder.last_tag = tag
+        connection.is_copying = False
+
+
+def _out_of_step(connection: ResultSink) -> FatalError:
+    """Report a message that may not come amid COPY data; who sends it is lost, as are we."""
+    text = f"unexpected message type 0x{connection.decoder.last_tag:02X} during COPY from stdin"
+    backend.error_response(connection.out, error_fields(ProtocolViolation(text)))
+    return framing_lost("terminating connection because protocol synchronization was lost")
+
+
+async def _copy_out(connection: ResultSink, copy: CopyOut) -> None:
+    backend.copy_out_response(
+        connection.out, binary=copy.format_binary, column_count=copy.column_count
+    )
+    while chunks := await copy.next_chunk():
+        start = len(connection.out)
+        for chunk in chunks:
+            backend.copy_data(connection.out, chunk)
+        if len(connection.out) >= connection.settings.output_bytes_flush:
+            check_size(connection, start)
+            await connection.give_way()
+    connection.out += backend.COPY_DONE

@@ -66,8 +66,14 @@ class RowFacts(Protocol):
         """Return the clustering key of such bytes; None if they are none of this table."""
 
 
+class _HasRowFacts(Protocol):
+    @property
+    def row_facts(self) -> RowFacts:
+        """The part of a store that answers for system columns."""
+
+
 def _versions(context: ExecutionContext) -> RowFacts:
-    return cast("RowFacts", context.store)
+    return cast("_HasRowFacts", context.store).row_facts
 
 
 def _table(context: ExecutionContext, table_id: int) -> Table:

@@ -129,7 +129,7 @@ class OwnTransaction(KeyedTransaction):
                 world.paths["read without a timestamp"] += 1
                 self._read_at = world.newest_given
                 return [payload]
-        return await self._store._routed.read_keys([(key, place_of(key)) for _, key in places])
+        return await self._store.routed.read_keys([(key, place_of(key)) for _, key in places])
 
 
 class Lockless(UnknownWriter):

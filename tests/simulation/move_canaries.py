@@ -163,7 +163,7 @@ CANARIES: dict[str, type[MovingWorld]] = {
     "newest read ignores marks": _replacing(Router, "newest", _newest_past_marks),
     "the leader's notes are not used": _replacing(MovingGroup, "_noted", lambda *_: []),
     "children looked for before the lock": _replacing(
-        StatementStore, "_fresh_timestamp", lambda store: store.timestamp
+        StatementStore, "fresh_timestamp", lambda store: store.timestamp
     ),
     "staged at the old version": _replacing(participants, "STAGING_VERSION", OLD_VERSION, OldWorld),
     "fence logged at the old version": _replacing(

@@ -274,11 +274,11 @@ class KeyedTransaction:
         if is_point and not self._is_placed:
             with contextlib.suppress(NotLocal):
                 if transaction.is_snapshot:
-                    return [self._store._routed.read_now(key, place_of(key))]
+                    return [self._store.routed.read_now(key, place_of(key))]
                 payload = self._node.router.newest(key, place_of(key))
                 self._node.world.paths["read without a timestamp"] += 1
                 return [payload]
-        return await self._store._routed.read_keys(_placed(places))
+        return await self._store.routed.read_keys(_placed(places))
 
     async def scan(
         self, _group_id: int, start: bytes, end: bytes, limit: int, *, is_current: bool = False
@@ -299,7 +299,7 @@ class KeyedTransaction:
         self, places: Sequence[Place], mode: int = ROW_UPDATE
     ) -> list[tuple[int, bytes | None]]:
         placed = _placed(places)
-        while left := await self._store._routed.lock_keys(placed, mode):
+        while left := await self._store.routed.lock_keys(placed, mode):
             await self._store.acquire(left[0][0], mode)
         part = self._node.router.participants_of(self._transaction)
         self._node.world.paths["plain lock"] += bool(part.terms)

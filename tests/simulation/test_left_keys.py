@@ -52,7 +52,7 @@ def test_a_row_counts_as_deleted_only_if_it_is(
     world.do(writer.commit())
     event(world)
     assert world.do(reader.lock([(0, X)]))[0][1] is None
-    checking = reader._store._routed.check_followed([(X, place_of(X))])
+    checking = reader._store.routed.check_followed([(X, place_of(X))])
     assert world.end_of(checking).outcome == outcome
 
 

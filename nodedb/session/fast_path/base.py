@@ -8,8 +8,11 @@ from nodedb.runtime.clock import POSTGRES_EPOCH_US
 from nodedb.session.context.statement_tracking import counts_for
 from nodedb.session.fast_path.specializing import OwnMethods
 from nodedb.session.statements.transaction_control import transactions
+from nodedb.txn.counts import FOUND_KEYS, SCANS
+from nodedb.txn.table_codec import codec_of
 from sql.ast.utility import Begin, TransactionModes
 from sql.errors import SerializationFailure, SqlError
+from sql.executor.scan_counts import by_index
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -18,6 +21,8 @@ if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext as Session
     from nodedb.session.context.prepared import PreparedStatement
     from nodedb.session.plans.plan_cache import PreparedPlan
+    from nodedb.txn.transaction import Transaction
+    from sql.planner.physical import PointPlan
     from sql.types.base import Datum, Row
 
 _PLAIN_MODES: Final = TransactionModes()
@@ -38,44 +43,51 @@ class FastStatement(OwnMethods):
         "_entry",
         "_format",
         "_formats",
+        "_found",
         "_is_distributed",
-        "_key",
         "_latency",
-        "_leadership",
         "_load",
+        "_missed",
         "_monotonic",
-        "_node",
-        "_plan",
         "_prepared",
-        "_row_count",
         "_search_path_version",
-        "_session",
         "_snapshot",
         "_started",
         "_times",
         "_wall_us",
+        "codec",
         "columns",
+        "encode_key",
+        "key",
+        "leadership",
+        "manager",
+        "node",
+        "plan",
+        "point",
+        "row_count",
         "rows",
+        "session",
+        "table_id",
         "tag",
     )
 
     def __init__(
         self, session: Session, prepared: PreparedStatement, plan: PreparedPlan | None
     ) -> None:
-        self._session = session
-        self._node = session.node
-        self._leadership = session.leadership
+        self.session = session
+        self.node = session.node
+        self.leadership = session.leadership
         self._monotonic = session.node.clock.monotonic
         self._wall_us = session.node.clock.wall_us
         self._prepared = prepared
-        self._plan = plan
+        self.plan = plan
         self._snapshot = session.node.metadata.catalog
         self._search_path_version = session.settings.search_path_version
         self._is_distributed = session.node.transactions.is_distributed
         self._started = 0.0
         self._times = session.block.times
-        self._row_count = 0
-        self._key: tuple[Datum, ...] | None = None
+        self.row_count = 0
+        self.key: tuple[Datum, ...] | None = None
         """The primary key that the last run was about."""
         self._decode: Callable[..., tuple[Datum, ...]] = tuple
         self._formats: Sequence[int] | None = None
@@ -88,9 +100,22 @@ class FastStatement(OwnMethods):
         self.rows: Sequence[Row] = NO_ROWS
         self.tag = ""
 
+    def _aim_at(self, plan: PreparedPlan, point: PointPlan) -> None:
+        """Set the table and the point plan. Every statement on a row calls this when it is made."""
+        session = self.session
+        self.columns = session.result_columns(plan)
+        self.point: Any = point
+        self.codec = codec_of(point.table)
+        self.encode_key = self.codec.rows.key
+        self.manager = session.node.transactions
+        self.table_id = point.table.id
+        key_id, _ = by_index(point.table)
+        self._found = session.block.statistics.tally((key_id, FOUND_KEYS, 0))
+        self._missed = session.block.statistics.tally((key_id, SCANS, 0))
+
     def run(self, values: Sequence[bytes | None], formats: Sequence[int]) -> FastPathOutcome:
         """Execute with parameters as they came; see ``run_with``."""
-        session, prepared = self._session, self._prepared
+        session, prepared = self.session, self._prepared
         if session.prepared.get(prepared.name) is not prepared:
             return None
         try:
@@ -111,36 +136,36 @@ class FastStatement(OwnMethods):
 
     def finish(self, failure: BaseException | None = None) -> FastPathOutcome:
         """Complete a commit whose waiter is done. Raises what it failed with."""
-        session = self._session
+        session = self.session
         session.is_running = False
         session.block.finish_commit(failure)
-        self._note(self._row_count)
+        self._note(self.row_count)
         return True
 
     def is_outdated(self) -> bool:
         """Tell whether it goes on declining what one that is made anew would run."""
-        return self._plan is not None and not (
-            self._snapshot is self._node.metadata.catalog
-            and self._search_path_version == self._session.settings.search_path_version
-            and self._prepared.plan is self._plan
-            and self._is_distributed == self._node.transactions.is_distributed
+        return self.plan is not None and not (
+            self._snapshot is self.node.metadata.catalog
+            and self._search_path_version == self.session.settings.search_path_version
+            and self._prepared.plan is self.plan
+            and self._is_distributed == self.node.transactions.is_distributed
         )
 
-    def _stands(self) -> bool:
+    def is_current(self) -> bool:
         """Tell whether this is still what its statement means, and nothing has to be timed."""
-        session = self._session
+        session = self.session
         settings = session.settings
         return (
-            self._snapshot is self._node.metadata.catalog
+            self._snapshot is self.node.metadata.catalog
             and self._search_path_version == settings.search_path_version
-            and self._prepared.plan is self._plan
+            and self._prepared.plan is self.plan
             and not settings.is_watched
             and session.interrupts.pending is None
         )
 
-    def _begin(self) -> int:
+    def start_clock(self) -> int:
         """Start the clock; returns the statement's time."""
-        session = self._session
+        session = self.session
         monotonic, wall_us = self._monotonic, self._wall_us  # Not looked up as methods.
         self._started = monotonic()
         session.query_text = self._prepared.text
@@ -148,9 +173,9 @@ class FastStatement(OwnMethods):
         now = session.query_start = session.state_change = wall_us() - POSTGRES_EPOCH_US
         return now
 
-    def _context(self, parameters: tuple[Datum, ...], now: int, began: int) -> Any:
+    def context_for(self, parameters: tuple[Datum, ...], now: int, began: int) -> Any:
         """Return the session's reusable context: point functions keep nothing of it."""
-        session = self._session
+        session = self.session
         context = session.point_context
         if (
             context is None
@@ -172,7 +197,7 @@ class FastStatement(OwnMethods):
         seconds = monotonic() - self._started
         self._times.active_seconds += seconds
         if entry.is_dropped:
-            entry = self._entry = counts_for(self._session, self._prepared.text)
+            entry = self._entry = counts_for(self.session, self._prepared.text)
         if latency.count + 1 < self._load.next_count:
             latency.count += 1
             latency.recent.append(seconds)
@@ -189,17 +214,28 @@ class FastStatement(OwnMethods):
 
     def _vshard(self) -> int:
         """Return the vshard that the last run was about, -1 for none."""
-        return -1
+        key = self.key
+        return -1 if key is None else self.codec.vshard(self.encode_key(key), key)
+
+    def usable_transaction(self, block: Any) -> Transaction | None:
+        """Return an open block's transaction if statements may run in it without further ado."""
+        if block.state != "open":
+            return None
+        overlay = block.overlay
+        if overlay is not None and overlay.is_changed:
+            return None
+        transaction: Transaction = block.transaction
+        return transaction if transaction.epoch == self.manager.epoch else None
 
     def _commit(self) -> FastPathOutcome:
         """Commit the running transaction, which ``is_plain``."""
-        session = self._session
+        session = self.session
         if session.block.completes is not None:
-            self._note(self._row_count)
+            self._note(self.row_count)
             return True  # It is committed with its answer, by who sends that.
         waiter = session.block.commit_rows()
         if waiter is None:
-            self._note(self._row_count)
+            self._note(self.row_count)
             return True
         session.is_running = True
         return waiter
@@ -216,7 +252,7 @@ class _FastControl(FastStatement):
 
     def _is_free(self, parameters: tuple[Datum, ...]) -> bool:
         """Tell whether nothing has to be timed, reported or refused."""
-        session = self._session
+        session = self.session
         if (
             self._search_path_version != session.settings.search_path_version
         ):  # Another role, or other tracking.
@@ -241,11 +277,11 @@ class FastBegin(_FastControl):
 
     def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         """Open the block."""
-        session = self._session
+        session = self.session
         block = session.block
         if block.state != "idle" or not self._is_free(parameters):
             return None
-        now = self._begin()
+        now = self.start_clock()
         if self._is_plain:
             block.begin(now)
         else:
@@ -261,7 +297,7 @@ class FastRollback(_FastControl):
 
     def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         """End the block."""
-        session = self._session
+        session = self.session
         if session.block.state not in _BLOCK_STATES or not self._is_free(parameters):
             return None
         if (
@@ -270,7 +306,7 @@ class FastRollback(_FastControl):
             and participants.lock_leases
         ):
             return None  # It waits for the rows' leaders.
-        self._times.end_block(self._begin() - session.block.started_at)
+        self._times.end_block(self.start_clock() - session.block.started_at)
         session.rollback()
         self._note(0)
         return True
@@ -283,7 +319,7 @@ class FastCommit(_FastControl):
 
     def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         """Begin the commit."""
-        session = self._session
+        session = self.session
         block = session.block
         if (
             block.state != "open"
@@ -299,5 +335,5 @@ class FastCommit(_FastControl):
             except SerializationFailure:
                 session.rollback()
                 raise
-        self._times.end_block(self._begin() - block.started_at)
+        self._times.end_block(self.start_clock() - block.started_at)
         return self._commit()

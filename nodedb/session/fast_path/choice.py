@@ -18,14 +18,14 @@ Source: PostgreSQL docs, "Extended Query".
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from nodedb.session.execution import as_of
 from nodedb.session.fast_path.base import FastBegin, FastCommit, FastRollback, FastStatement
-from nodedb.session.fast_path.local import FastChange, FastInsert, FastPoint, FastRead
-from nodedb.session.fast_path.partition_reads import FastPartitionRead, RoutedPartitionRead
+from nodedb.session.fast_path.local import FastChange, FastInsert, FastRead, FastWrite
+from nodedb.session.fast_path.partition_reads import FastPartitionRead
 from nodedb.session.fast_path.partition_writes import PartitionWrite
-from nodedb.session.fast_path.routed import RoutedChange, RoutedInsert, RoutedRead
+from nodedb.session.fast_path.routed import RoutedRead, RoutedWrite
 from sql.ast.utility import Begin, CommitStatement, Rollback
 
 if TYPE_CHECKING:
@@ -33,12 +33,6 @@ if TYPE_CHECKING:
     from nodedb.session.context.prepared import PreparedStatement
 
 __all__ = ["FastStatement", "fast_path_of"]
-_POINT_CLASSES: Final[dict[str, tuple[type[FastPoint], type[FastPoint]]]] = {
-    "get": (FastRead, RoutedRead),
-    "insert": (FastInsert, RoutedInsert),
-    "update": (FastChange, RoutedChange),
-    "delete": (FastChange, RoutedChange),
-}
 
 
 def fast_path_of(session: Session, prepared: PreparedStatement) -> FastStatement | None:
@@ -63,11 +57,12 @@ def fast_path_of(session: Session, prepared: PreparedStatement) -> FastStatement
             return FastRollback(session, prepared, "ROLLBACK")
         return None
     point, route = plan.plan.point, plan.plan.route
+    is_distributed = node.transactions.is_distributed
     if route is not None and plan.is_read_only and plan.checked_privileges:
-        read = RoutedPartitionRead if node.transactions.is_distributed else FastPartitionRead
+        read = RoutedRead if is_distributed else FastPartitionRead
         return read(session, prepared, plan, route.sample)
     if route is not None and plan.checked_privileges:
-        kind = _POINT_CLASSES[route.sample.kind][node.transactions.is_distributed]
+        kind = _write_class(route.sample.kind, is_distributed=is_distributed)
         return PartitionWrite(session, prepared, plan, kind)
     if point is None or point.needs_foreign_keys or not plan.checked_privileges:
         return None
@@ -75,7 +70,12 @@ def fast_path_of(session: Session, prepared: PreparedStatement) -> FastStatement
         return None
     if point.kind == "insert" and (point.make_row is None or point.make_row_async is not None):
         return None
-    is_local, routed = _POINT_CLASSES[point.kind]
-    return (routed if node.transactions.is_distributed else is_local)(
-        session, prepared, plan, point
-    )
+    if point.kind == "get":
+        return (RoutedRead if is_distributed else FastRead)(session, prepared, plan, point)
+    return _write_class(point.kind, is_distributed=is_distributed)(session, prepared, plan, point)
+
+
+def _write_class(kind: str, *, is_distributed: bool) -> type[FastWrite]:
+    if is_distributed:
+        return RoutedWrite
+    return FastInsert if kind == "insert" else FastChange

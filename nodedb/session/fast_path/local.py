@@ -7,12 +7,11 @@ from typing import TYPE_CHECKING, Any
 from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE
 from nodedb.session.execution.point import lock_row, purpose_of
 from nodedb.session.fast_path.base import NO_ROWS, FastStatement
-from nodedb.txn.counts import FOUND_KEYS, SCANS, WRITE_KINDS, write_key
+from nodedb.txn.counts import WRITE_KINDS, write_key
 from nodedb.txn.local_groups import NotLocal
-from nodedb.txn.table_codec import codec_of
+from nodedb.txn.rows.row_writes import delete_row, insert_row, update_row
 from nodedb.txn.transaction import COMMAND_STEP
 from sql.errors import SerializationFailure, SqlError
-from sql.executor.scan_counts import by_index
 from sql.functions.long_calls import falls_back
 
 if TYPE_CHECKING:
@@ -27,67 +26,37 @@ if TYPE_CHECKING:
     from sql.types.base import Datum, Row
 
 
-class FastPoint(FastStatement):
-    """A statement on one row of a known key."""
-
-    __slots__ = ("_codec", "_encode_key", "_found", "_manager", "_missed", "_point", "_table_id")
-
-    def __init__(
-        self,
-        session: Session,
-        prepared: PreparedStatement,
-        plan: PreparedPlan,
-        point: PointPlan,
-    ) -> None:
-        super().__init__(session, prepared, plan)
-        self.columns = session.result_columns(plan)
-        self._point: Any = point
-        self._codec = codec_of(point.table)
-        self._encode_key = self._codec.rows.key
-        self._manager = session.node.transactions
-        self._table_id = point.table.id
-        key_id, _ = by_index(point.table)
-        self._found = session.block.statistics.tally((key_id, FOUND_KEYS, 0))
-        self._missed = session.block.statistics.tally((key_id, SCANS, 0))
-
-    def _vshard(self) -> int:
-        key = self._key
-        return -1 if key is None else self._codec.vshard(self._encode_key(key), key)
-
-    def _usable(self, block: Any) -> Transaction | None:
-        """Return an open block's transaction if statements may run in it without further ado."""
-        if block.state != "open":
-            return None
-        overlay = block.overlay
-        if overlay is not None and overlay.is_changed:
-            return None
-        transaction: Transaction = block.transaction
-        return transaction if transaction.epoch == self._manager.epoch else None
-
-
-class FastRead(FastPoint):
+class FastRead(FastStatement):
     """SELECT of one row, in a block or outside."""
 
     __slots__ = ()
 
+    def __init__(
+        self, session: Session, prepared: PreparedStatement, plan: PreparedPlan, point: PointPlan
+    ) -> None:
+        super().__init__(session, prepared, plan)
+        self._aim_at(plan, point)
+
     def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         """Read the row."""
-        if not self._stands() or not self._leadership.may_serve:
+        if not self.is_current() or not self.leadership.may_serve:
             return None
-        block = self._session.block
-        locks = self._manager.locks
+        block = self.session.block
+        locks = self.manager.locks
         transaction = None
         if block.state == "idle":
-            if not locks.is_free(self._table_id, ACCESS_SHARE):
+            if not locks.is_free(self.table_id, ACCESS_SHARE):
                 return None
         else:
-            transaction = self._usable(block)
+            transaction = self.usable_transaction(block)
             if transaction is None or not locks.try_acquire(
-                transaction, self._table_id, ACCESS_SHARE
+                transaction, self.table_id, ACCESS_SHARE
             ):
                 return None
-        now = self._begin()
-        context = self._context(parameters, now, now if transaction is None else block.started_at)
+        now = self.start_clock()
+        context = self.context_for(
+            parameters, now, now if transaction is None else block.started_at
+        )
         try:
             row = self._read(context, transaction)
         except SerializationFailure:
@@ -108,11 +77,11 @@ class FastRead(FastPoint):
 
     @falls_back()
     def _read(self, context: Any, transaction: Transaction | None) -> Row | None:
-        point = self._point
-        key = self._key = point.make_key(context)
+        point = self.point
+        key = self.key = point.make_key(context)
         if key is None:
             return None
-        payload = self._manager.read_row(transaction, self._codec, self._encode_key(key), key)
+        payload = self.manager.read_row(transaction, self.codec, self.encode_key(key), key)
         tally = self._found if payload else self._missed
         if transaction is None:
             tally.count += 1
@@ -120,7 +89,7 @@ class FastRead(FastPoint):
             transaction.count(tally.key, 1)
         if not payload:
             return None
-        row = self._codec.decode(payload)
+        row = self.codec.decode(payload)
         condition = point.condition
         if condition is not None and not condition(row, context):
             return None
@@ -128,10 +97,10 @@ class FastRead(FastPoint):
         return projected
 
 
-class FastWrite(FastPoint):
+class FastWrite(FastStatement):
     """INSERT, UPDATE or DELETE of one row, in a block or committing by itself."""
 
-    __slots__ = ("_is_temporary", "_makers", "_tags", "_taken", "_tallies", "_waiting", "_written")
+    __slots__ = ("_is_temporary", "_taken", "_waiting", "makers", "tags", "tallies", "written")
 
     def __init__(
         self,
@@ -140,14 +109,15 @@ class FastWrite(FastPoint):
         plan: PreparedPlan,
         point: PointPlan,
     ) -> None:
-        super().__init__(session, prepared, plan, point)
+        super().__init__(session, prepared, plan)
+        self._aim_at(plan, point)
         verb = "INSERT 0" if point.kind == "insert" else point.kind.upper()
-        self._tags = f"{verb} 0", f"{verb} 1"
-        self._makers = dict(point.access.makers)
+        self.tags = f"{verb} 0", f"{verb} 1"
+        self.makers = dict(point.access.makers)
         self._is_temporary = bool(point.table.temporary_session)
-        self._written = self._manager.written.of(point.table.id)
+        self.written = self.manager.written.of(point.table.id)
         tally = session.block.statistics.tally(write_key(point.table, WRITE_KINDS[point.kind]))
-        self._tallies = (tally,) if point.kind == "insert" else (tally, self._found)
+        self.tallies = (tally,) if point.kind == "insert" else (tally, self._found)
         """What a row that it writes adds one to."""
         self._taken: tuple[bytes, int] | None = None
         """The row's key that the last run found locked, and how it has to lock that."""
@@ -158,9 +128,9 @@ class FastWrite(FastPoint):
 
     def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         """Write the row; outside a block, begin the commit."""
-        if not self._stands() or not self._leadership.may_serve:
+        if not self.is_current() or not self.leadership.may_serve:
             return None
-        session = self._session
+        session = self.session
         block, settings = session.block, session.settings
         if settings.is_read_only and not self._is_temporary:
             return None
@@ -169,9 +139,9 @@ class FastWrite(FastPoint):
             if session.portals or session.has_on_commit_tables:
                 return None
             transaction = None
-        elif (transaction := self._usable(block)) is None:
+        elif (transaction := self.usable_transaction(block)) is None:
             return None
-        now = self._begin()
+        now = self.start_clock()
         if transaction is None or transaction.bytes_max != settings.transaction_bytes_max:
             transaction = block.ensure_transaction(now)
         block.has_snapshot = True
@@ -179,24 +149,24 @@ class FastWrite(FastPoint):
         if count is None:
             return self._queue(transaction, parameters)
         transaction.command += COMMAND_STEP
-        self.tag = self._tags[count]
+        self.tag = self.tags[count]
         if is_alone:
-            self._row_count = count
+            self.row_count = count
             return self._commit()
         self._note(count)
         return True
 
-    def _fall_back(self, transaction: Transaction) -> None:
+    def fall_back(self, transaction: Transaction) -> None:
         """Leave no transaction of the statement's own behind."""
-        if self._session.block.state == "implicit":
+        if self.session.block.state == "implicit":
             transaction.is_active = False  # It is not counted: the statement runs again.
-            self._session.block.abandon()
+            self.session.block.abandon()
 
     def _queue(self, transaction: Transaction, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         """Wait for a row that another transaction has locked; ``finish`` goes on with it."""
-        taken, manager = self._taken, self._manager
-        if self._session.block.state == "implicit" or manager.is_distributed:
-            self._fall_back(transaction)
+        taken, manager = self._taken, self.manager
+        if self.session.block.state == "implicit" or manager.is_distributed:
+            self.fall_back(transaction)
             return None
         # Who sees an old snapshot mostly fails then, which the ordinary path words.
         if taken is None or transaction.is_snapshot or not manager.checks.looks_again:
@@ -204,15 +174,15 @@ class FastWrite(FastPoint):
         key, mode = taken
         if manager.locks.try_acquire(transaction, key, mode):
             return None  # It is its leader that has to be asked.
-        self._session.block.ensure_transaction(self._session.query_start)  # Its time limits.
+        self.session.block.ensure_transaction(self.session.query_start)  # Its time limits.
         store = manager.statement_store(transaction)
-        waiter = manager.lock_waits.queue(transaction, key, mode, purpose_of(self._point))
+        waiter = manager.lock_waits.queue(transaction, key, mode, purpose_of(self.point))
         if waiter is None:
             return None
         self._waiting = waiter, store, parameters, key
         if waiter.done:
             return self.finish()
-        self._session.is_running = True
+        self.session.is_running = True
         return waiter
 
     def finish(self, failure: BaseException | None = None) -> FastPathOutcome:
@@ -220,20 +190,24 @@ class FastWrite(FastPoint):
         if self._waiting is None:
             return super().finish(failure)
         (waiter, store, parameters, key), self._waiting = self._waiting, None
-        session, manager = self._session, self._manager
+        session, manager = self.session, self.manager
         session.is_running = False
         transaction = session.block.transaction
         assert transaction is not None
         manager.lock_waits.leave(transaction, failure or waiter.error)
-        if not self._stands() or not self._leadership.may_serve or not self._usable(session.block):
+        if (
+            not self.is_current()
+            or not self.leadership.may_serve
+            or not self.usable_transaction(session.block)
+        ):
             return None
         # Of a row whose key has changed the statement knows the old one: it is not there any more.
-        is_gone = bool(manager.moves) and store.where_now(key, purpose_of(self._point)) != key
+        is_gone = bool(manager.moves) and store.where_now(key, purpose_of(self.point)) != key
         count = 0 if is_gone else self._write(transaction, parameters, session.query_start)
         if count is None:
             return self._queue(transaction, parameters)
         transaction.command += COMMAND_STEP
-        self.tag = self._tags[count]
+        self.tag = self.tags[count]
         self._note(count)
         return True
 
@@ -242,38 +216,38 @@ class FastWrite(FastPoint):
     ) -> int | None:
         """Return how many rows were written, None when nothing was and the fast path declines."""
         self._taken = None
-        if not self._manager.locks.try_acquire(transaction, self._table_id, ROW_EXCLUSIVE):
+        if not self.manager.locks.try_acquire(transaction, self.table_id, ROW_EXCLUSIVE):
             return None
-        block = self._session.block
+        block = self.session.block
         store = block.point_store
         if store is None:
             block.follow_isolation()
             try:
-                store = block.point_store = self._manager.point_store(transaction)
+                store = block.point_store = self.manager.point_store(transaction)
             except NotLocal:
                 return None
-        context = self._context(parameters, now, block.started_at)
+        context = self.context_for(parameters, now, block.started_at)
         before = len(transaction.undo)
         try:
             row = self._write_row(store, context)
             if transaction.reads is not None:
-                self._manager.validate(transaction)
+                self.manager.validate(transaction)
             if row and self.columns is not None:
-                self.rows = (self._point.project(row, context),)
+                self.rows = (self.point.project(row, context),)
         except (SqlError, NotLocal) as error:
-            if isinstance(error, SerializationFailure) and self._session.block.state == "open":
+            if isinstance(error, SerializationFailure) and self.session.block.state == "open":
                 raise  # The block has failed; outside one the statement may be run again.
             if len(transaction.undo) != before:
                 transaction.undo_to(transaction.mark()._replace(undo=before))
             return None
         if row:
-            self._written[self._point.kind] += 1
+            self.written[self.point.kind] += 1
             if block.state == "implicit":
-                for tally in self._tallies:
+                for tally in self.tallies:
                     tally.count += 1
             else:
                 counts = transaction.counts
-                for tally in self._tallies:
+                for tally in self.tallies:
                     counts[tally.key] = counts.get(tally.key, 0) + 1
             return 1
         self.rows = NO_ROWS
@@ -294,11 +268,11 @@ class FastInsert(FastWrite):
 
     @falls_back()
     def _write_row(self, store: StatementStore, context: Any) -> Row | None:
-        self._node.ensure_free_space()
-        point = self._point
+        self.node.ensure_free_space()
+        point = self.point
         row: Row = point.make_row(None, context)
-        self._key = self._codec.clustering_of(row) if self._codec.rowid_position < 0 else None
-        return row if store.insert_row(self._codec, self._makers, row) else None
+        self.key = self.codec.clustering_of(row) if self.codec.rowid_position < 0 else None
+        return row if insert_row(store, self.codec, self.makers, row) else None
 
 
 class FastChange(FastWrite):
@@ -308,20 +282,20 @@ class FastChange(FastWrite):
 
     @falls_back()
     def _write_row(self, store: StatementStore, context: Any) -> Row | None:
-        point = self._point
+        point = self.point
         is_delete = point.kind == "delete"
         if not is_delete:
-            self._node.ensure_free_space()
-        key = self._key = point.make_key(context)
+            self.node.ensure_free_space()
+        key = self.key = point.make_key(context)
         if key is None:
             return ()
-        codec, encoded = self._codec, self._encode_key(key)
+        codec, encoded = self.codec, self.encode_key(key)
         old = lock_row(store, point, codec, encoded, key, context)
         if not old:
             self._taken = store.contended if old is None else None
             return old
         if is_delete:
-            return old if store.delete_row(codec, self._makers, old) else None
+            return old if delete_row(store, codec, self.makers, old) else None
         new: Row = point.make_row(old, context)
         kept_key = b"" if point.changes_key else encoded
-        return new if store.update_row(codec, self._makers, old, new, kept_key) else None
+        return new if update_row(store, codec, self.makers, old, new, kept_key) else None

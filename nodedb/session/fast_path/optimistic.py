@@ -18,19 +18,16 @@ from nodedb.runtime.errors import SurelyNotCommitted
 from nodedb.runtime.waiter import Waiter
 from nodedb.session.fast_path.base import FastStatement
 from nodedb.session.fast_path.local import FastWrite
-from nodedb.txn.leader_requests import FRESH_SECONDS
 from nodedb.txn.preconditions import Preconditions
+from nodedb.txn.rows.row_writes import delete_row, insert_row, update_row
 from nodedb.txn.rows.store import StatementStore
 from sql.errors import SqlError
 from sql.functions.long_calls import falls_back
 
 if TYPE_CHECKING:
     from nodedb.session.context.api import FastPathOutcome
-    from nodedb.session.context.context import SessionContext as Session
-    from nodedb.session.context.prepared import PreparedStatement
-    from nodedb.session.plans.plan_cache import PreparedPlan
     from nodedb.txn.transaction import Transaction
-    from sql.planner.physical import PointModification, PointPlan
+    from sql.planner.physical import PointModification
     from sql.types.base import Datum, Row
 
 LOCKING_RUNS_MAX: Final = 256
@@ -40,189 +37,164 @@ ROW_BYTES_MAX: Final = 1 << 14
 """Of what is presumed, which travels twice, and of what is written."""
 
 
-class OptimisticWrite(FastWrite):
+def may_be_optimistic(write: FastWrite) -> bool:
+    """Tell whether a statement's table and kind allow it to write without locks."""
+    return (
+        write.codec.rowid_position < 0
+        and not write.point.changes_key
+        and all(index.is_public and not index.is_deferrable for index in write.codec.indexes)
+    )
+
+
+class OptimisticWrite:
     """INSERT and edits are nothing but a commit, others a read and a commit; subclasses lock."""
 
     __slots__ = (
-        "_committing",
-        "_given",
-        "_locking_runs",
-        "_may_be_optimistic",
         "_modification",
         "_penalty",
-        "_reading",
-        "_router",
         "_row_key",
+        "committing",
+        "given",
+        "locking_runs",
+        "reading",
+        "router",
     )
 
-    def __init__(
-        self, session: Session, prepared: PreparedStatement, plan: PreparedPlan, point: PointPlan
-    ) -> None:
-        super().__init__(session, prepared, plan, point)
-        assert self._manager.router is not None
-        self._router = self._manager.router
-        self._may_be_optimistic = (
-            self._codec.rowid_position < 0
-            and not point.changes_key
-            and all(index.is_public and not index.is_deferrable for index in self._codec.indexes)
-        )
-        may_modify = self._may_be_optimistic and len(prepared.text) <= MODIFICATION_TEXT_MAX
-        self._modification = (
-            point.make_modification() if point.make_modification and may_modify else None
-        )
-        self._locking_runs = self._penalty = 0
+    def __init__(self, write: FastWrite, text: str) -> None:
+        assert write.manager.router is not None
+        self.router = write.manager.router
+        make = write.point.make_modification
+        self._modification = make() if make and len(text) <= MODIFICATION_TEXT_MAX else None
+        self.locking_runs = self._penalty = 0
         """So many executions are still to lock, and so many after the next failure."""
-        self._given: tuple[Datum, ...] = ()
+        self.given: tuple[Datum, ...] = ()
         self._row_key = b""
-        self._reading: Waiter[r.Answer | None] | None = None
-        self._committing: Waiter[Any] | None = None
-
-    def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
-        """Ask for the row, or begin the commit."""
-        session = self._session
-        if session.block.state != "idle" or not self._may_be_optimistic:
-            return FastWrite.run_with(self, parameters)
-        cluster, leaders = self._node.metadata.cluster, self._router.coordinator
-        if (
-            self._locking_runs
-            or len(cluster.epochs) == 1  # It commits in all its groups by one flush.
-            or cluster.wanted
-            or session.portals
-            or session.has_on_commit_tables
-            or session.settings.is_read_only
-            or session.block.completes is not None
-            or leaders.now() - leaders.fresh_at > FRESH_SECONDS
-            or not (self._stands() and self._leadership.may_serve)
-        ):
-            self._locking_runs = max(self._locking_runs - 1, 0)
-            return FastWrite.run_with(self, parameters)
-        self._given = parameters
-        now = self._begin()
-        context = self._context(parameters, now, now)
-        if self._point.kind == "insert":
-            return self._begin_optimistic(None, context)
-        return self._find(context)
+        self.reading: Waiter[r.Answer | None] | None = None
+        self.committing: Waiter[Any] | None = None
 
     @falls_back()
-    def _find(self, context: Any) -> FastPathOutcome:
+    def find(self, write: FastWrite, context: Any) -> FastPathOutcome:
+        """Ask the leader for the row of an UPDATE or DELETE, unless it can modify the row."""
         try:
-            key = self._key = self._point.make_key(context)
+            key = write.key = write.point.make_key(context)
             if key is None:
                 return None
-            encoded = self._row_key = self._encode_key(key)
+            encoded = self._row_key = write.encode_key(key)
         except SqlError:
             return None
         if self._modification is not None:
-            return self._begin_optimistic(NEVER_HELD, context)
-        router, vshard = self._router, self._codec.vshard(encoded, key)
-        reading = self._reading = Waiter()
+            return self.begin_commit(write, NEVER_HELD, context)
+        router, vshard = self.router, write.codec.vshard(encoded, key)
+        reading = self.reading = Waiter()
         request = r.Get(encoded, vshard)
         router.coordinator.send(router.routing.group_at(vshard), request, reading.set_result)
         if reading.done:
-            return self.finish()
-        self._session.interrupts.watch(reading)
-        self._session.is_running = True
+            return self.finish(write, None)
+        write.session.interrupts.watch(reading)
+        write.session.is_running = True
         return reading
 
-    def finish(self, failure: BaseException | None = None) -> FastPathOutcome:
+    def finish(self, write: FastWrite, failure: BaseException | None) -> FastPathOutcome:
         """Go on with the row that has come, or after the commit."""
-        session, reading, committing = self._session, self._reading, self._committing
+        session, reading, committing = write.session, self.reading, self.committing
         if committing is not None:
-            self._committing = None
+            self.committing = None
             error = failure or committing.error
             if not isinstance(error, SurelyNotCommitted):
-                self._given, self._penalty = (), self._penalty * 7 // 8
-                self._written[self._point.kind] += error is None
-                for tally in self._tallies:
+                self.given, self._penalty = (), self._penalty * 7 // 8
+                write.written[write.point.kind] += error is None
+                for tally in write.tallies:
                     tally.count += error is None
-                return FastStatement.finish(self, failure)
+                return FastStatement.finish(write, failure)
             session.is_running = False
             session.block.abandon()
-            return self._lock_instead()
-        if reading is None:
-            return FastStatement.finish(self, failure)
-        self._reading, answer = None, reading.value
+            return self._lock_instead(write)
+        assert reading is not None
+        self.reading, answer = None, reading.value
         error = failure or reading.error if answer is None else None
         session.is_running = False
         session.interrupts.unwatch(error)
         if error is not None:
             raise error
         payload = answer.payloads[0] if type(answer) is r.Payloads else None
-        may_go_on = self._stands() and self._leadership.may_serve
+        may_go_on = write.is_current() and write.leadership.may_serve
         if not payload or len(payload) > ROW_BYTES_MAX or not may_go_on:
-            return self._lock_instead()
-        return self._begin_optimistic(payload, session.point_context)
+            return self._lock_instead(write)
+        return self.begin_commit(write, payload, session.point_context)
 
-    def _lock_instead(self) -> FastPathOutcome:
-        self._locking_runs = self._penalty
+    def _lock_instead(self, write: FastWrite) -> FastPathOutcome:
+        self.locking_runs = self._penalty
         self._penalty = min(2 * self._penalty + 2, LOCKING_RUNS_MAX)
-        parameters, self._given = self._given, ()
-        return FastWrite.run_with(self, parameters)
+        parameters, self.given = self.given, ()
+        return FastWrite.run_with(write, parameters)
 
-    def _begin_optimistic(self, payload: bytes | None, context: Any) -> FastPathOutcome:
+    def begin_commit(
+        self, write: FastWrite, payload: bytes | None, context: Any
+    ) -> FastPathOutcome:
         """Write the row that has this payload, or a new one, and begin the commit."""
-        session = self._session
+        session = write.session
         transaction = session.block.ensure_transaction(session.query_start)
         try:
-            row = self._write_optimistically(transaction, payload, context)
+            row = self._write_optimistically(write, transaction, payload, context)
         except SqlError:
             row = None  # It may be of a row that is not the newest, or is waited for.
         if row is None or transaction.byte_count > ROW_BYTES_MAX:
-            self._fall_back(transaction)
-            return self._lock_instead()
-        self.tag, self._row_count = self._tags[1], 1
-        committing = self._committing = session.block.commit_rows()
+            write.fall_back(transaction)
+            return self._lock_instead(write)
+        write.tag, write.row_count = write.tags[1], 1
+        committing = self.committing = session.block.commit_rows()
         session.is_running = True
         return committing
 
     @falls_back()
     def _write_optimistically(
-        self, transaction: Transaction, payload: bytes | None, context: Any
+        self, write: FastWrite, transaction: Transaction, payload: bytes | None, context: Any
     ) -> Row | None:
-        manager, point, codec = self._manager, self._point, self._codec
-        keys = Preconditions(self._router.batches.take_name(), transaction.epoch)
-        if not keys.id or not manager.locks.try_acquire(transaction, self._table_id, ROW_EXCLUSIVE):
+        manager, point, codec = write.manager, write.point, write.codec
+        keys = Preconditions(self.router.batches.take_name(), transaction.epoch)
+        if not keys.id or not manager.locks.try_acquire(transaction, write.table_id, ROW_EXCLUSIVE):
             return None
         if point.kind != "delete":
-            self._node.ensure_free_space()
+            write.node.ensure_free_space()
         if self._modification is not None:
-            return self._write_modification(transaction, keys, self._modification, context)
+            return self._write_modification(write, transaction, keys, self._modification, context)
         row: Row | None
         if payload is None and not codec.table.has_unordered_indexes:
             row = point.make_row(None, context)
             transaction.preconditions = keys
-            self._key = keys.insert(transaction.put, codec, self._makers, row)
+            write.key = keys.insert(transaction.put, codec, write.makers, row)
         else:
             store = StatementStore(manager, transaction, 0, transaction.command)
             store.use_preconditions(keys)
             if payload is not None:
                 keys.payloads[self._row_key] = payload
-            row = self._write_through(store, payload, context)
-        if row is not None and self.columns is not None:
-            self.rows = (point.project(row, context),)
+            row = self._write_through(write, store, payload, context)
+        if row is not None and write.columns is not None:
+            write.rows = (point.project(row, context),)
         return row
 
     def _write_through(
-        self, store: StatementStore, payload: bytes | None, context: Any
+        self, write: FastWrite, store: StatementStore, payload: bytes | None, context: Any
     ) -> Row | None:
-        point, codec = self._point, self._codec
+        point, codec = write.point, write.codec
         if payload is None:
             row: Row = point.make_row(None, context)
-            self._key = codec.clustering_of(row)
-            store.insert_row(codec, self._makers, row)
+            write.key = codec.clustering_of(row)
+            insert_row(store, codec, write.makers, row)
             return row
         old: Row = codec.decode(payload)
         if point.condition is not None and not point.condition(old, context):
             return None
         if point.kind == "delete":
-            store.delete_row(codec, self._makers, old)
+            delete_row(store, codec, write.makers, old)
             return old
         new: Row = point.make_row(old, context)
-        store.update_row(codec, self._makers, old, new, self._row_key)
+        update_row(store, codec, write.makers, old, new, self._row_key)
         return new
 
     def _write_modification(
         self,
+        write: FastWrite,
         transaction: Transaction,
         keys: Preconditions,
         modification: PointModification,
@@ -230,12 +202,12 @@ class OptimisticWrite(FastWrite):
     ) -> Row | None:
         operands = modification.make_operands(context)
         if operands is not None:
-            assert self._key is not None
-            codec, key = self._codec, self._row_key
+            assert write.key is not None
+            codec, key = write.codec, self._row_key
             keys.payloads[key], keys.modifications, transaction.preconditions = (
                 NEVER_HELD,
                 modification.changes,
                 keys,
             )
-            transaction.put(key, codec.encode(operands), codec.vshard(key, self._key))
+            transaction.put(key, codec.encode(operands), codec.vshard(key, write.key))
         return operands

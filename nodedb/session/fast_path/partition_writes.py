@@ -5,36 +5,38 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from nodedb.kv.locks.table import ROW_EXCLUSIVE
-from nodedb.session.fast_path.local import FastPoint
+from nodedb.session.fast_path.base import FastStatement
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
     from nodedb.session.context.api import FastPathOutcome
     from nodedb.session.context.context import SessionContext as Session
     from nodedb.session.context.prepared import PreparedStatement
+    from nodedb.session.fast_path.local import FastWrite
     from nodedb.session.plans.plan_cache import PreparedPlan
     from sql.types.base import Datum
 
 
-class PartitionWrite(FastPoint):
+class PartitionWrite(FastStatement):
     """Hands each run to a statement of the class ``kind`` that is made for one partition."""
 
     __slots__ = ("_by_partition", "_kind", "_route", "_running")
 
-    _running: FastPoint
+    _running: FastWrite
 
     def __init__(
         self,
         session: Session,
         prepared: PreparedStatement,
         plan: PreparedPlan,
-        kind: type[FastPoint],
+        kind: type[FastWrite],
     ) -> None:
         assert plan.plan.route is not None
-        super().__init__(session, prepared, plan, plan.plan.route.sample)
+        super().__init__(session, prepared, plan)
+        self._aim_at(plan, plan.plan.route.sample)
         self._route = plan.plan.route
         self._kind = kind
-        self._by_partition: dict[int, FastPoint] = {}
+        self._by_partition: dict[int, FastWrite] = {}
         if not plan.bound.has_returning:
             self.columns = None
 
@@ -47,12 +49,12 @@ class PartitionWrite(FastPoint):
             return None
         if running is None:
             return None
-        block, locks, named = self._session.block, self._manager.locks, self._route.table_id
+        block, locks, named = self.session.block, self.manager.locks, self._route.table_id
         if block.state == "idle":
             if not locks.is_free(named, ROW_EXCLUSIVE):
                 return None
         else:
-            transaction = self._usable(block)
+            transaction = self.usable_transaction(block)
             if transaction is None or not locks.try_acquire(transaction, named, ROW_EXCLUSIVE):
                 return None
         self._running = running
@@ -67,11 +69,11 @@ class PartitionWrite(FastPoint):
         self.rows, self.tag = running.rows, running.tag
         return outcome
 
-    def _statement_for(self, table_id: int) -> FastPoint | None:
-        session = self._session
-        point = self._route.plan_of(table_id, session.catalog()) if self._stands() else None
+    def _statement_for(self, table_id: int) -> FastWrite | None:
+        session = self.session
+        point = self._route.plan_of(table_id, session.catalog()) if self.is_current() else None
         if point is None or point.needs_foreign_keys or point.make_row_async is not None:
             return None
-        assert self._plan is not None
-        made = self._by_partition[table_id] = self._kind(session, self._prepared, self._plan, point)
+        assert self.plan is not None
+        made = self._by_partition[table_id] = self._kind(session, self._prepared, self.plan, point)
         return made

@@ -14,10 +14,13 @@ from nodedb.kv.locks.table import ACCESS_SHARE, ROW_UPDATE
 from nodedb.runtime.errors import SurelyNotCommitted
 from nodedb.runtime.waiter import Waiter
 from nodedb.session.execution.point import blind_mode, lock_row, purpose_of
-from nodedb.session.fast_path.base import NO_ROWS
-from nodedb.session.fast_path.local import FastRead
-from nodedb.session.fast_path.optimistic import OptimisticWrite
+from nodedb.session.fast_path.base import NO_ROWS, FastStatement
+from nodedb.session.fast_path.local import FastRead, FastWrite
+from nodedb.session.fast_path.optimistic import OptimisticWrite, may_be_optimistic
+from nodedb.session.fast_path.partition_reads import turn_to_partition
 from nodedb.txn.large_buffer import PAYLOAD
+from nodedb.txn.leader_requests import FRESH_SECONDS
+from nodedb.txn.rows.row_writes import delete_row, insert_row, update_row
 from nodedb.txn.transaction import COMMAND_STEP
 from sql.errors import SqlError
 from sql.functions.long_calls import falls_back
@@ -39,7 +42,7 @@ if TYPE_CHECKING:
 class RoutedRead(FastRead):
     """SELECT of one row; without a snapshot it takes no timestamp (PROTOCOL rules 6, 11)."""
 
-    __slots__ = ("_answer", "_router", "_routing_version")
+    __slots__ = ("_answer", "_is_partitioned", "_router", "_routing_version")
 
     _answer: Waiter[r.Answer | None]
 
@@ -47,24 +50,27 @@ class RoutedRead(FastRead):
         self, session: Session, prepared: PreparedStatement, plan: PreparedPlan, point: PointPlan
     ) -> None:
         super().__init__(session, prepared, plan, point)
-        assert self._manager.router is not None
-        self._router = self._manager.router
+        assert self.manager.router is not None
+        self._router = self.manager.router
         self._routing_version = 0
+        self._is_partitioned = plan.plan.route is not None
 
     def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         """Read the row, or ask for it."""
-        if not self._stands() or not self._leadership.may_serve:
+        if self._is_partitioned and not turn_to_partition(self, parameters):
             return None
-        block, locks, transaction = self._session.block, self._manager.locks, None
+        if not self.is_current() or not self.leadership.may_serve:
+            return None
+        block, locks, transaction = self.session.block, self.manager.locks, None
         if block.state == "idle":
-            if not locks.is_free(self._table_id, ACCESS_SHARE):
+            if not locks.is_free(self.table_id, ACCESS_SHARE):
                 return None
-        elif (transaction := self._usable(block)) is None or transaction.is_snapshot:
+        elif (transaction := self.usable_transaction(block)) is None or transaction.is_snapshot:
             return super().run_with(parameters)
-        elif not locks.try_acquire(transaction, self._table_id, ACCESS_SHARE):
+        elif not locks.try_acquire(transaction, self.table_id, ACCESS_SHARE):
             return None
-        now = self._begin()
-        context = self._context(parameters, now, block.started_at or now)
+        now = self.start_clock()
+        context = self.context_for(parameters, now, block.started_at or now)
         try:
             return self._find(context, transaction)
         except SqlError:
@@ -72,19 +78,19 @@ class RoutedRead(FastRead):
 
     @falls_back()
     def _find(self, context: Any, transaction: Transaction | None) -> FastPathOutcome:
-        key = self._key = self._point.make_key(context)
+        key = self.key = self.point.make_key(context)
         if key is None:
             return self._show(None, context)
-        encoded = self._encode_key(key)
+        encoded = self.encode_key(key)
         if transaction is not None and encoded in transaction.writes:
             return self._show(transaction.writes[encoded][PAYLOAD], context)
-        router, session = self._router, self._session
-        vshard = self._codec.vshard(encoded, key)
+        router, session = self._router, self.session
+        vshard = self.codec.vshard(encoded, key)
         group_id = router.routing.group_at(vshard)
         group = router.local.showing(group_id, (encoded,))
         if group is not None:
             return self._show(group.newest(encoded), context)
-        self._routing_version = self._node.metadata.cluster.routing_version
+        self._routing_version = self.node.metadata.cluster.routing_version
         answer = self._answer = Waiter()
         router.coordinator.send(group_id, r.Get(encoded, vshard), answer.set_result)
         if answer.done:
@@ -99,19 +105,19 @@ class RoutedRead(FastRead):
         Outside a block the table was not locked meanwhile. But nobody writes by a new definition
         before this process has applied it, or has lost its lease.
         """
-        session, answer = self._session, self._answer.value
+        session, answer = self.session, self._answer.value
         error = failure or self._answer.error if answer is None else None
         del self._answer
         session.is_running = False
         session.interrupts.unwatch(error)
         if error is not None:
             raise error
-        metadata = self._node.metadata
+        metadata = self.node.metadata
         if (
             type(answer) is not r.Payloads
             or self._snapshot is not metadata.catalog
             or self._routing_version != metadata.cluster.routing_version
-            or not self._leadership.may_serve
+            or not self.leadership.may_serve
         ):
             return None
         try:
@@ -121,8 +127,8 @@ class RoutedRead(FastRead):
 
     @falls_back()
     def _show(self, payload: bytes | None, context: Any) -> FastPathOutcome:
-        point, block = self._point, self._session.block
-        row = self._codec.decode(payload) if payload else None
+        point, block = self.point, self.session.block
+        row = self.codec.decode(payload) if payload else None
         if row is None or (point.condition is not None and not point.condition(row, context)):
             self.rows, self.tag = NO_ROWS, "SELECT 0"
         else:
@@ -138,10 +144,20 @@ class RoutedRead(FastRead):
         return True
 
 
-class RoutedWrite(OptimisticWrite):
+class RoutedWrite(FastWrite):
     """A write that stops where it has asked for locks, and is begun again when they are there."""
 
-    __slots__ = ("_locking", "_parameters", "_row", "_was_stopped")
+    __slots__ = (
+        "_asked",
+        "_encoded",
+        "_locking",
+        "_mode",
+        "_optimistic",
+        "_parameters",
+        "_purpose",
+        "_row",
+        "_was_stopped",
+    )
 
     def __init__(
         self, session: Session, prepared: PreparedStatement, plan: PreparedPlan, point: PointPlan
@@ -152,10 +168,41 @@ class RoutedWrite(OptimisticWrite):
         self._was_stopped = False
         self._row: Row | None = None
         """The row whose keys were asked for: made again, it might have others."""
+        self._mode = 0 if point.kind == "insert" else blind_mode(point)
+        self._purpose = purpose_of(point)
+        self._encoded = b""
+        self._asked: RowWait | None = None
+        self._optimistic = OptimisticWrite(self, prepared.text) if may_be_optimistic(self) else None
+
+    def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
+        """Write the row: optimistically outside a block if the table allows it, else with locks."""
+        session, optimistic = self.session, self._optimistic
+        if session.block.state != "idle" or optimistic is None:
+            return FastWrite.run_with(self, parameters)
+        cluster, leaders = self.node.metadata.cluster, optimistic.router.coordinator
+        if (
+            optimistic.locking_runs
+            or len(cluster.epochs) == 1  # It commits in all its groups by one flush.
+            or cluster.wanted
+            or session.portals
+            or session.has_on_commit_tables
+            or session.settings.is_read_only
+            or session.block.completes is not None
+            or leaders.now() - leaders.fresh_at > FRESH_SECONDS
+            or not (self.is_current() and self.leadership.may_serve)
+        ):
+            optimistic.locking_runs = max(optimistic.locking_runs - 1, 0)
+            return FastWrite.run_with(self, parameters)
+        optimistic.given = parameters
+        now = self.start_clock()
+        context = self.context_for(parameters, now, now)
+        if self.point.kind == "insert":
+            return optimistic.begin_commit(self, None, context)
+        return optimistic.find(self, context)
 
     def _lock_keys(self, store: StatementStore, gone: Sequence[Row], come: Sequence[Row]) -> bool:
         """Ask for the keys that change as a row goes and comes; False: that is to be awaited."""
-        places = store.places_to_write(self._codec, self._makers, gone, come)
+        places = store.places_to_write(self.codec, self.makers, gone, come)
         self._locking = store.begin_lock(places, ROW_UPDATE)
         if self._locking is None:
             return True
@@ -166,85 +213,19 @@ class RoutedWrite(OptimisticWrite):
         """Wait for the locks that were asked for; decline if it is something else."""
         locking = self._locking
         if locking is None:
-            self._fall_back(transaction)
+            self.fall_back(transaction)
             return None
         self._parameters = parameters
         if locking.done:
             return self.finish()
-        self._session.is_running = True
+        self.session.is_running = True
         return locking
 
     def finish(self, failure: BaseException | None = None) -> FastPathOutcome:
         """Complete a commit, or write the row whose locks have come."""
-        locking, self._locking = self._locking, None
-        if locking is None:
-            return super().finish(failure)
-        self._session.is_running = False
-        self._was_stopped = True
-        parameters, self._parameters = self._parameters, ()
-        try:
-            return self._go_on(parameters, failure or locking.error)
-        finally:
-            if self._locking is None:
-                self._was_stopped, self._row = False, None
-
-    def _go_on(self, parameters: tuple[Datum, ...], error: BaseException | None) -> FastPathOutcome:
-        session = self._session
-        transaction, is_alone = session.block.transaction, session.block.state == "implicit"
-        assert transaction is not None
-        if error is not None and not (is_alone and isinstance(error, SurelyNotCommitted)):
-            raise error
-        if error is not None or transaction.epoch != self._manager.epoch or not self._stands():
-            self._fall_back(transaction)
-            return None
-        count = self._write(transaction, parameters, session.query_start)
-        if count is None:
-            return self._queue(transaction, parameters)
-        transaction.command += COMMAND_STEP
-        self.tag = self._tags[count]
-        if is_alone:
-            self._row_count = count
-            return self._commit()
-        self._note(count)
-        return True
-
-
-class RoutedInsert(RoutedWrite):
-    """INSERT: the row's key and its unique entries are asked for at once."""
-
-    __slots__ = ()
-
-    @falls_back()
-    def _write_row(self, store: StatementStore, context: Any) -> Row | None:
-        codec, row = self._codec, self._row
-        if row is None:
-            self._node.ensure_free_space()
-            row = self._point.make_row(None, context)
-            self._key = codec.clustering_of(row) if codec.rowid_position < 0 else None
-            if self._key is not None and not self._lock_keys(store, (), (row,)):
-                return None
-        return row if store.insert_row(codec, self._makers, row) else None
-
-
-class RoutedChange(RoutedWrite):
-    """UPDATE and DELETE: the row is asked for, and then the unique entries that change with it."""
-
-    __slots__ = ("_asked", "_encoded", "_mode", "_purpose")
-
-    def __init__(
-        self, session: Session, prepared: PreparedStatement, plan: PreparedPlan, point: PointPlan
-    ) -> None:
-        super().__init__(session, prepared, plan, point)
-        self._mode = blind_mode(point)
-        self._purpose = purpose_of(point)
-        self._encoded = b""
-        self._asked: RowWait | None = None
-
-    def finish(self, failure: BaseException | None = None) -> FastPathOutcome:
-        """Go on with the answer of the row's leader, or with whatever else was awaited."""
         wait, self._asked = self._asked, None
         if wait is not None:
-            session = self._session
+            session = self.session
             session.interrupts.unwatch(None)
             if failure is not None:
                 wait.call.error, failure = failure, None  # Whoever goes on waiting takes it back.
@@ -254,21 +235,63 @@ class RoutedChange(RoutedWrite):
                 self._locking = locking
                 if not locking.done:
                     return locking
-        return RoutedWrite.finish(self, failure)
+        locking, self._locking = self._locking, None
+        if locking is None:
+            optimistic = self._optimistic
+            if optimistic is None or (optimistic.committing is None and optimistic.reading is None):
+                return FastStatement.finish(self, failure)
+            return optimistic.finish(self, failure)
+        self.session.is_running = False
+        self._was_stopped = True
+        parameters, self._parameters = self._parameters, ()
+        try:
+            return self._go_on(parameters, failure or locking.error)
+        finally:
+            if self._locking is None:
+                self._was_stopped, self._row = False, None
+
+    def _go_on(self, parameters: tuple[Datum, ...], error: BaseException | None) -> FastPathOutcome:
+        session = self.session
+        transaction, is_alone = session.block.transaction, session.block.state == "implicit"
+        assert transaction is not None
+        if error is not None and not (is_alone and isinstance(error, SurelyNotCommitted)):
+            raise error
+        if error is not None or transaction.epoch != self.manager.epoch or not self.is_current():
+            self.fall_back(transaction)
+            return None
+        count = self._write(transaction, parameters, session.query_start)
+        if count is None:
+            return self._queue(transaction, parameters)
+        transaction.command += COMMAND_STEP
+        self.tag = self.tags[count]
+        if is_alone:
+            self.row_count = count
+            return self._commit()
+        self._note(count)
+        return True
 
     @falls_back()
     def _write_row(self, store: StatementStore, context: Any) -> Row | None:
-        point = self._point
+        point = self.point
+        if point.kind == "insert":
+            codec, row = self.codec, self._row
+            if row is None:
+                self.node.ensure_free_space()
+                row = point.make_row(None, context)
+                self.key = codec.clustering_of(row) if codec.rowid_position < 0 else None
+                if self.key is not None and not self._lock_keys(store, (), (row,)):
+                    return None
+            return row if insert_row(store, codec, self.makers, row) else None
         if not self._was_stopped:
             if point.kind != "delete":
-                self._node.ensure_free_space()
-            self._key = point.make_key(context)
-            if self._key is None:
+                self.node.ensure_free_space()
+            self.key = point.make_key(context)
+            if self.key is None:
                 return ()
-            if not self._lock_row(store, self._key):
+            if not self._lock_row(store, self.key):
                 return None
-        assert self._key is not None
-        old = lock_row(store, point, self._codec, self._encoded, self._key, context)
+        assert self.key is not None
+        old = lock_row(store, point, self.codec, self._encoded, self.key, context)
         if not old:
             return old
         new = None if point.kind == "delete" else self._row or point.make_row(old, context)
@@ -281,14 +304,14 @@ class RoutedChange(RoutedWrite):
 
     def _lock_row(self, store: StatementStore, key: Row) -> bool:
         """Ask for the row, unless it has to be looked at first; False: that is to be awaited."""
-        session = self._session
+        session = self.session
         transaction = session.block.transaction
         assert transaction is not None
-        encoded = self._encoded = self._encode_key(key)
+        encoded = self._encoded = self.encode_key(key)
         if self._mode and encoded not in transaction.writes:
             transaction.lock_timeout_ms = session.settings.lock_timeout_ms
             transaction.log_waits_ms = session.settings.log_waits_ms
-            wait = store.ask_for_row(self._codec, encoded, key, self._mode, self._purpose)
+            wait = store.ask_for_row(self.codec, encoded, key, self._mode, self._purpose)
             if wait is not None:
                 self._asked, self._locking = wait, wait.call
                 session.interrupts.watch(wait.call)
@@ -297,6 +320,6 @@ class RoutedChange(RoutedWrite):
 
     def _replace(self, store: StatementStore, old: Row, new: Row | None) -> bool:
         if new is None:
-            return store.delete_row(self._codec, self._makers, old)
-        kept_key = b"" if self._point.changes_key else self._encoded
-        return store.update_row(self._codec, self._makers, old, new, kept_key)
+            return delete_row(store, self.codec, self.makers, old)
+        kept_key = b"" if self.point.changes_key else self._encoded
+        return update_row(store, self.codec, self.makers, old, new, kept_key)

@@ -39,7 +39,7 @@ from sql.types.json_directory import object_directory
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
 
-    from nodedb.txn.rows.row_reads import RowReads
+    from nodedb.txn.rows.row_view import RowView
     from nodedb.txn.table_codec import TableCodec
     from nodedb.txn.transaction import Transaction
     from sql.types.base import Row
@@ -63,7 +63,7 @@ def has_long_values(codec: TableCodec, rows: Sequence[Row]) -> bool:
     return False
 
 
-def has_references(store: RowReads, codec: TableCodec, rows: Sequence[Row]) -> bool:
+def has_references(store: RowView, codec: TableCodec, rows: Sequence[Row]) -> bool:
     """Tell whether any of some locked rows may refer to a value outside it."""
     if not store.may_meet_chunks(codec):
         return False
@@ -86,7 +86,7 @@ class ChunkWrites:
 
     def __init__(
         self,
-        store: RowReads,
+        store: RowView,
         transaction: Transaction,
         codec: TableCodec,
         name_of: Callable[[bytes, int], Awaitable[bytes]] | None,

@@ -18,7 +18,7 @@ from nodedb.kv.row_xmins import xmin_at
 from nodedb.storage.long_values import HasLongValues
 from nodedb.storage.stamps import stamped, xmin_of
 from nodedb.txn.large_buffer import COMMAND, OLDER, PAYLOAD, VSHARD
-from nodedb.txn.rows.row_ids import RowIds
+from nodedb.txn.rows.row_ids import fetch_rowids
 from nodedb.txn.table_codec import codec_of
 from nodedb.txn.transaction import COMMAND_MAX, COMMAND_STEP
 from sql.errors import FeatureNotSupported, SqlError
@@ -26,6 +26,7 @@ from sql.errors import FeatureNotSupported, SqlError
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
+    from nodedb.txn.rows.row_view import RowView
     from nodedb.txn.table_codec import Values
     from nodedb.txn.transaction import Transaction
     from sql.catalog.descriptor import Table
@@ -50,20 +51,23 @@ def stamp_rows(transaction: Transaction) -> Iterator[None]:
             yield
 
 
-class RowVersions(RowIds):
+class RowVersions:
     """Tells of rows that the statement has read or written."""
 
-    __slots__ = ()
+    __slots__ = ("_store",)
+
+    def __init__(self, store: RowView) -> None:
+        self._store = store
 
     def _check_cluster(self) -> None:
-        if not self._manager.may_write_chunks():
+        if not self._store.manager.may_write_chunks():
             raise FeatureNotSupported(
                 'system column "xmin" is not supported until all nodes are upgraded'
             )
 
     def own_xid(self, tables: Iterable[Table]) -> int:
         """Return the transaction's xid, which its rows of these tables will keep as ``xmin``."""
-        transaction = self._transaction
+        transaction = self._store.transaction
         for table in tables:
             prefix = codec_of(table).rows.prefix
             if prefix not in transaction.stamped:
@@ -77,52 +81,56 @@ class RowVersions(RowIds):
         """Return that of a row as it was read; as it is now if that has been locked and shown."""
         codec = codec_of(table)
         key = codec.rows.key(clustering)
-        renewed = self.renewed.get(key) if self.renewed else None
-        if self._transaction.visible(key, COMMAND_MAX if is_newest else self.before_command):
+        renewed = self._store.renewed.get(key) if self._store.renewed else None
+        if self._store.transaction.visible(
+            key, COMMAND_MAX if is_newest else self._store.before_command
+        ):
             return self.own_xid((table,))
         if is_newest:
-            renewed = self._versions.newest_version(key)
+            renewed = self._store.latest.newest_version(key)
         if renewed is not None:
             timestamp, payload = renewed
             return None if payload is None else xmin_of(timestamp, payload)
-        if self._routed is None:
-            return xmin_at(self._group, key, self.timestamp)
-        if not self.xmins or key not in self.xmins:
+        if self._store.routed is None:
+            return xmin_at(self._store.group, key, self._store.timestamp)
+        if not self._store.xmins or key not in self._store.xmins:
             await self.read_xmins(table, (clustering,))
-        assert self.xmins is not None
-        return self.xmins[key]
+        assert self._store.xmins is not None
+        return self._store.xmins[key]
 
     async def read_xmins(self, table: Table, clusterings: Sequence[Values]) -> None:
         """Ask each group once for what ``xmin`` is about to be called with."""
-        routed = self._routed
+        routed = self._store.routed
         if routed is None:
             return
         self._check_cluster()
         codec = codec_of(table)
         places = [routed.row_place(codec, each) for each in clusterings]
         found = await routed.read_at_leaders(places, wants_xmins=True)
-        if self.xmins is None or len(self.xmins) > _AHEAD_MAX:
-            self.xmins = {}
+        if self._store.xmins is None or len(self._store.xmins) > _AHEAD_MAX:
+            self._store.xmins = {}
         for key, xmin in found.items():
-            self.xmins[key] = None if xmin is None else int.from_bytes(xmin, "big")
+            self._store.xmins[key] = None if xmin is None else int.from_bytes(xmin, "big")
 
     def command_of(self, table: Table, clustering: Values, *, is_newest: bool = False) -> int:
         """Return the number of this transaction's command that wrote a row; 0 for others' rows."""
         key = codec_of(table).rows.key(clustering)
-        write = self._transaction.visible(key, COMMAND_MAX if is_newest else self.before_command)
+        write = self._store.transaction.visible(
+            key, COMMAND_MAX if is_newest else self._store.before_command
+        )
         return 0 if write is None else write[COMMAND] // COMMAND_STEP
 
     def has_replaced(self, table: Table, clustering: Values) -> bool:
         """Tell whether a row that was just written, under a lock, took the place of another."""
-        key, transaction = codec_of(table).rows.key(clustering), self._transaction
+        key, transaction = codec_of(table).rows.key(clustering), self._store.transaction
         older = transaction.writes[key][OLDER]
-        if self._versions.newest(key) if older is None else older[PAYLOAD]:
+        if self._store.latest.newest(key) if older is None else older[PAYLOAD]:
             return True
         return any(move.new_key == key for move in reversed(transaction.moves))
 
     async def new_row_id(self) -> int:
         """Return the hidden key for a row that is about to be inserted."""
-        return await self._rowids(1)
+        return await fetch_rowids(self._store, 1)
 
     def packed_key(self, table: Table, clustering: Values) -> bytes:
         """Return a row's clustering key as bytes that ``unpacked_key`` reads."""

@@ -13,7 +13,7 @@ from nodedb.kv import disposal
 from nodedb.kv.log_commands import decode_slice
 from nodedb.kv.row_cache import CachedBatch
 from nodedb.txn import log_commit, manager, prepared_rows, sliced_sort
-from nodedb.txn.rows import row_locks, store
+from nodedb.txn.rows import row_locks, row_writes
 from nodedb.txn.sliced_sort import in_sorted_chunks
 from nodedb.txn.transaction import SORTED_AT_ONCE
 from sql.errors import (
@@ -112,7 +112,7 @@ def test_batches_do_what_single_rows_do(
     seed: int, target: tuple[Table, Any], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     in_batches = random_history(seed, *target)
-    monkeypatch.setattr(store, "BATCH_ROWS_MIN", 1000)
+    monkeypatch.setattr(row_writes, "BATCH_ROWS_MIN", 1000)
     monkeypatch.setattr(row_locks, "BATCH_ROWS_MIN", 1000)
     assert in_batches == random_history(seed, *target), seed
 

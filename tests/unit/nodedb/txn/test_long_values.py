@@ -11,7 +11,7 @@ from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, HEADER_BYTES, PREFIX
 from nodedb.server.member.left_storage import defined_indexes
 from nodedb.storage.long_values import CHUNK_BYTES, CHUNKS_INDEX_ID, LONG_LENGTH, chunk_keys
 from nodedb.txn.rows.long_writes import references_in
-from nodedb.txn.rows.row_reads import RowReads
+from nodedb.txn.rows.store import StatementStore
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.errors import SqlError
 from tests.lib.long_values_script import SCRIPT
@@ -67,13 +67,13 @@ def sessions() -> Sessions:
 @pytest.fixture
 def fetched(monkeypatch: pytest.MonkeyPatch) -> list[int]:
     """How many chunks each scan of them was for."""
-    counts, scan_chunks = [], RowReads.scan_chunks
+    counts, scan_chunks = [], StatementStore.scan_chunks
 
-    def counting(store: RowReads, keys: tuple[bytes, bytes], vshard: int) -> Any:
+    def counting(store: StatementStore, keys: tuple[bytes, bytes], vshard: int) -> Any:
         counts.append(int.from_bytes(keys[1][-4:], "big") - int.from_bytes(keys[0][-4:], "big"))
         return scan_chunks(store, keys, vshard)
 
-    monkeypatch.setattr(RowReads, "scan_chunks", counting)
+    monkeypatch.setattr(StatementStore, "scan_chunks", counting)
     return counts
 
 

@@ -1,0 +1,642 @@
+"""Writes."""
+
+from __future__ import annotations
+
+from functools import partial
+from itertools import repeat
+from typing import TYPE_CHECKING, Any, Final
+from zlib import crc32
+
+from cluster.ids import VSHARD_COUNT
+from nodedb.kv.keys import VSHARDS, vshard_of
+from nodedb.kv.locks.table import (
+    ACCESS_EXCLUSIVE,
+    ROW_SHARE_LOCK,
+    ROW_UPDATE,
+)
+from nodedb.storage.long_values import (
+    NAME_BYTES,
+)
+from nodedb.txn.large_buffer import PAYLOAD
+from nodedb.txn.rows.deferred import count_holders
+from nodedb.txn.rows.long_writes import ChunkWrites, has_long_values, has_references
+from nodedb.txn.rows.row_batches import (
+    BATCH_ROWS_MIN,
+    TOKEN_ROWS_MAX,
+    BatchWriter,
+    RowChange,
+    portions,
+)
+from nodedb.txn.rows.row_ids import fetch_rowids, rowid_nearby, take_rowids, with_rowids
+from nodedb.txn.rows.row_locks import STRENGTHS, is_settled, lock_holder, lock_present
+from nodedb.txn.table_codec import (
+    IndexCodec,
+    TableCodec,
+    Values,
+    codec_of,
+    former_values,
+    index_values,
+    token_changes,
+)
+from nodedb.txn.transaction import UniqueCheck
+from nodedb.txn.violations import entry_violation, primary_violation, reads_have_changed
+from sql.catalog.descriptor import PRIMARY_INDEX_ID
+from sql.errors import (
+    ObjectNotInPrerequisiteState,
+    SqlError,
+    UniqueViolation,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from nodedb.txn.rows.row_view import RowView
+    from sql.executor.store import LockStrength, TableAccess
+    from sql.types.base import Row
+
+_NO_MAKERS: Final[dict[int, Any]] = {}
+
+
+def _long_writes(store: RowView, codec: TableCodec) -> ChunkWrites:
+    name_of = partial(_fresh_name, store) if store.manager.may_write_chunks() else None
+    return ChunkWrites(store, store.transaction, codec, name_of)
+
+
+async def _fresh_name(store: RowView, _key: bytes, _position: int) -> bytes:
+    """Return a name for a long value. Names grow, so chunks fill the engine's pages in turn."""
+    return (await fetch_rowids(store, 1)).to_bytes(NAME_BYTES, "big")
+
+
+async def insert(store: RowView, access: TableAccess, rows: Sequence[Row]) -> None:
+    """Insert rows with their index entries; UniqueViolation (23505) on a key that exists.
+
+    Waits only where a key is locked by somebody else; all rows up to there go in without a
+    pause.
+    """
+    codec = codec_of(access.table)
+    store.count_written(access.table, "insert", len(rows))
+    makers = dict(access.makers) if access.makers else _NO_MAKERS
+    position = codec.rowid_position
+    is_fresh = False
+    if rows and position >= 0:
+        is_fresh = all(row[position] is None for row in rows)
+        rows = await with_rowids(store, codec, rows)
+    if not has_long_values(codec, rows):
+        await _insert(store, codec, makers, rows, is_fresh=is_fresh)
+        return
+    long = _long_writes(store, codec)
+    for row in rows:
+        await long.come(row)
+    await long.write(_insert(store, long.codec, makers, rows, is_fresh=is_fresh))
+
+
+async def _insert(
+    store: RowView,
+    codec: TableCodec,
+    makers: dict[int, Any],
+    rows: Sequence[Row],
+    *,
+    is_fresh: bool,
+) -> None:
+    if len(rows) > TOKEN_ROWS_MAX and codec.table.has_unordered_indexes:
+        async for part in portions(store.let_others_run, len(rows)):
+            await _insert(store, codec, makers, rows[part], is_fresh=is_fresh)
+        return
+    if is_fresh and not codec.filled_indexes:
+        # Nobody else can know fresh row ids: there is nothing to lock or to look up.
+        _put_fresh(store, codec, codec.keys_of(rows), rows)
+        return
+    if store.routed is not None:
+        if await _insert_alone(store, codec, rows):
+            return
+        await store.routed.lock_to_write(codec, makers, (), rows)
+    if _is_batch(store, rows) and _batches(store, codec, makers).insert(rows):
+        return
+    at = 0
+    while (at := _insert_from(store, codec, makers, rows, at)) < len(rows):
+        await store.acquire(*store.contended)
+        if store.routed is not None and store.manager.is_distributed:
+            await store.routed.lock_to_write(codec, makers, (), rows[at : at + 1])
+
+
+def _is_batch(store: RowView, rows: Sequence[Row]) -> bool:
+    """Tell whether rows are worth a try of ``nodedb.txn.rows.row_batches``."""
+    return len(rows) >= BATCH_ROWS_MIN and (store.routed is None or store.manager.is_distributed)
+
+
+def _batches(store: RowView, codec: TableCodec, makers: dict[int, Any]) -> BatchWriter:
+    return BatchWriter(store.manager, store.transaction, codec, makers, store.routed)
+
+
+async def _insert_alone(store: RowView, codec: TableCodec, rows: Sequence[Row]) -> bool:
+    """Insert rows without locks, if the table is this transaction's and has none among them."""
+    is_alone = store.manager.locks.holds(store.transaction, codec.table.id, ACCESS_EXCLUSIVE)
+    if not is_alone or len(rows) < BATCH_ROWS_MIN or codec.filled_indexes:
+        return False
+    assert store.routed is not None
+    keys = codec.keys_of(rows)
+    await store.catch_up()
+    if await store.routed.has_rows(min(keys), max(keys) + b"\0", store.fresh_timestamp()):
+        return False
+    if len(set(keys)) < len(keys) or store.transaction.has_written(keys):
+        return False
+    _put_fresh(store, codec, keys, rows)
+    return True
+
+
+def insert_row(store: RowView, codec: TableCodec, makers: dict[int, Any], row: Row) -> bool:
+    """Insert one row as ``insert`` does; False when a key is locked by somebody else."""
+    position = codec.rowid_position
+    if position >= 0 and row[position] is None:
+        rowid = take_rowids(store, 1) if store.routed is None else rowid_nearby(store, codec)
+        row = (*row[:position], rowid, *row[position + 1 :])
+        if not codec.filled_indexes:
+            # Nobody else can know a fresh row id: there is nothing to lock or to look up.
+            clustering = codec.clustering_of(row)
+            key = codec.rows.key(clustering)
+            store.transaction.put(key, codec.encode(row), codec.vshard(key, clustering))
+            return True
+    if codec.vshard_positions and store.routed is not None:
+        store.routed.row_place(codec, codec.clustering_of(row))
+    return _insert_from(store, codec, makers, (row,), 0) == 1
+
+
+def _is_row_settled(store: RowView, codec: TableCodec, entry_key: bytes) -> bool:
+    """Tell the same of the row that a unique entry points to; else note that it is contended.
+
+    Somebody who changes its other columns may still go on to delete it.
+    """
+    if entry_key in store.transaction.writes:
+        return True
+    pointer = store.latest.newest(entry_key)
+    assert pointer is not None
+    row_key = store.row_key(codec, codec.decode_clustering(pointer))
+    if row_key in store.transaction.writes or is_settled(store, row_key):
+        return True
+    if store.routed is not None and store.manager.is_distributed:
+        store.routed.participants.give_back([entry_key])  # Who has the row may ask for it next.
+    store.contended = row_key, ROW_SHARE_LOCK
+    return False
+
+
+def _claim_stray(store: RowView, entry_key: bytes) -> bool:
+    """Lock a unique entry if its row, which is ``contended``, is gone for good.
+
+    After a failed build others delete rows without the index that this statement still knows.
+    """
+    row_key, mode = store.contended
+    return (
+        store.try_lock(row_key, mode)
+        and store.newest_payload(row_key) is None
+        and _claim_all(store, entry_key)
+    )
+
+
+def _insert_from(
+    store: RowView, codec: TableCodec, makers: dict[int, Any], rows: Sequence[Row], at: int
+) -> int:
+    """Insert rows from ``at`` until the end, or until a locked key: returns how far it came."""
+    transaction = store.transaction
+    claim, writes, undo = store.locks.claim, transaction.writes, transaction.undo
+    clustering_of, encode_key, encode = codec.clustering_of, codec.rows.key, codec.encode
+    indexes, command = codec.filled_indexes, transaction.command
+    is_plain = not codec.vshard_positions
+    keys = [encode_key(clustering_of(row)) for row in (rows[at:] if at else rows)]
+    get: Callable[[bytes], bytes | None] = store.latest.newest
+    # With makers others may get a turn before the last row is in, and write there.
+    if (
+        len(keys) >= BATCH_ROWS_MIN
+        and not makers
+        and not codec.table.has_unordered_indexes
+        and store.routed is None
+        and not store.group.has_keys(min(keys), max(keys))
+    ):
+        get = _absent
+    byte_count = 0
+    try:
+        for key in keys:
+            row = rows[at]
+            if not claim(transaction, key):
+                if is_settled(store, key):
+                    raise _taken(store, key, primary_violation(codec, clustering_of(row)))
+                store.contended = key, ROW_UPDATE
+                return at
+            write = writes.get(key)
+            if get(key) if write is None else write[PAYLOAD]:
+                raise _taken(store, key, primary_violation(codec, clustering_of(row)))
+            if indexes and not _enter(store, codec, makers, row, key):
+                return at
+            writes, undo = transaction.writes, transaction.undo  # A maker may have rolled back.
+            if write is not None:
+                transaction.note_move(len(undo), key, None)
+            payload = encode(row)
+            vshard = (
+                VSHARDS[crc32(key[6:]) % VSHARD_COUNT]
+                if is_plain
+                else codec.vshard(key, clustering_of(row))
+            )
+            writes[key] = (command, payload, vshard, write)
+            undo.append(key)
+            byte_count += len(key) + len(payload)
+            at += 1
+    finally:
+        transaction.byte_count += byte_count
+    transaction.check_size()
+    return at
+
+
+def _taken(store: RowView, key: bytes, violation: UniqueViolation) -> SqlError:
+    """Return what to raise for a unique key that somebody has.
+
+    A serializable transaction that found the key free before is refused as such (40001): it
+    would not have met the row in a serial order. Otherwise it now knows that the key is taken,
+    which is validated like all it knows.
+    """
+    reads = store.reads_beside(key)
+    if reads is None:
+        return violation
+    if (
+        key not in store.transaction.writes
+        and (key in reads.keys or reads.covers(key))
+        and store.latest.newest_version(key)[0] > store.transaction.snapshot
+    ):
+        return reads_have_changed()
+    reads.add_key(key)
+    return violation
+
+
+def _put_fresh(
+    store: RowView, codec: TableCodec, keys: Sequence[bytes], rows: Sequence[Row]
+) -> None:
+    """Buffer rows under keys that are this statement's alone."""
+    payloads, vshards = list(map(codec.encode, rows)), codec.vshards_of(keys, rows)
+    store.transaction.put_all(keys, payloads, vshards, are_new=True)
+
+
+def _enter(store: RowView, codec: TableCodec, makers: dict[int, Any], row: Row, key: bytes) -> bool:
+    """Write a new row's index entries.
+
+    False when one is locked by somebody else, and nothing was written.
+    """
+    clustering = codec.clustering_of(row)
+    vshard = codec.vshard(key, clustering)
+    tokens: tuple[tuple[bytes, bytes], ...] = ()
+    entries: list[tuple[bytes, int]] = []
+    for index in codec.filled_indexes:
+        values = index_values(index, makers, row)
+        if values is None:
+            continue
+        if index.tokens is not None:
+            pointer = index.tokens.pointer(key, vshard)
+            tokens += tuple(zip(index.tokens.keys(values, key), repeat(pointer)))
+            continue
+        entry_key, exclusive = index.entry_key(values, clustering)
+        if exclusive:
+            if not _claim_all(store, entry_key) and not is_settled(store, entry_key):
+                return False
+            if store.newest_payload(entry_key) is not None:
+                if _is_row_settled(store, codec, entry_key):
+                    raise _taken(store, entry_key, entry_violation(codec, index, values))
+                if index.is_public or not _claim_stray(store, entry_key):
+                    return False
+            entries.append((entry_key, vshard_of(entry_key[6:])))
+        elif index.is_deferrable and (shared := index.shared_key(values)) is not None:
+            if not _claim_all(store, shared):
+                return False
+            _check_later(store, codec, index, values, shared)
+            entries.append((entry_key, vshard_of(shared[6:])))
+        else:
+            entries.append((entry_key, vshard))
+    payload = codec.encode_clustering(clustering)
+    for entry_key, entry_vshard in entries:
+        store.transaction.put(entry_key, payload, entry_vshard)
+    for entry_key, pointer in tokens:
+        store.transaction.put(entry_key, pointer, vshard)
+    return True
+
+
+def _check_later(
+    store: RowView, codec: TableCodec, index: IndexCodec, values: Values, shared: bytes
+) -> None:
+    """Have a locked key of a deferrable constraint checked, if it has a row already."""
+    transaction = store.transaction
+    if shared in transaction.unchecked or shared in transaction.deferred:
+        return
+    is_optimistic = store.routed is not None
+    if is_optimistic or count_holders(store.group, transaction, shared, 1):
+        transaction.unchecked[shared] = UniqueCheck(
+            codec.table.id,
+            index.index,
+            lambda: entry_violation(codec, index, values),
+            is_optimistic,
+        )
+
+
+async def add_index_entries(
+    store: RowView, access: TableAccess, index_id: int, rows: Sequence[Row]
+) -> None:
+    """Write one index's entries of existing rows.
+
+    UniqueViolation (23505) when two have the same key.
+
+    The caller holds a table lock that keeps all writers out, so the entries need no locks of
+    their own.
+    """
+    codec = codec_of(access.table)
+    index, makers = codec.index_by_id[index_id], dict(access.makers)
+    if index.tokens is not None:
+        async for part in portions(store.let_others_run, len(rows)):
+            _batches(store, codec, makers).put_tokens(index, rows[part])
+        return
+    if (
+        len(rows) >= BATCH_ROWS_MIN
+        and store.routed is None
+        and _batches(store, codec, makers).enter(index, rows, is_alone=True)
+    ):
+        return
+    put = store.transaction.put
+    for row in rows:
+        values = index_values(index, makers, row)
+        if values is None:
+            continue
+        clustering = codec.clustering_of(row)
+        key, exclusive = index.entry_key(values, clustering)
+        shared = index.shared_key(values) if index.is_deferrable else None
+        is_taken = (
+            store.newest_payload(key) is not None
+            if exclusive
+            else shared is not None and count_holders(store.group, store.transaction, shared, 1)
+        )
+        if is_taken:
+            raise entry_violation(codec, index, values)
+        vshard = codec.entry_vshard(key if exclusive else shared, clustering)
+        put(key, codec.encode_clustering(clustering), vshard)
+
+
+async def insert_or_conflict(
+    store: RowView,
+    access: TableAccess,
+    row: Row,
+    arbiters: tuple[int, ...],
+    strength: LockStrength | None = "update",
+) -> Row | None:
+    """Insert one row or return the row it conflicts with, locked.
+
+    Without ``strength`` (DO NOTHING) it is not locked, and only waited for while somebody
+    changes it.
+
+    An arbiter never raises: its key is either ours, locked and absent, until the row is in, or
+    somebody's row.
+    """
+    mode = None if strength is None else STRENGTHS[strength]
+    codec = codec_of(access.table)
+    makers = dict(access.makers)
+    if codec.rowid_position >= 0:
+        (row,) = await with_rowids(store, codec, (row,))
+    clustering = codec.clustering_of(row)
+    if not arbiters or PRIMARY_INDEX_ID in arbiters:
+        found = await lock_present(store, codec, store.row_key(codec, clustering), mode)
+        if found is not None:
+            return found
+    for index in codec.filled_indexes:
+        if arbiters and index.index_id not in arbiters:
+            continue
+        if index.is_deferrable:
+            raise ObjectNotInPrerequisiteState(
+                "ON CONFLICT does not support deferrable unique constraints/exclusion "
+                "constraints as arbiters",
+                table=codec.table.name,
+                constraint=index.index.name,
+            )
+        if not index.is_unique:
+            continue
+        values = index_values(index, makers, row)
+        if values is None:
+            continue
+        entry_key, exclusive = index.entry_key(values, clustering)
+        if exclusive:
+            found = await lock_holder(store, codec, entry_key, mode)
+            if found is not None:
+                return found
+    await insert(store, access, (row,))
+    return None
+
+
+async def update(
+    store: RowView, access: TableAccess, old_rows: Sequence[Row], new_rows: Sequence[Row]
+) -> None:
+    """Replace locked rows, one after the other."""
+    codec = codec_of(access.table)
+    store.count_written(access.table, "update", len(old_rows))
+    makers = dict(access.makers) if access.makers else _NO_MAKERS
+    if not has_long_values(codec, new_rows) and not has_references(store, codec, old_rows):
+        await _update(store, codec, makers, old_rows, new_rows)
+        return
+    long = _long_writes(store, codec)
+    for old, new in zip(old_rows, new_rows, strict=True):
+        await long.come(new, old)
+    await long.write(_update(store, long.codec, makers, old_rows, new_rows))
+
+
+async def _update(
+    store: RowView,
+    codec: TableCodec,
+    makers: dict[int, Any],
+    old_rows: Sequence[Row],
+    new_rows: Sequence[Row],
+) -> None:
+    if len(old_rows) > TOKEN_ROWS_MAX and codec.table.has_unordered_indexes:
+        async for part in portions(store.let_others_run, len(old_rows)):
+            await _update(store, codec, makers, old_rows[part], new_rows[part])
+        return
+    if store.routed is not None:
+        await store.routed.lock_to_write(codec, makers, old_rows, new_rows)
+    if _is_batch(store, old_rows) and _batches(store, codec, makers).update(old_rows, new_rows):
+        return
+    for old, new in zip(old_rows, new_rows, strict=True):
+        while not update_row(store, codec, makers, old, new):
+            await store.acquire(*store.contended)
+
+
+def update_row(
+    store: RowView,
+    codec: TableCodec,
+    makers: dict[int, Any],
+    old: Row,
+    new: Row,
+    kept_key: bytes = b"",
+) -> bool:
+    """Replace a locked row, whose key may be known to stay. Every UPDATE ends here.
+
+    False when one of its new keys is locked by somebody else, and nothing was written.
+    """
+    clustering = codec.clustering_of(new)
+    old_clustering = clustering if kept_key else codec.clustering_of(old)
+    key = old_key = kept_key or codec.rows.key(old_clustering)
+    if not kept_key and clustering != old_clustering:
+        key = store.row_key(codec, clustering)
+    vshard = codec.vshard(key, clustering)
+    if key == old_key and not codec.indexes:
+        store.transaction.put(key, codec.encode(new), vshard)
+        return True
+    change = RowChange()
+    if key != old_key:
+        if not _claim_all(store, key, old_key) and not (
+            store.contended[0] == key and is_settled(store, key)
+        ):
+            return False
+        if store.newest_payload(key) is not None:
+            raise _taken(store, key, primary_violation(codec, clustering))
+        change.gone.append((old_key, codec.vshard(old_key, old_clustering)))
+    change.come.append((key, codec.encode(new), vshard))
+    for index in codec.indexes:
+        if index.tokens is not None:
+            gone, come = token_changes(index, makers, (old_key, old), (key, new))
+            change.gone += zip(gone, repeat(codec.vshard(old_key, old_clustering)))
+            change.come += zip(come, repeat(index.tokens.pointer(key, vshard)), repeat(vshard))
+            continue
+        before = former_values(index, makers, old)
+        after = index_values(index, makers, new)
+        is_same = before == after and key == old_key
+        if is_same and (codec.has_one_form or not codec.is_respelled(old, new)):
+            continue
+        if not _change_entry(store, codec, index, before, after, (old, new), change):
+            return False
+    if key != old_key:
+        transaction = store.transaction
+        if key in transaction.writes:
+            transaction.note_move(len(transaction.undo), key, None)
+        transaction.note_move(len(transaction.undo), old_key, key)
+    _carry_out(store, change)
+    return True
+
+
+def _change_entry(
+    store: RowView,
+    codec: TableCodec,
+    index: IndexCodec,
+    before: Values | None,
+    after: Values | None,
+    rows: tuple[Row, Row],
+    change: RowChange,
+) -> bool:
+    """Note how one index changes with a row; False when a key is locked by somebody else."""
+    old_clustering, clustering = codec.clustering_of(rows[0]), codec.clustering_of(rows[1])
+    old_locked: bytes | None = None
+    if before is not None:
+        entry, exclusive = index.entry_key(before, old_clustering)
+        old_locked = _locked_key(index, before, entry, exclusive=exclusive)
+        if old_locked is not None and not _claim_all(store, old_locked):
+            return False
+        if index.is_public or not exclusive or _may_take(store, codec, entry, old_clustering):
+            change.gone.append((entry, codec.entry_vshard(old_locked, old_clustering)))
+    if after is not None and index.is_filled:
+        entry, exclusive = index.entry_key(after, clustering)
+        locked = _locked_key(index, after, entry, exclusive=exclusive)
+        if locked is not None and locked != old_locked:
+            if not _claim_all(store, locked):
+                return False
+            if not exclusive:
+                _check_later(store, codec, index, after, locked)
+            elif store.newest_payload(entry) is not None:
+                raise _taken(store, entry, entry_violation(codec, index, after))
+        elif (
+            exclusive and not index.is_public and not _may_take(store, codec, entry, old_clustering)
+        ):
+            raise entry_violation(codec, index, after)
+        pointer = codec.encode_clustering(clustering)
+        change.come.append((entry, pointer, codec.entry_vshard(locked, clustering)))
+    return True
+
+
+def _may_take(store: RowView, codec: TableCodec, entry: bytes, clustering: Values) -> bool:
+    """Tell whether a unique entry is not another row's: then a row may write or remove it.
+
+    Of a public index it cannot be. Of one that is being built it may: the row itself has none
+    yet, and another one has come with the same key, which only the build will find out.
+    """
+    pointer = store.newest_payload(entry)
+    return pointer is None or pointer == codec.encode_clustering(clustering)
+
+
+def _claim_all(store: RowView, *keys: bytes) -> bool:
+    for key in keys:
+        if not store.locks.claim(store.transaction, key):
+            store.contended = key, ROW_UPDATE
+            return False
+    return True
+
+
+def _carry_out(store: RowView, change: RowChange) -> None:
+    """Write what goes, then what comes."""
+    put = store.transaction.put
+    for key, vshard in change.gone:
+        put(key, b"", vshard)
+    for key, payload, vshard in change.come:
+        put(key, payload, vshard)
+
+
+async def delete(store: RowView, access: TableAccess, rows: Sequence[Row]) -> None:
+    """Delete locked rows and their index entries."""
+    codec = codec_of(access.table)
+    store.count_written(access.table, "delete", len(rows))
+    makers = dict(access.makers) if access.makers else _NO_MAKERS
+    if not has_references(store, codec, rows):
+        await _delete(store, codec, makers, rows)
+        return
+    long = _long_writes(store, codec)
+    for row in rows:
+        long.go(row)
+    await long.write(_delete(store, codec, makers, rows))
+
+
+async def _delete(
+    store: RowView, codec: TableCodec, makers: dict[int, Any], rows: Sequence[Row]
+) -> None:
+    if len(rows) > TOKEN_ROWS_MAX and codec.table.has_unordered_indexes:
+        async for part in portions(store.let_others_run, len(rows)):
+            await _delete(store, codec, makers, rows[part])
+        return
+    if store.routed is not None:
+        await store.routed.lock_to_write(codec, makers, rows, ())
+    if _is_batch(store, rows) and _batches(store, codec, makers).delete(rows):
+        return
+    for row in rows:
+        while not delete_row(store, codec, makers, row):
+            await store.acquire(*store.contended)
+
+
+def delete_row(store: RowView, codec: TableCodec, makers: dict[int, Any], row: Row) -> bool:
+    """Delete a row; False when a key is locked by somebody else, and nothing was written."""
+    clustering = codec.clustering_of(row)
+    key = codec.rows.key(clustering)
+    if not _claim_all(store, key):
+        return False
+    change = RowChange()
+    for index in codec.indexes:
+        if index.tokens is not None:
+            gone, _ = token_changes(index, makers, (key, row), None)
+            change.gone += zip(gone, repeat(codec.vshard(key, clustering)))
+            continue
+        values = former_values(index, makers, row)
+        if values is not None and not _change_entry(
+            store, codec, index, values, None, (row, row), change
+        ):
+            return False
+    change.gone.append((key, codec.vshard(key, clustering)))
+    _carry_out(store, change)
+    return True
+
+
+def _absent(key: bytes) -> None:
+    """Stand in for a lookup that is known to find nothing."""
+    del key
+
+
+def _locked_key(
+    index: IndexCodec, values: Values, entry_key: bytes, *, exclusive: bool
+) -> bytes | None:
+    """Return the key to lock for writing an index entry, None when its row's lock is enough."""
+    if exclusive:
+        return entry_key
+    return index.shared_key(values) if index.is_deferrable else None
