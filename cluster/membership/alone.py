@@ -20,15 +20,15 @@ def own_rows_sentence(alone: Identity, address: str, greetings: Iterable[Greetin
     named = ", ".join(sorted(f"{each.address} of {each.cluster_id}" for each in members))
     if any(each.cluster_id == alone.cluster_id for each in members):
         return (
-            f"this store is that of a node by itself, and cluster {alone.cluster_id} has grown "
+            f"this store is that of a standalone node, and cluster {alone.cluster_id} has grown "
             f"without it, from it or from a copy ({named}): join with an empty store"
         )
     if members:
         return (
-            "this store has the rows of a node that ran by itself, and cannot join a cluster that "
+            "this store has the rows of a standalone node, and cannot join a cluster that "
             f"is there already ({named}): join with an empty store, and copy the rows by pg_dump"
         )
     return (
-        "this store has the rows of a node that ran by itself, so it can only be a cluster's first "
+        "this store has the rows of a standalone node, so it can only be a cluster's first "
         f"member: put its own address ({address}) into --join, or join with an empty store"
     )

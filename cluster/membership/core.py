@@ -482,7 +482,7 @@ class StartCore:
             waits = f"waited for {vote} to found one" if vote else "too few seeds to found one"
             return f"no seed named a cluster; {waits}"
         if self._local.role != "voter":
-            return "no seed named a cluster, and a replica founds none: put a voter first in --join"
+            return "no seed named a cluster, and a replica starts none: put a voter first in --join"
         return (
             f"no seed named a cluster, and {self._votes()} of {self._votes_needed()} seeds needed "
             "to found one (this node counted) answered with an empty store"

@@ -68,7 +68,7 @@ def bootstrap_group(data: ClusterData, command: BootstrapGroup, index: int) -> O
     for node_id in voters:
         node = data.nodes.get(node_id)
         if node is None or node.state != "active":
-            return CommandRefused(f"node {node_id} is not active: it cannot found a group", "state")
+            return CommandRefused(f"node {node_id} is not active: it cannot start a group", "state")
     data.groups[group_id] = GroupRecord(group_id, voters, (), initial_voters=voters)
     data.routing_version = index
     return APPLIED

@@ -383,5 +383,5 @@ def test_node_of_role_replica_cannot_bootstrap() -> None:
     world.run(30)
     assert not any(node.cluster_id for node in nodes)
     assert nodes[0].failed[0] == (
-        "no seed named a cluster, and a replica founds none: put a voter first in --join"
+        "no seed named a cluster, and a replica starts none: put a voter first in --join"
     )

@@ -279,7 +279,7 @@ def test_a_group_is_bootstrapped_by_active_nodes_and_remembers_them() -> None:
     assert log.refuse(BootstrapGroup(5, (1,))) == "group 5 exists already"
     assert log.refuse(BootstrapGroup(1025, (1,))) == "data groups are numbered from 1 to 1024"
     assert log.refuse(BootstrapGroup(6, ())) == "group 6 needs a voter"
-    assert log.refuse(BootstrapGroup(6, (1, 9))) == "node 9 is not active: it cannot found a group"
+    assert log.refuse(BootstrapGroup(6, (1, 9))) == "node 9 is not active: it cannot start a group"
     assert type(log.state).decode(log.state.encode()).groups == log.state.groups
 
 
