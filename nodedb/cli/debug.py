@@ -1,4 +1,4 @@
-"""``nodedb debug log | metadata | raft STORE``: what stands in the store of a stopped node.
+"""``nodedb debug log | metadata | raft STORE``: prints the contents of a stopped node's store.
 
 Nothing is written: the store is locked against a node that starts meanwhile, and refused while one
 runs. The engine shows its last commit; after a crash the log may hold more, which the next start

@@ -1,4 +1,4 @@
-"""Catalogs that move to another cluster: what a restore makes of a backup's definitions.
+"""Translates a backup's catalog into descriptors for the cluster that it is restored into.
 
 A restore has two catalog changes. The first makes a database ``STAGING_DATABASE``, closed to
 clients, with one bare table for each table to come: its columns, key and indexes, so that rows can
@@ -340,8 +340,8 @@ def staged_form(old: AnyDescriptor, late: set[int], allocate: Callable[[], int])
 def late_indexes(saved: CatalogSnapshot, table: Table, *, is_cautious: bool = False) -> set[int]:
     """Return the ``index_id`` of those that may run a program; older trees do not always say.
 
-    Nor do expressions say whether they need their database's locale, which staging lacks. Who
-    ``is_cautious`` gets all that have an expression.
+    Nor do expressions say whether they need their database's locale, which staging lacks. With
+    ``is_cautious`` the result includes all that have an expression.
     """
     has_locale = any(each.locale != PLAIN for each in saved.all(Database))
     is_cautious = (

@@ -1,4 +1,4 @@
-"""What restored objects need: found by name in the live catalog, or else made as well.
+"""Finds the dependencies of restored objects by name in the live catalog, or restores them too.
 
 Ids are the backup's throughout. ``made`` has what is restored, ``found`` what stands in.
 """
