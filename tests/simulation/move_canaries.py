@@ -1,4 +1,4 @@
-"""Mistakes in moving vshards, and in plain calls, that ``MovingWorld`` has to notice.
+"""Mistakes in moving vshards, and in synchronous calls, that ``MovingWorld`` has to notice.
 
 Those of the coordinator's own fence are made at the old cluster version: from version 7 on the
 groups' fences make up for them.
@@ -50,7 +50,7 @@ class Outdated(Relocation):
 
 
 class Hurried(Relocation):
-    """Begins to copy while a commit is on its way, which has noted nothing."""
+    """Begins to copy while a commit is on its way, whose writes are not tracked."""
 
     async def _end_of_commits(self) -> None:
         """Wait for nobody."""
@@ -75,7 +75,7 @@ class Careless(Relocation):
 
 
 class Forgetful(Routing):
-    """Reads below a cut where the rows are now."""
+    """Reads below a cutover where the rows are now."""
 
     def group_at(self, vshard: int, timestamp: int = TIMESTAMP_MAX) -> int:
         del timestamp

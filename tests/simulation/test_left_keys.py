@@ -57,7 +57,9 @@ def test_a_row_counts_as_deleted_only_if_it_is(
 
 
 @pytest.mark.parametrize(("new_key", "known_since"), [(Y, 1), (None, 0)])
-def test_a_leader_knows_what_it_has_forgotten(new_key: bytes | None, known_since: int) -> None:
+def test_known_since_advances_when_old_key_changes_are_evicted(
+    new_key: bytes | None, known_since: int
+) -> None:
     left = LeftKeys()
     for timestamp in range(1, PER_KEY_MAX + 2):
         left.record(LeftKey(X, timestamp, new_key, 0), watermark=0)

@@ -167,7 +167,7 @@ def test_a_long_commit_is_encoded_in_the_order_of_its_keys() -> None:
     ]
 
 
-def test_a_rollback_frees_the_rows_at_once_and_the_memory_in_turns() -> None:
+def test_rollback_frees_row_locks_at_once_and_memory_incrementally() -> None:
     node = SimulatedNode()
     session, other = Session(node, PLAIN), Session(node, PLAIN)
     for start in range(0, 30_000, 1000):
@@ -213,7 +213,7 @@ def test_a_savepoint_before_very_many_writes(monkeypatch: pytest.MonkeyPatch) ->
     assert session.rows() == [(1, 1, "second"), (2, 2, "x")]
 
 
-def test_writes_since_a_savepoint_are_taken_back_in_turns(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_writes_since_a_savepoint_are_undone_incrementally(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(manager, "UNDONE_AT_ONCE", 10)
     node = SimulatedNode()
     session = Session(node)
@@ -228,7 +228,7 @@ def test_writes_since_a_savepoint_are_taken_back_in_turns(monkeypatch: pytest.Mo
     assert session.rows() == rows_of(range(20))
 
 
-def test_own_writes_are_sorted_in_turns_and_only_for_later_statements() -> None:
+def test_own_writes_are_sorted_incrementally_and_only_for_later_statements() -> None:
     node = SimulatedNode()
     session = Session(node, PLAIN)
     rows, view = rows_of(range(4 * SORTED_AT_ONCE)), session.store()
@@ -256,7 +256,7 @@ def test_a_scan_that_finds_nothing_for_long_lets_others_run() -> None:
     assert isinstance(task.error, QueryCanceled)
 
 
-# Pieces on a node by itself
+# Chunks on a standalone node
 
 ROWS = 120
 
@@ -279,7 +279,7 @@ def begin_commit(session: Session) -> Task:
 
 
 def settled_count(node: SimulatedNode) -> int:
-    """Return how many rows there are, once nothing is left of the pieces."""
+    """Return how many rows there are, once nothing is left of the chunks."""
     node.timers.run()
     assert not node.group.prepared
     assert not node.group.chunks.counts
@@ -295,7 +295,7 @@ def until_pieces(node: SimulatedNode, task: Task) -> None:
 
 @pytest.mark.usefixtures("_small_pieces")
 @pytest.mark.parametrize("keep_last_commit", [True, False])
-def test_a_crash_in_any_turn_leaves_all_or_nothing(*, keep_last_commit: bool) -> None:
+def test_crash_in_any_iteration_leaves_all_or_nothing(*, keep_last_commit: bool) -> None:
     counts, task = [], None
     while task is None or not task.done:
         node = SimulatedNode()
@@ -312,7 +312,7 @@ def test_a_crash_in_any_turn_leaves_all_or_nothing(*, keep_last_commit: bool) ->
 
 
 @pytest.mark.usefixtures("_small_pieces")
-def test_others_commit_between_the_chunks_and_are_validated_against() -> None:
+def test_long_commit_is_validated_against_commits_between_its_chunks() -> None:
     node = SimulatedNode()
     session, other = Session(node, PLAIN), Session(node, PLAIN)
     session.transaction.is_snapshot = session.transaction.is_validated = True
@@ -357,7 +357,7 @@ def test_the_loss_of_its_client_ends_no_long_commit() -> None:
 
 
 @pytest.mark.usefixtures("_small_pieces")
-def test_who_inserts_a_key_of_the_chunks_waits_for_their_commit() -> None:
+def test_insert_of_a_key_in_a_long_commit_waits_for_that_commit() -> None:
     node = SimulatedNode()
     session, other = Session(node, PLAIN), Session(node, PLAIN)
     node.finish(session.insert((500, 0, "old")))
@@ -381,7 +381,7 @@ def test_a_disk_with_little_space_gets_one_entry(monkeypatch: pytest.MonkeyPatch
     assert (task.error, node.wal.last_index(1)) == (None, before + 1)
 
 
-def test_forgotten_rows_are_freed_in_turns() -> None:
+def test_evicted_cached_rows_are_freed_incrementally() -> None:
     node = SimulatedNode()
     kept, memory = node.group.row_cache, node.transactions.memory
     kept.open(b"prefix", None, memory)

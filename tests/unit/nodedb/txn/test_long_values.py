@@ -110,7 +110,7 @@ def test_a_text_comes_back_wherever_it_is_cut(letters: str, length: int) -> None
         "UPDATE t SET n = n + 1 WHERE id = 1 RETURNING n",
     ],
 )
-def test_values_that_nobody_looks_at_are_neither_read_nor_written(
+def test_unused_long_values_are_neither_read_nor_written(
     sessions: Sessions, fetched: list[int], text: str
 ) -> None:
     node, user = sessions.node, sessions.user()
@@ -197,7 +197,9 @@ def test_an_old_snapshot_has_the_old_value(sessions: Sessions) -> None:
         "INSERT INTO t VALUES (1) ON CONFLICT (id) DO UPDATE SET n = t.n + 1",
     ],
 )
-def test_who_has_waited_for_a_row_keeps_its_newest_value(sessions: Sessions, waiting: str) -> None:
+def test_update_that_waited_for_a_row_keeps_its_newest_long_value(
+    sessions: Sessions, waiting: str
+) -> None:
     first, second = sessions.user(), sessions.user()
     first.run("BEGIN; UPDATE t SET n = 10, v = v || 'b'")
     task = second.start(waiting)
@@ -227,8 +229,8 @@ def test_a_value_that_was_written_inside_leaves_with_the_next_change() -> None:
     assert user.run("SELECT n, v FROM t") == [(1, "a" * LENGTH)]
 
 
-def test_a_crash_in_any_turn_leaves_the_old_value_or_the_new() -> None:
-    """Both are long enough to go to the log in pieces, which are emptied as they are applied."""
+def test_crash_in_any_iteration_leaves_the_old_value_or_the_new() -> None:
+    """Both are long enough to go to the log in chunks, which are emptied as they are applied."""
     old, new, found = (1, 1, "a" * 2_000_000), (1, 2, "b" * 5_000_000), []
     is_done = False
     while not is_done:
