@@ -1,7 +1,7 @@
-"""Which keys of some tables were written lately, for whoever relies on having read their rows.
+"""Logs of the keys that were recently written in some tables, for keeping copies up to date.
 
-A log begins when somebody asks for it, lives in memory, and ends when it has lost entries that
-nobody had read. Writers of other tables pay for one look at a dictionary.
+A log begins when a reader first asks for it and lives in memory. It ends if it would have to drop
+entries that have not been read. A write to any other table costs one dictionary lookup.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from nodedb.kv.log_commands import Write
 
 ENTRIES_MAX: Final = 200_000
-"""Of all logs of a group: some 25 MB."""
+"""The limit for all logs of a group together: about 25 MB."""
 LOGS_MAX: Final = 1024
 PAGE_ENTRIES: Final = 4096
 _PREFIX_BYTES: Final = PREFIX.size
@@ -27,7 +27,10 @@ LogPlace = tuple[int, int]
 
 
 class ChangeLog:
-    """One range's; ``entries`` begin at position ``start``, and were read up to ``read_to``."""
+    """The log of one key range.
+
+    ``entries`` begin at position ``start``, and have been read up to ``read_to``.
+    """
 
     __slots__ = ("entries", "number", "read_to", "start")
 
@@ -38,7 +41,7 @@ class ChangeLog:
 
 
 class ChangeLogs:
-    """Those of one data group, by the prefix of their keys."""
+    """The change logs of one data group, by key prefix."""
 
     __slots__ = ("_begun_count", "_entry_count", "logs")
 
@@ -65,9 +68,10 @@ class ChangeLogs:
             self._entry_count -= count
 
     def read(self, prefix: bytes, place: LogPlace | None) -> tuple[list[Change] | None, LogPlace]:
-        """Return a page of the entries behind a place, and the next place.
+        """Return a page of the entries after a place, and the next place.
 
-        None if they are not known: the place is then the end of the log, which may begin now.
+        The page is None if those entries are unknown. The place returned is then the end of the
+        log, which may have been created by this call.
         """
         log = self.logs.get(prefix)
         if log is None:
@@ -84,7 +88,7 @@ class ChangeLogs:
         return page, (log.number, end)
 
     def ends_at(self, prefix: bytes, place: LogPlace) -> bool:
-        """Tell whether it is known that nothing was written behind a place."""
+        """Tell whether it is certain that nothing was written after a place."""
         log = self.logs.get(prefix)
         return log is not None and place == (log.number, log.start + len(log.entries))
 

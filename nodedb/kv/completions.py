@@ -1,18 +1,17 @@
-"""What has become of clients' requests, so that one may be sent again without being done twice.
+"""Completion records: the results of forwarded requests, so that a retry does not run twice.
 
-A request is a batch that one node forwards to another and that commits by itself. The entry that
-commits it carries its ``CompletionRecord``: who asked, and what the answer is. Whoever leads next
-finds it there, in a log that it shares with the leader that was lost, and answers from it before
-anything is executed or validated (PROTOCOL rule 17). What it does not find surely was not
-committed.
+A request is a batch of statements that one node forwards to another and that commits by itself. The
+log entry that commits it carries a ``CompletionRecord`` with the sender and the answer. If the
+leader dies, its successor finds the record in the log, and answers a retry from it before executing
+or validating anything (PROTOCOL rule 17). A request that it does not find was not committed.
 
-The table is memory only: it is made of the entries a replica applies, so it lacks what was applied
-before the node started, or lies in a snapshot it was given. ``covers`` tells which requests it can
-speak of; others are looked up in the log (``nodedb.kv.recall``), and of what that has no more
-nobody knows (40003).
+The table lives in memory and is built from the entries that a replica applies. It therefore lacks
+what was applied before the node started or arrived in a Raft snapshot. ``covers`` tells for which
+requests it is complete. Older ones are looked up in the log (``nodedb.kv.recall``); if the log no
+longer has them, their outcome is unknown (40003).
 
 Source: Lee et al., "Implementing Linearizability at Large Scale and Low Latency" (SOSP 2015),
-section 3, completion records; here their client is a gateway, and they live as long as it asks.
+section 3. Here the client is a gateway, and a record lives for as long as the gateway retries.
 """
 
 from __future__ import annotations
@@ -22,16 +21,17 @@ from typing import Final, NamedTuple
 from cluster.metadata.oracle import pack_timestamp
 
 KEPT_MS: Final = 60_000
-"""A gateway asks for 10 s at most; the rest is for clocks and transfers."""
+"""A gateway retries for 10 s at most; the rest allows for clock error and leadership transfers."""
 BYTES_MAX: Final = 16 * 1024 * 1024
 _RECORD_BYTES: Final = 200
-"""What a record takes beside its answer, roughly."""
+"""The approximate memory of a record, apart from its answer."""
 
 
 class CompletionRecord(NamedTuple):
-    """The record of a request: ``answer`` is what its gateway makes of it, b"" if it was too long.
+    """The result of one request.
 
-    ``origin`` is the run of the gateway's node, ``number`` counts its requests.
+    ``origin`` identifies one run of the gateway's process, and ``number`` counts its requests.
+    ``answer`` is the result as the gateway needs it, or b"" if that was too long to keep.
     """
 
     origin: int
@@ -40,7 +40,7 @@ class CompletionRecord(NamedTuple):
 
     @property
     def name(self) -> tuple[int, int]:
-        """What stays the same however often the request is sent."""
+        """The request's identity, which is the same for every retry."""
         return self.origin, self.number
 
 
@@ -52,21 +52,21 @@ class CompletionTable:
         self._byte_count = 0
         self._known_since = 0
         self.has_all_of_log = False
-        """The log has no older ones (``nodedb.kv.recall``)."""
+        """Whether the log is known to hold no older records (``nodedb.kv.recall``)."""
 
     def __len__(self) -> int:
         """Return how many requests are known."""
         return len(self._found)
 
     def reset(self, timestamp: int) -> None:
-        """Forget all: what was committed up to a timestamp was not seen here."""
+        """Forget all records; the commits up to ``timestamp`` count as unknown from now on."""
         self._found = {}
         self._byte_count = 0
         self._known_since = timestamp
         self.has_all_of_log = False
 
     def add(self, completion: CompletionRecord, timestamp: int) -> None:
-        """Note a request that was committed at a timestamp, which grow."""
+        """Record a committed request. Timestamps must increase from call to call."""
         self._found[completion.name] = timestamp, completion.answer
         self._byte_count += len(completion.answer) + _RECORD_BYTES
         oldest = timestamp - pack_timestamp(KEPT_MS)
@@ -80,7 +80,7 @@ class CompletionTable:
             self._known_since = max(self._known_since, at)
 
     def recall(self, older: list[tuple[CompletionRecord, int]], known_since: int) -> None:
-        """Add requests from before, with timestamps; above ``known_since`` none is missing."""
+        """Add older records with their timestamps; they are complete above ``known_since``."""
         if known_since >= self._known_since:
             return
         newer, self._found, self._byte_count = self._found, {}, 0

@@ -1,6 +1,6 @@
-"""What a data group reads for whoever keeps a copy of a table (``nodedb.derived.columns.copies``).
+"""The reads that fill and refresh a copy of a table (``nodedb.derived.columns.copies``).
 
-All that commits up to a request's timestamp has to be applied before.
+The caller must first wait until every commit up to the request's timestamp is applied.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ def read_versions(group: DataGroup, request: r.ReadVersions) -> r.Items:
 
 
 def read_changes(group: DataGroup, request: r.ReadChanges, term: int) -> r.ChangedKeys:
-    """Read a change log. Each process numbers its own, so a place holds in one ``term``."""
+    """Read a change log. Each process numbers its own, so a place is valid for one ``term``."""
     group.check_range(request.start, request.timestamp)
     place = request.place[1] if request.place and request.place[0] == term else None
     changes, following = group.changes.read(request.start, place)

@@ -1,12 +1,13 @@
-"""Ranges of keys in which a group has nothing but tombstones, so that scans need not read them.
+"""Key ranges that hold only tombstones, remembered so that scans can skip them.
 
-A deleted key keeps its tombstone for as long as somebody may read what it was. An emptied table,
-the head of a queue and the low end of an index on a column that grows are long runs of them. Who
-meets such a run first notes it, a scan or the entry that makes it; later scans go on behind it.
+A deleted key keeps its tombstone for as long as a snapshot may read its old value. An emptied
+table, the head of a queue and the low end of an index on a growing column are long runs of
+tombstones. The first scan that meets such a run records it, as does the entry that creates it.
+Later scans jump past it.
 
-Invariant: no reader at or above a range's ``since`` finds a key in it. Whoever gives a key a row
-therefore cuts it out (``DeadRanges.cut``); deleting and collecting cannot break that. The ranges
-are hints in the memory of one replica: any may be forgotten at any time.
+Invariant: no reader at or above a range's ``since`` finds a row in it. Writing a row therefore cuts
+its key out of the range (``DeadRanges.cut``); deletes and garbage collection cannot break the
+invariant. The ranges are hints in one replica's memory, and any of them may be dropped at any time.
 """
 
 from __future__ import annotations
@@ -22,18 +23,18 @@ if TYPE_CHECKING:
     from nodedb.storage.engine import KeyValue, Space
 
 RANGES_MAX: Final = 1024
-"""Beyond so many the shorter half is forgotten."""
+"""With more ranges than this, the shorter half is forgotten."""
 TOMBSTONES_MIN: Final = 32
-"""Fewer are read as quickly as they are passed over."""
+"""Fewer tombstones than this are as quick to read as to skip."""
 STEPS_MAX: Final = 16
-"""Looks at the engine in one call: a millisecond."""
+"""The most engine reads in one call: about a millisecond."""
 _STEP_ROWS_FIRST: Final = 4
 _STEP_ROWS_MAX: Final = 128
 _end: Final = attrgetter("end")
 
 
 class DeadRange(NamedTuple):
-    """The keys of [start, end); ``weight`` is about how many tombstones that is."""
+    """The keys of [start, end); ``weight`` estimates how many tombstones they are."""
 
     start: bytes
     end: bytes
@@ -42,7 +43,7 @@ class DeadRange(NamedTuple):
 
 
 class DeadRanges:
-    """Those of one group's ``rows``: in order, and without overlap."""
+    """The dead ranges of one group's ``rows``, sorted and without overlap."""
 
     def __init__(self, rows: Space) -> None:
         self._rows = rows
@@ -52,9 +53,9 @@ class DeadRanges:
     def pass_over(
         self, start: bytes, end: bytes, timestamp: int, *, reverse: bool = False
     ) -> bytes | None:
-        """Return the bound of a scan behind the tombstones that it begins with; None: its end.
+        """Return where a scan continues after its leading tombstones, or None if it is over.
 
-        Of very many that nobody has noted yet, behind some.
+        If there are very many that are not recorded yet, only some of them are skipped.
         """
         passed: list[DeadRange] = []
         origin, step, is_over = end if reverse else start, _STEP_ROWS_FIRST, False

@@ -1,6 +1,6 @@
-"""What large transactions leave behind is freed a slice in each turn of the loop.
+"""Frees the memory of large transactions gradually, one slice per event-loop iteration.
 
-Letting go of a million buffered writes at once takes a tenth of a second.
+Dropping a million buffered writes at once would block the loop for a tenth of a second.
 """
 
 from __future__ import annotations
@@ -14,12 +14,12 @@ if TYPE_CHECKING:
     from nodedb.runtime.timers import Timers
 
 FREED_AT_ONCE: Final = 8192
-"""Elements of a list or a dictionary: a millisecond or two."""
+"""The elements of a list or dictionary that one step frees: a millisecond or two."""
 _END: Final = object()
 
 
 class Disposal:
-    """Nobody waits for it: what it is given means nothing any more."""
+    """A queue of cleanup work. No caller waits for it, because the data is no longer in use."""
 
     def __init__(self, timers: Timers) -> None:
         self._timers = timers
@@ -27,17 +27,17 @@ class Disposal:
         self._is_due = False
 
     def add(self, steps: Iterator[None]) -> None:
-        """Have steps taken in the turns to come."""
+        """Run the steps in the coming iterations, one in each."""
         self._work.append(steps)
         self._go_on()
 
     def free(self, *containers: list[Any] | dict[Any, Any]) -> None:
-        """Have containers emptied that nobody else uses."""
+        """Empty containers gradually. Nothing else may use them any more."""
         for container in containers:
             self.add(emptying(container))
 
     def finish(self) -> None:
-        """Do all that is left now: somebody needs the memory."""
+        """Do all remaining work now, because the memory is needed."""
         while self._work:
             deque(self._work.popleft(), maxlen=0)
 
@@ -54,7 +54,7 @@ class Disposal:
 
 
 def emptying(container: list[Any] | dict[Any, Any], step: int = FREED_AT_ONCE) -> Iterator[None]:
-    """Empty a container, so many elements at a time."""
+    """Empty a container, ``step`` elements at a time."""
     while len(container) > step:
         if isinstance(container, list):
             del container[-step:]

@@ -1,20 +1,20 @@
 """Named places at which a node under test kills itself.
 
-The crash tests' way into the middle of every step between a proposal and the end of its log.
+Crash tests use them to interrupt every step from a proposal to the recycling of its log.
 
-A plan names a place and the how-manieth passing of it is fatal: ``apply/entry:3``; the name of a
-phase alone stands for all its places together: ``apply:3``. ``engine_commit/saved:2+900`` lets 900
-more microseconds pass, which leads into the midst of a system call (the engine's commit, a write,
-an fdatasync). The phases:
+A plan names a place and a count: with ``apply/entry:3`` the node dies the third time that it passes
+there. The name of a phase counts all its places together, as in ``apply:3``.
+``engine_commit/saved:2+900`` waits another 900 microseconds, so that the node dies in the middle of
+a system call (the engine's commit, a write, an fdatasync). The phases:
 
 * ``log_write``        a batch of the log is being written, in four pieces
-* ``fdatasync``        it is written, but not surely on the disk; or it is, and nobody knows yet
+* ``fdatasync``        the batch is written but not yet synced, or synced but not acknowledged
 * ``apply``            its entries are applied one after the other
 * ``engine_commit``    the engine commits what was applied
 * ``segment_recycle``  log segments are freed, made and removed
 * ``recovery``         at start the log's tail is settled, its entries are applied again
 
-Nothing of this exists in a node that was not started with ``--fault-injection``.
+Fault points are inactive unless the node was started with ``--fault-injection``.
 """
 
 import os
@@ -35,11 +35,11 @@ OperationStep = Literal[
     "second_group/begin",
     "second_group/end",
 ]
-"""Steps of operations on a cluster, at which ``POST /debug/fault`` has a node die.
+"""The steps of cluster operations at which ``POST /debug/fault`` can make a node die.
 
-Vshards: their rows were read; nobody writes them; all groups have prepared; the routing changed.
-
-Replicas: a group's members are about to change; the metadata group is about to be told.
+For a vshard move: the rows are copied; writers are fenced out; all groups have prepared; the
+routing has changed. For a replica change: the group's members are about to change; the metadata
+group is about to be told.
 """
 
 
@@ -51,20 +51,20 @@ class Place(Enum):
     """A few bytes of the batch are in the file."""
     LOG_WRITE_HALF = "log_write/half"
     LOG_WRITE_LAST = "log_write/last"
-    """All but the last byte is."""
+    """All but the last byte is in the file."""
     FDATASYNC_BEFORE = "fdatasync/before"
     FDATASYNC_AFTER = "fdatasync/after"
     APPLY_BEGIN = "apply/begin"
     APPLY_ENTRY = "apply/entry"
-    """One more entry, or slice of a long one, is applied; more of the flush may be missing."""
+    """One more entry, or slice of a long one, is applied; others of the flush may not be."""
     APPLY_END = "apply/end"
-    """All are, nobody has been told."""
+    """All entries are applied, but their proposers have not been told."""
     COMMIT_BEGIN = "engine_commit/begin"
     COMMIT_SAVED = "engine_commit/saved"
     """The groups' counters are beside their rows; the engine's own commit comes next."""
     COMMIT_END = "engine_commit/end"
     RECYCLE_BEGIN = "segment_recycle/begin"
-    """What nobody needs is compacted, which the next batch will say."""
+    """Obsolete entries are compacted, but only the next batch will record that."""
     RECYCLE_CREATE = "segment_recycle/create"
     """A segment's file is there, empty."""
     RECYCLE_ALLOCATE = "segment_recycle/allocate"
@@ -72,7 +72,7 @@ class Place(Enum):
     RECYCLE_NAMES = "segment_recycle/names"
     """Its name is durable."""
     RECYCLE_FILL = "segment_recycle/fill"
-    """Half of a piece of zeros is in it."""
+    """Half of a block of zeros is written to it."""
     RECYCLE_BEFORE_REMOVE = "segment_recycle/before_remove"
     """The log no longer begins in the segment, which is not removed yet."""
     RECYCLE_AFTER_REMOVE = "segment_recycle/after_remove"
@@ -105,7 +105,7 @@ def pass_no_step(step: OperationStep) -> None:
 def kill_self(delay_us: int) -> None:
     """End this process as a crash does: no handler, no buffer flushed.
 
-    With a delay it is the kernel that ends it, wherever it is by then.
+    With a delay, the kernel kills the process wherever it has got to by then.
     """
     if not delay_us:
         os.kill(os.getpid(), signal.SIGKILL)
@@ -114,7 +114,7 @@ def kill_self(delay_us: int) -> None:
 
 
 class FaultPoints:
-    """Counts the passings of what the plan names, and acts at the planned one."""
+    """Counts how often the planned places are passed, and acts when the count is reached."""
 
     def __init__(self, plan: str, act: Callable[[int], None] = kill_self) -> None:
         """Read ``<phase or place>:<nth>[+<microseconds>]``, counting from 1.

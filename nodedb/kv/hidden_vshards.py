@@ -1,14 +1,16 @@
-"""Rows that lie in a data group and are another one's, as its log says (PROTOCOL rule 76).
+"""Rows that a data group stores but does not own, during a vshard move (PROTOCOL rule 76).
 
-A vshard's rows are copied to their new group before the cut, and removed from the old one after it.
-Meanwhile both have them. Who reads a key asks the right group, by the routing; scans ask all, so
-each leaves out what is not its own at their timestamp.
+A vshard's rows are copied to their new group before the cutover, and removed from the old group
+after it. In between, both groups store them. A read of one key goes to the right group by the
+routing table. A scan asks all groups, so each must leave out the rows that it did not own at the
+scan's timestamp.
 
-    new group:  copy begun --- arriving --- cut: its own
-                                   given up --- stray --- swept
-    old group:  its own --- cut --- stray --- swept
+    new group:  copy begun --- arriving --- cutover: its own
+                                   abandoned --- stray --- swept
+    old group:  its own --- cutover --- stray --- swept
 
-Stray rows are swept by tombstones, so that their versions go as all others do.
+The sweep deletes stray rows by writing tombstones, so ordinary garbage collection removes their
+versions.
 """
 
 from __future__ import annotations
@@ -25,14 +27,14 @@ if TYPE_CHECKING:
 
 _KEY: Final = b"hidden-vshards"
 Period = tuple[int, int]
-"""Timestamps, half-open."""
+"""A half-open interval of timestamps."""
 _DECODER: Final = msgspec.msgpack.Decoder(
     tuple[int, int, int, set[int], list[tuple[int, Period]], list[tuple[Period, list[int]]]]
 )
 
 
 class HiddenVshards:
-    """One group's."""
+    """The vshards that one group hides, and when."""
 
     def __init__(self, meta: Space) -> None:
         self._meta = meta
@@ -43,16 +45,16 @@ class HiddenVshards:
         saved = self._meta.get(_KEY)
         state = (0, 0, 0, set(), [], []) if saved is None else _DECODER.decode(saved)
         self.last_cutover = state[0]
-        """When vshards left last."""
+        """The timestamp of the last cutover at which vshards left."""
         self.copy_id = state[1]
-        """Of the newest copy to this group."""
+        """The id of the newest copy to this group."""
         self.copied_at = state[2]
-        """Its rows are older than that."""
+        """All rows of that copy are older than this timestamp."""
         self.arriving = state[3]
         self.stray = dict(state[4])
-        """Since when each is hidden, and the timestamp of its tombstones."""
+        """For each stray vshard, since when it is hidden and the timestamp of its tombstones."""
         self._past = state[5]
-        """When vshards were hidden that no longer are, while that can be read."""
+        """Past periods in which vshards were hidden, kept while those timestamps can be read."""
         self.has_any = bool(self.arriving or self.stray or self._past)
 
     def at(self, timestamp: int) -> set[int]:
@@ -72,7 +74,7 @@ class HiddenVshards:
     # Applying
 
     def begin(self, begun: CopyBegun) -> None:
-        """Give up the copy before; begin this one, unless rows of its vshards are to be swept."""
+        """Abandon the previous copy, and begin this one unless its vshards await a sweep."""
         if self.is_outdated(begun.copy_id) if begun.vshards else begun.copy_id != self.copy_id:
             return
         self.stray |= dict.fromkeys(self.arriving, (self.copy_id, self.copied_at))
@@ -83,7 +85,7 @@ class HiddenVshards:
         self._save()
 
     def take(self, rows: CopiedRows) -> list[Write]:
-        """Return what is to be written of an entry: nothing of one that comes late, or again."""
+        """Return the writes of an entry that must be applied: none if it is late or repeated."""
         if rows.copy_id != self.copy_id or rows.timestamp <= self.copied_at or not self.arriving:
             return []
         self.copied_at = rows.timestamp
@@ -92,7 +94,7 @@ class HiddenVshards:
 
     def arrive(self, vshards: Collection[int], cutover: int) -> None:
         """Show vshards from a timestamp on."""
-        assert self.arriving.issuperset(vshards), "a cut without its copy"
+        assert self.arriving.issuperset(vshards), "a cutover without its copy"
         self.arriving.difference_update(vshards)
         self._past.append(((self.copy_id, cutover), sorted(vshards)))
         self._save()
@@ -119,7 +121,7 @@ class HiddenVshards:
         return found
 
     def forget_below(self, watermark: int) -> None:
-        """Forget what nobody can read any more."""
+        """Forget the periods that lie below the watermark."""
         if self._past:
             self._past = [each for each in self._past if each[0][1] > watermark]
             self._save()

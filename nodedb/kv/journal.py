@@ -1,13 +1,13 @@
 """A data group's journal: the old and new rows of its commits, in the order of their timestamps.
 
 It is written as entries are applied, and only while there is a replication slot (ADR 0082). It lies
-beside the group's small state, so every replica has it and a snapshot carries it::
+in the group's meta space, so every replica has it and a Raft snapshot carries it::
 
     journal/e | commit timestamp:8 | section:1 | the row's key  ->  length of old:4 | old | new
     journal/c | a chunk's key                                   ->  the chunk, after its deletion
 
-A transaction that gives a table another storage says so by writes under three index ids of the old
-one, which go with it (``nodedb.derived.feed.replaced``).
+A transaction that replaces a table's storage records that by writing under three reserved index ids
+of the old storage, and those keys are dropped with it (``nodedb.derived.feed.replaced``).
 
 For the archived log (ADR 0086) it also has the values of sequences, as rows of their storage, and
 when prepared rows have appeared: ``timestamp | FINISHED | 0:4 | transaction id:8``.
@@ -43,13 +43,13 @@ if TYPE_CHECKING:
 REPLACED, DELETED, UPDATED, INSERTED, AFTER_REWRITE, _BURIED, FINISHED = (
     bytes((n,)) for n in range(7)
 )
-"""The sections of a commit. In this order no row comes before the one in its way has gone."""
+"""The sections of a commit. In this order, a row never precedes the removal of one it replaces."""
 REPLACED_INDEX_ID: Final = 0xFFFF
 """Its one key says what has become of the storage."""
 AFTER_REWRITE_INDEX_ID: Final = 0xFFFE
-"""Behind it stands the rest of an entry's key; the payload is the entry's value."""
+"""It is followed by the rest of an entry's key; the payload is the entry's value."""
 BURIED_INDEX_ID: Final = 0xFFFD
-"""Behind it stands the key of a chunk that such an entry needs."""
+"""It is followed by the key of a chunk that such an entry needs."""
 TIMESTAMP_BYTES: Final = 8
 PAGE_ENTRIES: Final = 1024
 PAGE_BYTES: Final = 256 * 1024
@@ -95,7 +95,7 @@ def split_rows(value: bytes) -> tuple[bytes, bytes]:
 
 
 class Journal:
-    """One group's. ``version`` is the ``slots_version`` that it has followed last."""
+    """One group's journal. ``version`` is the last ``slots_version`` that it has applied."""
 
     __slots__ = ("_meta", "_rows", "byte_count", "floor", "is_on", "version")
 
@@ -120,7 +120,7 @@ class Journal:
     # Applying
 
     def keep(self, command: KeepChanges, last_timestamp: int) -> None:
-        """Begin, end, or raise the floor; unless newer slots were followed already."""
+        """Switch the journal on or off, or raise its floor. An outdated command is ignored."""
         if command.version < self.version:
             return
         goes_on = self.is_on and command.above is not None
@@ -156,7 +156,7 @@ class Journal:
                 self._bury(timestamp, key[PREFIX.size :], payload)
 
     def note_finished(self, timestamp: int, transaction_id: int) -> None:
-        """Note when the rows appear that may have waited for a change of the catalog."""
+        """Record when rows become visible that may have waited for a catalog change."""
         name = storage_prefix(0) + transaction_id.to_bytes(8, "big")
         key = _ENTRIES + first_key(timestamp) + FINISHED + name
         if self._meta.get(key) is None:
@@ -196,7 +196,10 @@ class Journal:
         return entries, None if bound is None else entries[-1][0] + b"\0"
 
     def chunks(self, keys: list[bytes]) -> list[bytes | None]:
-        """Return those that are here. A key never has another chunk, so any version will do."""
+        """Return the chunks that are here.
+
+        A chunk's key is never reused, so any version will do.
+        """
         return [
             (value and value[HEADER_BYTES:]) or self._meta.get(_CHUNKS + key)
             for key, value in zip(keys, self._rows.get_many(keys), strict=True)

@@ -1,4 +1,4 @@
-"""What a feed of changes asks of a data group about its journal (``nodedb.kv.journal``).
+"""The change feed's requests for a data group's journal (``nodedb.kv.journal``).
 
 From cluster version 9 on.
 """
@@ -11,7 +11,7 @@ import msgspec
 
 
 class ReadJournal(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=90):
-    """The first entries of [start, end), once all that commits up to a timestamp is there.
+    """Read the first entries of [start, end), once all commits up to a timestamp are applied.
 
     The answer is ``JournalPage``.
     """
@@ -22,7 +22,7 @@ class ReadJournal(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=90
 
 
 class ReadChunks(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=91):
-    """Chunks of a long value, deleted ones too, whoever has their vshard. Answer: ``Payloads``."""
+    """Read chunks of a long value, even if deleted or moved away. The answer is ``Payloads``."""
 
     keys: list[bytes]
 

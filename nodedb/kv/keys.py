@@ -4,7 +4,7 @@ Key shape: ``storage_id:4 | index_id:2 | encoded columns`` (big-endian), so a ta
 of its indexes are contiguous. Within one index no encoded key is a prefix of another.
 
 Value shape: ``commit_timestamp:8 | vshard:2 | payload`` (big-endian); an empty payload is a
-tombstone. The vshard stands in the value so that moving one is a scan with a filter on two bytes
+tombstone. The vshard is stored in the value so that moving one is a scan with a filter on two bytes
 (docs/adr/0010). History key: ``key | ~commit_timestamp:8``: newest first below its key.
 """
 
@@ -20,9 +20,9 @@ PREFIX: Final = struct.Struct(">IH")
 HEADER: Final = struct.Struct(">QH")
 HEADER_BYTES: Final = HEADER.size
 VSHARDS: Final = tuple(range(VSHARD_COUNT))
-"""The numbers themselves: a million writes need not have one each."""
+"""Shared integer objects, so that a million writes do not allocate one each."""
 VSHARD_HEADERS: Final = tuple(vshard.to_bytes(2, "big") for vshard in VSHARDS)
-"""As they stand in a value's header."""
+"""The vshards as they are encoded in a value's header."""
 TIMESTAMP_MAX: Final = (1 << 64) - 1
 _INVERTED: Final = struct.Struct(">Q")
 
@@ -33,7 +33,7 @@ Index 1, keyed by the sequence's own storage id.
 """
 
 SCHEMA_CHANGE_STORAGE_ID: Final = 2
-"""What schema changes under way must not forget (``nodedb.derived.index_build.records``)."""
+"""The durable state of running schema changes (``nodedb.derived.index_build.records``)."""
 
 REQUEST_STORAGE_ID: Final = 3
 """Answers to clients' requests, where rows are in several groups (``txn.before_v9.requests``)."""
@@ -63,7 +63,7 @@ def vshard_of(distribution_key: bytes) -> int:
 
 
 def vshards_of_keys(keys: Iterable[bytes]) -> list[int]:
-    """Return the vshards of keys whose distribution key is all that stands behind their prefix."""
+    """Return the vshards of keys whose distribution key is everything after their prefix."""
     return [VSHARDS[crc32(key[6:]) % VSHARD_COUNT] for key in keys]
 
 

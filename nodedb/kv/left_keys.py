@@ -1,7 +1,9 @@
-"""The keys of one data group that rows have left, for whoever read them before and now locks them.
+"""The primary keys that rows have recently left, by a key update or a delete, in one data group.
 
-What that is for says ``nodedb.txn.moves``. This is memory of one term of the group's leader, which
-a transaction tells before it commits. For what it lacks see ``nodedb.txn.key_changes``.
+A statement that read a row and then locks it needs this to follow the row to its new key;
+``nodedb.txn.moves`` explains why. Each transaction reports such keys to the leader before it
+commits, and the leader remembers them for its own term only. ``nodedb.txn.key_changes`` covers what
+is missing here.
 """
 
 from __future__ import annotations
@@ -16,20 +18,20 @@ if TYPE_CHECKING:
 
 LEFT_KEYS_MAX: Final = 16_384
 PER_KEY_MAX: Final = 16
-"""So many of one key are told, the newest."""
+"""How many departures from one key are reported: the newest ones."""
 
 
 class LeftKeys:
-    """In the order of their commits."""
+    """The departures of rows from their keys, in commit order."""
 
     def __init__(self) -> None:
         self.by_key: dict[bytes, deque[LeftKey]] = {}
         self.known_since = 0
-        """At or below this timestamp rows may have left keys unnoted."""
+        """The record may be incomplete at or below this timestamp."""
         self._order: deque[LeftKey] = deque()
 
     def record(self, left: LeftKey, watermark: int) -> None:
-        """Take note of one; forget those up to a timestamp below which nobody reads."""
+        """Record a departure, and forget those at or below the watermark."""
         order = self._order
         while order and (order[0].timestamp <= watermark or len(order) >= LEFT_KEYS_MAX):
             oldest = order.popleft()
@@ -41,15 +43,15 @@ class LeftKeys:
                 del self.by_key[oldest.key]
         order.append(left)
         known = self.by_key.setdefault(left.key, deque(maxlen=PER_KEY_MAX))
-        # Of two rows in turn that left for good, the second says all that the first does.
+        # Of two deletes in a row, the second tells a reader all that the first does.
         if len(known) == PER_KEY_MAX and (known[0].new_key or known[1].new_key):
             self.doubt(known[0].timestamp)
         known.append(left)
 
     def doubt(self, timestamp: int) -> None:
-        """Note that not all is known of the commits up to a timestamp."""
+        """Note that the record is incomplete for the commits up to a timestamp."""
         self.known_since = max(self.known_since, timestamp)
 
     def of(self, keys: Iterable[bytes]) -> list[LeftKey]:
-        """Return what is known of some keys."""
+        """Return the known departures from some keys."""
         return [left for key in keys for left in self.by_key.get(key, ())]

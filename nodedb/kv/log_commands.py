@@ -1,6 +1,7 @@
-"""What a data group's log entry does.
+"""Log commands: the contents of a data group's log entries.
 
-Leaders evaluate; entries carry effects; applying cannot fail.
+The leader evaluates a statement, and the entry carries only the resulting keys and values. Applying
+it therefore cannot fail.
 
 Shape: ``version:1 | MessagePack of the tagged struct``. A write is (vshard, key, payload); an empty
 payload is a tombstone. Keys are ``storage_id:4 | index_id:2 | encoded columns`` (nodedb.kv.keys).
@@ -50,10 +51,11 @@ class CollectGarbage(msgspec.Struct, frozen=True, gc=False, array_like=True, tag
 
 
 class PreparedRows(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=4):
-    """A transaction's effects, kept aside until its decision is known (``FinishPrepared``).
+    """A transaction's log commands, kept aside until its decision (``FinishPrepared``).
 
-    ``command`` are encoded entries without a timestamp yet. The transaction also changes the
-    catalog, and the entry of the metadata group that does so is its decision (PROTOCOL rule 55).
+    ``wrapped`` holds the encoded commands, without a timestamp yet. The transaction also changes
+    the catalog, and the entry of the metadata group that does so is its decision (PROTOCOL rule
+    55).
     """
 
     transaction_id: int
@@ -71,9 +73,9 @@ class FinishPrepared(msgspec.Struct, frozen=True, gc=False, array_like=True, tag
 
 
 class Completed(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=6):
-    """Effects together with the record of the request that had them (``nodedb.kv.completions``).
+    """A log command with the completion record of its request (``nodedb.kv.completions``).
 
-    ``command`` is an encoded entry of its own; b"" where it has none, and among ``PreparedRows``.
+    ``wrapped`` is the encoded command. It is b"" if there is none, and inside ``PreparedRows``.
     """
 
     origin: int
@@ -88,12 +90,12 @@ class Completed(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=6):
 
 
 class Intent(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=7):
-    """A transaction's part in this group, durable and invisible until its outcome is known.
+    """A prepared transaction's state in this group: durable, and invisible until its outcome.
 
     It commits above ``bound`` or not at all. ``reads`` and ``ranges`` are what it has read here and
     relies on until then (PROTOCOL rule 10). The log of the group ``primary`` has the decision.
-    ``locks``: (key, mode) of what it has locked and does not write, or writes under less than an
-    exclusive lock; a new leader locks it again (rule 27).
+    ``locks`` has (key, mode) for each key that it has locked without writing, or writes under less
+    than an exclusive lock. A new leader restores these locks (rule 27).
     """
 
     transaction_id: int
@@ -106,9 +108,9 @@ class Intent(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=7):
 
 
 class OneGroupCommit(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=8):
-    """A transaction that concerns this group alone: effects and decision in one.
+    """The writes and the decision of a transaction that concerns only this group.
 
-    Without effect behind an abort mark for the transaction (PROTOCOL rule 18).
+    It has no effect after an abort record for the transaction (PROTOCOL rule 18).
     """
 
     transaction_id: int
@@ -117,11 +119,11 @@ class OneGroupCommit(msgspec.Struct, frozen=True, gc=False, array_like=True, tag
 
 
 class Outcome(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=9):
-    """What has become of a transaction: committed at a timestamp, or aborted (0).
+    """A transaction's outcome: committed at a timestamp, or aborted (0).
 
-    ``is_decision``: this group is its primary, and keeps the record until all ``groups`` have
-    confirmed theirs; the first decision in the log counts (rule 22). One without an intent is an
-    abort mark, made at the timestamp ``aborted_at`` (rule 19).
+    With ``is_decision``, this group is the primary and keeps the record until all ``groups`` have
+    confirmed the outcome. The first decision in the log counts (rule 22). A decision without an
+    intent is an abort record, made at the timestamp ``aborted_at`` (rule 19).
     """
 
     transaction_id: int
@@ -132,7 +134,7 @@ class Outcome(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=9):
 
 
 class DecidingCommit(OneGroupCommit, frozen=True, gc=False, array_like=True, tag=15):
-    """The same as the decision for other ``groups``, in which the transaction is prepared."""
+    """A commit that is also the decision for the other ``groups``, which have prepared."""
 
     groups: tuple[int, ...] = ()
 
@@ -141,13 +143,13 @@ CommitStep = Union[Intent, OneGroupCommit, DecidingCommit, Outcome]
 
 
 class CommitSteps(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=16):
-    """What short transactions do in one turn of the leader's loop. From cluster version 9 on."""
+    """The commit steps of short transactions that share an entry. From cluster version 9 on."""
 
     steps: list[CommitStep]
 
 
 class ForgetOutcomes(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=10):
-    """Drop decisions that everybody knows, and old abort marks.
+    """Drop the decisions that all participants have confirmed, and old abort records.
 
     Prepares and commits that left their coordinator at ``floor`` or before are refused from now on
     (rule 20).
@@ -185,7 +187,7 @@ class LongIntent(Intent, frozen=True, gc=False, array_like=True, tag=13):
 
 
 class VshardFence(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=14):
-    """Nobody writes these vshards but the transaction that moves them (PROTOCOL rule 76).
+    """Only the moving transaction may write these vshards (PROTOCOL rule 76).
 
     Without ``vshards`` its fence is lifted, unless it is prepared. From cluster version 7 on.
     """
@@ -203,7 +205,7 @@ class CutoverFence(VshardFence, frozen=True, gc=False, array_like=True, tag=70):
 
 
 class CopyBegun(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=71):
-    """Rows of these vshards are to come, and are hidden; without any the copy is over."""
+    """Begin a hidden copy of these vshards. Without ``vshards``, end the copy."""
 
     copy_id: int
     vshards: tuple[int, ...] = ()
@@ -268,10 +270,10 @@ def encode_log_command(command: LogCommand) -> bytes:
 
 
 class LongWrites(NamedTuple):
-    """Many writes as their proposer holds them: encoded, until each slice is to be applied.
+    """A large write as its proposer holds it: each slice stays encoded until it is applied.
 
     ``payload`` is their entry of the log, one ``RowWrites`` (see ``encode_long``), which ends in
-    slices of so many writes and bytes, without the header of an array.
+    slices without array headers. ``sizes`` has the number of writes and bytes of each.
     """
 
     commit_timestamp: int
@@ -296,7 +298,7 @@ class Completing(NamedTuple):
 
 
 def encode_completed(completion: CompletionRecord, command: bytes) -> bytes:
-    """Return the log payload of effects, encoded already, with the record of their request."""
+    """Return the log payload of an encoded command together with its completion record."""
     return encode_log_command(Completed(*completion, command))
 
 
@@ -342,7 +344,7 @@ def long_writes(
 def decode_log_command(payload: bytes) -> LogCommand:
     """Read a log payload; UnknownLogCommand when it is not one of ours."""
     if payload[:1] != _PREFIX:
-        raise UnknownLogCommand(f"effects version {payload[:1]!r}")
+        raise UnknownLogCommand(f"log command version {payload[:1]!r}")
     try:
         return _decoder.decode(memoryview(payload)[1:])
     except msgspec.MsgspecError as error:

@@ -1,7 +1,7 @@
-"""What the mover of vshards asks of the two groups' leaders, from cluster version 9 on.
+"""The requests that move vshards between two groups, from cluster version 9 on.
 
-Each may be sent again. ``copy_id`` is a timestamp that names the copy; ``term`` is that in which
-the old group's leader began to note writes for it (``nodedb.kv.request.NoteWrites``).
+Each may be repeated safely. ``copy_id`` is a timestamp that identifies the copy. ``term`` is the
+term in which the old group's leader began to note writes for it (``nodedb.kv.request.NoteWrites``).
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from nodedb.kv.log_commands import Write
 
 
 class BeginCopy(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=70):
-    """To the new group: rows of these vshards are to come, hidden; of none: the copy is over."""
+    """To the new group: begin a hidden copy of these vshards. Without any, end the copy."""
 
     copy_id: int
     vshards: tuple[int, ...] = ()
@@ -29,7 +29,7 @@ class ReadCopy(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=71):
 
 
 class ReadNotes(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=72):
-    """To the old group: what was written behind the note ``after``; the answer is ``NotedRows``."""
+    """To the old group: the rows written since the note ``after``; answer ``NotedRows``."""
 
     copy_id: int
     term: int
@@ -37,7 +37,7 @@ class ReadNotes(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=72):
 
 
 class WriteCopy(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=73):
-    """To the new group: keep rows, as versions just below a timestamp from after their reading."""
+    """To the new group: store rows just below ``timestamp``, which was taken after their read."""
 
     copy_id: int
     timestamp: int
@@ -45,7 +45,7 @@ class WriteCopy(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=73):
 
 
 class FenceCut(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=74):
-    """Keep everybody from vshards until this transaction ends; the answer is ``CutFenced``.
+    """Keep other transactions out of vshards until this one ends; the answer is ``CutFenced``.
 
     ``term`` is 0 for the new group.
     """
@@ -57,11 +57,11 @@ class FenceCut(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=74):
 
 
 class VshardSizes(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=75):
-    """How much a group holds; the answer is ``VshardBytes``."""
+    """Ask how many bytes each vshard has in a group; the answer is ``VshardBytes``."""
 
 
 class PinVshards(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=76):
-    """Of who writes without locks: keep vshards here, as locks would; the answer is ``Locked``."""
+    """Keep vshards in the group for a writer that takes no locks; the answer is ``Locked``."""
 
     transaction_id: int
     lock_lease: int
@@ -77,14 +77,14 @@ class NotedRows(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=70):
 
 
 class CutFenced(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=71):
-    """The vshards behind the fence: not those in which somebody kept his locks."""
+    """The vshards that were fenced. Those in which a transaction kept its locks are left out."""
 
     lock_lease: int
     vshards: tuple[int, ...]
 
 
 class VshardBytes(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=72):
-    """By vshard."""
+    """The bytes of each vshard, indexed by its number."""
 
     byte_counts: list[int]
 

@@ -1,8 +1,8 @@
-"""Writes become the newest versions of their keys, in the two spaces of ``nodedb.kv.group``.
+"""Stores writes as the newest versions of their keys, in the spaces of ``nodedb.kv.group``.
 
-What they replace moves to ``history``, and the keys and bytes of each vshard are counted. A key
-whose version is as new as the write, or newer, stays as it is with its part of the counts: the
-write was applied before a crash.
+The replaced versions move to ``history``, and the key and byte counts of each vshard are updated. A
+key whose version is at least as new as the write is left alone, and so are its counts: the write
+was already applied before a crash.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ class VersionSpaces(NamedTuple):
 
 
 class _AscendingRun:
-    """What writes in ascending order do to the spaces. ``olds``: their keys' values, if at hand."""
+    """The changes that sorted writes make. ``olds`` has their keys' values, if already read."""
 
     def __init__(self, olds: Sequence[bytes | None] | None) -> None:
         self.olds = olds
@@ -145,7 +145,7 @@ def _put(
             if old_bytes > HEADER_BYTES:
                 keys[vshard] -= 1
                 sizes[vshard] -= len(key) + old_bytes - HEADER_BYTES
-            # Only deleting has the engine join pages that get sparse.
+            # The engine merges sparse pages only on a delete.
             if not payload and old_bytes > _SHRUNK_BYTES_MAX:
                 if run is None:
                     rows.delete(key)

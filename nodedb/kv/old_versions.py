@@ -1,4 +1,4 @@
-"""The versions that newer ones have replaced, in the two spaces of ``nodedb.kv.group``."""
+"""Finds, restores and collects the replaced versions in the spaces of ``nodedb.kv.group``."""
 
 from collections import deque
 from collections.abc import Callable, Iterable
@@ -13,9 +13,9 @@ from nodedb.storage.engine import KeyValue, Space
 _END: Final = b"\xff" * 16
 STEP_ROWS: Final = 128
 STORAGE_KEYS_MIN: Final = 16
-"""Clearing a storage takes as long as removing so many keys, however few it has."""
+"""Clearing a storage, however small, costs as much as removing this many keys."""
 COLLECTED_BYTES_MAX: Final = 4 << 20
-"""A call ends when it has read so much, of wide rows before its limit."""
+"""A call ends after reading this much, which with wide rows comes before its key limit."""
 
 
 def replaced_version(history: Space, key: bytes, timestamp: int) -> bytes | None:
@@ -33,7 +33,7 @@ def replaced_version(history: Space, key: bytes, timestamp: int) -> bytes | None
 def take_back(
     spaces: VersionSpaces, timestamp: int, writes: list[Write], watermark: int
 ) -> tuple[list[bytes], int]:
-    """Put back what the newest versions of a timestamp have replaced; returns keys and bytes."""
+    """Undo the writes of a timestamp, restoring the versions before; returns keys and bytes."""
     rows, history, key_counts, sizes = spaces
     keys: list[bytes] = []
     byte_count = 0
@@ -62,7 +62,7 @@ def take_back(
 def collect_replaced(
     rows: Space, history: Space, watermark: int, position: bytes, limit: int
 ) -> tuple[bytes | None, int]:
-    """Remove what nobody can read of some entries; returns where to go on, and how many went."""
+    """Remove unreadable versions among some entries; returns the next position and the count."""
     removed = byte_count = 0
     while limit > 0 and byte_count < COLLECTED_BYTES_MAX:
         step = min(limit, STEP_ROWS)
@@ -79,7 +79,7 @@ def collect_replaced(
 
 def _collect(rows: Space, history: Space, watermark: int, items: list[KeyValue]) -> int:
     """Remove those of neighbouring entries that were replaced at or below the watermark."""
-    # Versions compare as their timestamps do: the header stands in front.
+    # Versions compare as their timestamps do: the header comes first.
     bound = HEADER.pack(watermark, 0xFFFF)
     stored_keys = [stored_key for stored_key, _ in items]
     first, last = stored_keys[0][:-8], stored_keys[-1][:-8]
@@ -131,9 +131,10 @@ def _drop_tombstone(rows: Space, history: Space, watermark: int, key: bytes) -> 
 def clear_some(
     prefixes: Iterable[bytes], clear: Callable[[bytes, int], int], limit: int
 ) -> list[int]:
-    """Have ``limit`` keys of dropped storages removed; returns how many of each that was met.
+    """Remove up to ``limit`` keys of dropped storages; returns the count for each one visited.
 
-    A database leaves many small ones: one for each call would take them longer than making them.
+    Dropping a database leaves many small storages. At one per call, removing them would take longer
+    than creating them did.
     """
     removed: list[int] = []
     for prefix in list(islice(prefixes, max(limit // STORAGE_KEYS_MIN, 1))):

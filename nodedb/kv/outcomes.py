@@ -1,17 +1,18 @@
-"""What a data group's log says of transactions that may concern several groups.
+"""The transaction records of a data group: the durable state of two-phase commit.
 
-Three things are kept beside the rows, in the group's state, so that a snapshot carries them and a
-new leader finds them (PROTOCOL rule 64):
+Three things are kept beside the rows, in the group's state, so that a Raft snapshot carries them
+and a new leader finds them (PROTOCOL rule 64):
 
 * **intents**: what prepared transactions are about to write here, and what they have read;
-* **decisions**: for whom this group is the primary; kept until every participant has confirmed the
-  outcome. A decision to abort that nobody had prepared for is an *abort mark*: whoever asked about
-  the transaction found nothing, and nothing may come of it any more (rules 18 to 20);
+* **decisions**: the outcomes of transactions whose primary is this group, kept until every
+  participant has confirmed them. A decision to abort a transaction that was never prepared here is
+  an *abort record*. It keeps a delayed request from committing what was reported as aborted (rules
+  18 to 20);
 * the **floor**: requests to prepare or commit that left their coordinator before it are refused,
-  because the mark that would have refused them may be forgotten.
+  because the abort record that would have refused them may be forgotten.
 
-In memory there are also the outcomes of the last minute, whoever decided: a request that comes
-again is answered from them before anything is validated (rule 17).
+The most recent outcomes are also kept in memory, whichever group decided them. A repeated request
+is answered from them before anything is validated (rule 17).
 """
 
 from __future__ import annotations
@@ -49,7 +50,7 @@ _FLOOR: Final = b"outcome-floor"
 _FENCE: Final = b"coordinator-fence"
 _USED: Final = b"outcomes-used"
 RECENT_MAX: Final = 100_000
-"""So many outcomes are remembered of transactions that are over."""
+"""How many outcomes of finished transactions are remembered."""
 
 
 class Decision(NamedTuple):
@@ -59,7 +60,7 @@ class Decision(NamedTuple):
     groups: tuple[int, ...]
     aborted_at: int
     was_prepared: bool = False
-    """There was an intent here: no mark for something that nobody knew of, or knew any more."""
+    """Whether it ended an intent here, as opposed to an unknown or forgotten transaction."""
 
 
 def _key(prefix: bytes, transaction_id: int) -> bytes:
@@ -87,18 +88,18 @@ class TransactionRecords:
         self.decisions: dict[int, Decision] = {}
         self._saved_intents: dict[int, Intent] = {}
         self._saved_decisions: dict[int, Decision] = {}
-        """Those in the engine: most come and go between two of its commits."""
+        """The records that are in the engine. Most begin and end between two engine commits."""
         self.vshard_fences = VshardFences(meta)
         self.floor = 0
         self.fence = 0
-        """Coordinators before this term have nothing to say any more."""
+        """Requests of coordinators from before this term are refused."""
         self.is_used = False
-        """Transactions over several groups are about: timestamps need not grow along the log."""
+        """Whether transactions may span groups, so timestamps need not increase along the log."""
         self.used_since = 0
         """What committed up to this timestamp did so by the rules of a single group."""
         self._recent: dict[int, int] = {}
         self._remembered: deque[int] = deque()
-        """Their order: a dictionary finds its first key by passing over all deleted ones."""
+        """The order of ``_recent``. Finding a dictionary's first key is slow after many deletes."""
         self._known_since = 0
 
     def load(self, last_timestamp: int) -> None:
@@ -148,7 +149,7 @@ class TransactionRecords:
         """Return a transaction's commit timestamp, 0 if it was aborted, None if unknown."""
         decision = self.decisions.get(transaction_id)
         if decision is not None:
-            # A mark may be of a late question about a commit whose decision was dropped.
+            # A late status request may have left an abort record for a commit that was forgotten.
             return decision.commit_timestamp or self._recent.get(transaction_id, 0)
         return self._recent.get(transaction_id)
 
@@ -167,13 +168,13 @@ class TransactionRecords:
             self._remember(transaction_id, 0)
 
     def apply(self, value: TransactionCommand, last_timestamp: int) -> Iterator[int] | None:
-        """Apply an entry; slices still to be run come back, as ``DataGroup.apply`` says.
+        """Apply an entry, and return any slices still to be run, as ``DataGroup.apply`` does.
 
-        ``last_timestamp`` is that of the newest commit before it.
+        ``last_timestamp`` is that of the newest commit before the entry.
 
-        What is remembered in memory only must not matter here: replicas differ in it. And what
-        tells that an entry is applied is written behind its last slice, because after a crash all
-        of it is applied again.
+        The result must not depend on what is only in memory, because replicas differ in that. The
+        record that shows the entry as applied is written after its last slice, because a crash
+        before that has the whole entry applied again.
         """
         if not self.is_used:
             self.is_used, self.used_since = True, last_timestamp
@@ -206,7 +207,7 @@ class TransactionRecords:
         for step in steps:
             assert slices is None, "a long step shares its entry"
             if step.transaction_id in self.decisions:
-                continue  # The first outcome counts, be it an abort mark (rules 18, 22).
+                continue  # The first outcome counts, even an abort record (rules 18, 22).
             if isinstance(step, OneGroupCommit):
                 slices = self._apply_writes(step.commit_timestamp, step.writes)
                 if slices is None:
@@ -236,7 +237,7 @@ class TransactionRecords:
         intent = self.intents.get(transaction_id)
         if timestamp and intent is None:
             return None  # Decided already, and forgotten since.
-        # One below the bound was in effect before this intent came, which did so too late.
+        # A commit at or below the bound was applied earlier: this intent is a late duplicate.
         if intent is not None and timestamp > intent.bound:
             slices = (
                 self._apply_slices(timestamp, self._chunks.take(transaction_id))

@@ -1,8 +1,8 @@
-"""The pointers under tokens that are searched again and again, as lists and sets (ADR 0066).
+"""A cache of the postings of frequently searched tokens, as lists and sets (ADR 0066).
 
-The first search for a token is only noted. Later ones keep what they read, and go on where the
-last one stopped. A write of the token forgets it, and no other token: so what is kept is always
-the newest committed state, and a reader whose snapshot is older than that reads the engine.
+The first search for a token only registers it. Later searches cache what they read, continuing
+where the last one stopped. A write to a token evicts that token and no other. The cache therefore
+always holds the newest committed state, and a reader with an older snapshot reads the engine.
 """
 
 from __future__ import annotations
@@ -16,9 +16,9 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
 POINTERS_MAX: Final = 200_000
-"""Of one token: forgetting them takes 10 ms."""
+"""The limit for one token: freeing that many takes 10 ms."""
 _POINTER_BYTES: Final = 110
-"""What one takes in a list and a set, besides its own bytes."""
+"""The memory of a pointer in a list and a set, apart from its own bytes."""
 _TOKEN_BYTES: Final = 500
 _TOKEN_AT: Final = PREFIX.size + 1
 _TOKEN_END: Final = b"\0\1"
@@ -34,16 +34,16 @@ class CachedToken:
         self.since = since
         self.pointers: list[bytes] = []
         self.following: bytes | None = stem
-        """The key from which nothing is read yet; None when all is."""
+        """The first key that has not been read yet; None when all have been."""
         self.members: set[bytes] | None = None
-        """All of them, once somebody has made the set. Nobody may change it."""
+        """All pointers as a set, once a search has built it. It must not be modified."""
         self.byte_count = _TOKEN_BYTES + len(stem)
         self.is_open = True
         """Whether more may be added."""
 
 
 class PostingCache:
-    """All that one data group keeps; ``indexes`` are the prefixes under which it may have any."""
+    """One data group's cache. ``indexes`` has the prefixes under which it may hold tokens."""
 
     def __init__(self) -> None:
         self.indexes: set[bytes] = set()
@@ -53,7 +53,7 @@ class PostingCache:
         self._bytes_max = 0
 
     def open(self, stem: bytes, timestamp: int, newest: int, bytes_max: int) -> CachedToken | None:
-        """Return what is kept under the stem of a token's keys, if that suits a reader.
+        """Return the cached token with this key stem, if it is valid at the reader's timestamp.
 
         ``newest`` is the latest timestamp of which anything is applied.
         """

@@ -14,10 +14,10 @@ if TYPE_CHECKING:
     from nodedb.storage.engine import Space
 
 STRATA: Final = 48
-"""Of the sample: about a thousand keys are read whole, and a long range takes milliseconds."""
+"""The strata of the sample: about 1,000 keys are read whole, and long ranges take milliseconds."""
 _MEASURED_KEYS: Final = 16
 _WHOLE_KEYS: Final = 1024
-"""So many are read in one go, which is far quicker than in strata."""
+"""This many keys are read in one call, which is far quicker than sampling them."""
 _GLANCED_KEYS: Final = 4
 _NODE_BYTES: Final = 10
 """What LMDB adds to each key."""
@@ -31,7 +31,7 @@ class RangeSize(NamedTuple):
 
 
 class _Scales(Reservoir):
-    """Weighs what is offered, and keeps nothing."""
+    """A reservoir that only adds up the bytes that it is offered."""
 
     def __init__(self, chance: Random) -> None:
         super().__init__(1, 1, chance)

@@ -1,4 +1,4 @@
-"""A mapping of very many keys that never stops the loop for long.
+"""A mapping of very many keys that never blocks the loop for long.
 
 A dictionary copies all its keys when it doubles: 50 ms at 700,000. Here each range of a few
 thousand keys has one of its own, which is split when it is full. Neighbours share one, so keys that
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
 TABLE_KEYS_MAX: Final = 4096
-"""Splitting so many takes two milliseconds."""
+"""Splitting a table of this size takes two milliseconds."""
 _UNEVEN: Final = 523
 """Tables are split at different places, or keys in no order would fill all at the same time."""
 _Value = TypeVar("_Value")
@@ -32,7 +32,7 @@ class RangedDict(Generic[_Value]):
     def __init__(self, first: dict[bytes, _Value]) -> None:
         self.tables = [first.copy()]
         self._bounds: list[bytes] = []
-        """Where the tables begin, but the first."""
+        """The first key of each table except the first."""
         self._split(0)
 
     def __len__(self) -> int:

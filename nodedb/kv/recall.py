@@ -1,8 +1,8 @@
-"""Requests that were committed before this node's run, or before it was given a snapshot.
+"""Finds the completion records from before this process started or installed a Raft snapshot.
 
-What a replica knows of clients' requests is made of the entries it applies
-(``nodedb.kv.completions``). A node that takes over right after its start has seen none; but its log
-still has the newest ones, and there they are looked up when somebody asks.
+A replica builds its table of completed requests from the entries that it applies
+(``nodedb.kv.completions``). A node that becomes the leader right after starting has applied none.
+Its log still has the newest entries, though, and this module searches them when a retry arrives.
 """
 
 from __future__ import annotations
@@ -27,11 +27,11 @@ if TYPE_CHECKING:
 
 CHUNK_ENTRIES: Final = 500
 CHUNK_BYTES: Final = 4 << 20
-"""What is longer is not looked through: whoever waits for the answer would wait for it."""
+"""A longer stretch of the log is not searched, because it would delay the answer."""
 
 
 def recall(group: DataGroup, log: ReplicaLog, applied_index: int, since: int) -> None:
-    """Have a group know the requests that have committed above a timestamp, as far as its log has.
+    """Load the records of the requests that committed above a timestamp, as far as the log goes.
 
     The entries are read from the newest one back.
     """
@@ -80,7 +80,7 @@ def _completions(found: list[LogCommand]) -> tuple[list[tuple[CompletionRecord, 
                 if completion is not None:
                     completions.append((completion, timestamp))
                 elif command.transaction_id not in prepared:
-                    known_since = timestamp  # What was prepared stands further back.
+                    known_since = timestamp  # Its prepare is further back in the log.
     return completions, known_since
 
 

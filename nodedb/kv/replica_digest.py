@@ -5,7 +5,7 @@ same bytes: each collects old versions and dropped storage at its own pace (``Da
 So these are left out, whether they are still there or not:
 
 * a replaced version whose successor is at or below the watermark, and a tombstone that is;
-* what stands under a prefix that is being cleared, also in the counts per vshard;
+* the keys under a prefix that is being cleared, also in the counts per vshard;
 * of the journal, all but the entries above its floor.
 
 Everything else counts: rows, readable history, prepared transactions, the Raft configuration, the
@@ -78,7 +78,7 @@ class _View:
         return len(value) == HEADER_BYTES and self._timestamp(value) <= self._group.watermark
 
     def _is_collectable(self, stored_key: bytes, value: bytes) -> bool:
-        """Tell it of a version in history; they come newest first for each key."""
+        """Tell whether a version in history may be collected. Each key's come newest first."""
         key, timestamp = stored_key[:-8], history_timestamp(stored_key)
         if key != self._key:
             self._key = key

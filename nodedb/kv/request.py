@@ -1,13 +1,15 @@
-"""What a coordinator asks of the leader of a data group, and what it answers.
+"""The requests that a coordinator sends to a data group's leader, and their answers.
 
-Every request but ``Read``, ``Scan`` and ``Status`` is made so that it may be sent again: the second
-one is answered as the first was, and does nothing more (PROTOCOL rule 17). ``lock_lease`` names
-what the transaction holds there, 0 before its first lock: locks that were lost, with their leader
-or by silence, are not those that a late request took again (rules 3, 27, 33). ``transaction_id`` is
-a timestamp of its past, which nobody else was given. ``issued`` is the newest timestamp its
-coordinator knew when the commit began, and a fresh one.
+Every request except ``Read``, ``Scan`` and ``Status`` is idempotent: a repeat gets the same answer
+as the first and has no further effect (PROTOCOL rule 17).
 
-Form between nodes: MessagePack of the tagged struct.
+``lock_lease`` identifies the locks that the transaction holds at that leader, and is 0 before its
+first lock. It distinguishes locks that were lost, through a leader change or silence, from the same
+locks taken again by a late request (rules 3, 27, 33). ``transaction_id`` is a unique timestamp from
+the transaction's past. ``issued`` is the newest timestamp that the coordinator knew when the commit
+began, and a fresh one.
+
+Between nodes, each is sent as the MessagePack of its tagged struct.
 """
 
 from __future__ import annotations
@@ -55,7 +57,7 @@ class Get(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=22):
 
 
 class Look(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=15):
-    """The newest versions of keys, which nobody keeps from changing; the answer is ``Locked``."""
+    """The newest versions of keys, without locking them; the answer is ``Locked``."""
 
     keys: tuple[bytes, ...]
 
@@ -64,8 +66,8 @@ class Scan(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=2):
     """Up to ``limit`` rows of [start, end) as of a timestamp; the answer is ``Items``.
 
     Rows that a pushdown drops (``nodedb.kv.leader.pushdown``) may be left out. Then fewer may come,
-    or none, before the range is at its end. With ``first`` only so many are wanted, in the
-    pushdown's order.
+    or none, before the range is at its end. If ``first`` is set, only that many rows are wanted, in
+    the pushdown's order.
     """
 
     start: bytes
@@ -92,7 +94,7 @@ class Aggregate(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=16):
 
 
 class ReadVersions(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=40):
-    """Up to ``limit`` keys of [start, end), once all that commits up to a timestamp is there.
+    """Up to ``limit`` keys of [start, end), once all commits up to a timestamp are applied.
 
     The answer is ``Items`` of their newest versions as stored: with headers, and tombstones too.
     """
@@ -108,7 +110,10 @@ ChangesPlace = tuple[int, tuple[int, int]]
 
 
 class ReadChanges(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=41):
-    """A table's keys written behind a place, likewise; the answer is ``ChangedKeys``."""
+    """The keys of a table that were written after a place; the answer is ``ChangedKeys``.
+
+    Like ``ReadVersions``, it waits until all commits up to the timestamp are applied.
+    """
 
     start: bytes
     end: bytes
@@ -135,23 +140,23 @@ class Commit(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=6):
     lock_lease: int
     issued: int
     snapshot: int
-    """What it has read was read at this timestamp."""
+    """The timestamp at which the transaction has read."""
     writes: list[Write]
     reads: tuple[bytes, ...] = ()
     ranges: tuple[Range, ...] = ()
     timestamp: int = 0
     is_gateway: bool = False
     epoch: int = 0
-    """In which the transaction began, where every process coordinates."""
+    """The epoch in which the transaction began, under distributed coordination."""
     renewed: int = 0
     """The newest timestamp known when this left; 0: the sender does not know ``BEFORE_TERM``."""
     groups: tuple[int, ...] = ()
-    """The other groups: it is prepared there, with the same ``issued``, and this decides."""
+    """The other participants. They have prepared with the same ``issued``, and this decides."""
     preconditions: ExpectedValues | None = None
-    """It has no locks, and waits for nobody: ``CONFLICT`` unless these keys hold these payloads,
-    and nobody has locked what it writes."""
+    """Set for an optimistic write, which has no locks and never waits. It is refused with
+    ``CONFLICT`` unless these keys hold these payloads and its written keys are unlocked."""
     modifications: Modifications = ()
-    """Its one row is made by the leader (``nodedb.kv.leader.read_modify_write``)."""
+    """The leader computes the one written row (``nodedb.kv.leader.read_modify_write``)."""
 
     @property
     def open_until(self) -> int:
@@ -160,7 +165,7 @@ class Commit(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=6):
 
 
 class Prepare(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=7):
-    """Validate a transaction's part in this group, and keep it; the answer is ``Prepared``."""
+    """Validate a transaction in this group and log its intent; the answer is ``Prepared``."""
 
     transaction_id: int
     lock_lease: int
@@ -171,16 +176,16 @@ class Prepare(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=7):
     reads: tuple[bytes, ...] = ()
     ranges: tuple[Range, ...] = ()
     spans: tuple[Range, ...] = ()
-    """Where its writes were staged: they, and its locks, lie within these."""
+    """If its writes were staged: the ranges that contain them and its locks."""
     renewed: int = 0
     preconditions: ExpectedValues | None = None
-    """Both as of ``Commit``."""
+    """This and ``renewed`` mean the same as in ``Commit``."""
 
 
 class Stage(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=19):
     """Keep some of a long transaction's writes aside, for its ``Prepare``; answer ``Locked``.
 
-    Pieces come one after the other, numbered from 0. They last as long as the lock lease does.
+    Chunks are sent one after the other, numbered from 0. They last as long as the lock lease does.
     """
 
     transaction_id: int
@@ -201,7 +206,7 @@ class Decide(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=8):
 
 
 class Finish(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=9):
-    """To the others: this was decided. Answer ``Ended``, once it is applied."""
+    """To the other participants: apply this decision. The answer is ``Ended``."""
 
     transaction_id: int
     commit_timestamp: int
@@ -210,7 +215,7 @@ class Finish(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=9):
 class Status(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=10):
     """To the primary, or the only group: what has become of a transaction? Answer ``Ended``.
 
-    If nothing is known, nothing will come of it any more.
+    If the group does not know the transaction, it logs an abort record before it answers.
     """
 
     transaction_id: int
@@ -235,8 +240,8 @@ class Clear(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=12):
 class Fence(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=13):
     """The coordinator of this term is the only one from now on.
 
-    When it is answered, nothing that earlier ones have asked for comes any more, but what they had
-    prepared may be decided yet.
+    After the answer, no request of an earlier coordinator takes effect, but transactions that it
+    had prepared may still be decided.
     """
 
     leader_term: int
@@ -245,14 +250,14 @@ class Fence(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=13):
 class Bar(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=18):
     """No gateway transaction that began at or below this timestamp locks or commits any more.
 
-    When it is answered, what they have committed is there to be read.
+    After the answer, everything that they have committed can be read.
     """
 
     timestamp: int
 
 
 class NoteWrites(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=20):
-    """Note which keys of these vshards are written from now on; of none: the copy is over.
+    """Note which keys of these vshards are written from now on; without any, end the copy.
 
     ``copy_id`` is a timestamp that names the copy. A later one takes the place of an earlier one.
     The answer is ``Locked``, with the group's term in place of a lock lease.
@@ -266,7 +271,8 @@ class FenceVshards(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=2
     """Let only this transaction write vshards, which it moves; the answer is ``CaughtUp``.
 
     ``copy_id`` is that of ``NoteWrites`` in the group which they leave, 0 where they arrive.
-    ``term`` is of its answer: a later leader that got it late has not noted everything.
+    ``term`` comes from the answer to ``NoteWrites``: a later leader that received that request late
+    has not noted every write.
     """
 
     transaction_id: int
@@ -276,13 +282,13 @@ class FenceVshards(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=2
 
 
 class TakeTimestamps(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=23):
-    """To the metadata group: so many timestamps in a row. The answer is ``GivenTimestamps``."""
+    """To the metadata group: ``count`` consecutive timestamps; answer ``GivenTimestamps``."""
 
     count: int
 
 
 class AskApplied(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=24):
-    """How far must a replica have come to have all that is acknowledged? ``AppliedUpTo``."""
+    """Ask for an index that covers all acknowledged writes; the answer is ``AppliedUpTo``."""
 
 
 Request = Union[
@@ -358,7 +364,7 @@ class CaughtUp(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=10):
 
 
 class Prepared(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=4):
-    """The transaction's part is durable; it commits above ``bound``."""
+    """The transaction's intent is durable, and it will commit above ``bound`` or not at all."""
 
     bound: int
 
@@ -370,7 +376,7 @@ class Ended(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=5):
 
 
 class GivenTimestamps(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=11):
-    """They may be used once ``index`` of the metadata group is applied."""
+    """Timestamps from ``first`` on. Use them once ``index`` of the metadata group is applied."""
 
     first: int
     index: int
@@ -383,41 +389,42 @@ class AppliedUpTo(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=12
 
 
 class Done(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=6):
-    """There is nothing to tell."""
+    """The request was carried out, and has no result."""
 
 
 class Refused(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=7):
     """The request was not carried out, and will not be; ``reason`` is one of the below.
 
-    ``leader_id``: who leads the group instead, 0 if that is not known.
+    ``leader_id`` is the node that leads the group instead, or 0 if that is unknown.
     """
 
     reason: str
     leader_id: int = 0
     detail: str = ""
     blockers: tuple[int, ...] = ()
-    """Of a lock that is not to be had yet: the transactions in the way. With ``NOT_SERVED``: a
-    long one whose commit is going on, and worth waiting for."""
+    """For a lock that is not available yet, the transactions that block it. With ``NOT_SERVED``, a
+    long transaction that is committing and worth waiting for."""
 
 
 UNDECIDED: Final = -1
 UNKNOWN: Final = -2
-"""The leader was deposed while the entry was on its way: the next one knows."""
+"""The leader was deposed while the entry was in flight; the next leader knows the outcome."""
 FORGOTTEN: Final = -3
-"""This request will have no effect; an earlier one of the same may have had, long ago."""
+"""This request will have no effect, but an earlier attempt may have had one long ago."""
 
 NOT_SERVED: Final = "not served"
 """This node does not lead the group, or not yet, or not for sure."""
 LOCK_LEASE_OVER: Final = "tenure over"
-"""The locks were lost with an earlier leader, or by silence."""
+"""The locks were lost, through a change of leader or because the heartbeats stopped."""
 FENCED: Final = "fenced"
-"""Another node coordinates the transactions by now. Nothing was looked at: what an earlier try of
-the same request has done is as it was. Who wants to commit is told that in place of this."""
+"""The sender's epoch or term has ended. The request was not examined, and whatever an earlier
+attempt did still stands. A request to commit is told that outcome instead."""
 MOVED: Final = "moved"
 """Its vshards have left the group, or are being moved: it is to be routed again."""
 BEFORE_TERM: Final = "before the term"
-"""It has no locks here, and may be a late copy of what an earlier leader has refused. It is taken
-when it comes again with a newer timestamp. So is one that has outlasted ``Commit.open_until``."""
+"""The transaction has no locks here, so the request may be a late copy of one that an earlier
+leader refused. It is accepted when resent with a newer timestamp. The same goes for a request that
+has outlasted ``Commit.open_until``."""
 COMMIT_SPAN: Final = pack_timestamp(4000)
 WRITE_SPAN: Final = pack_timestamp(1)
 CONFLICT: Final = "conflict"
@@ -427,7 +434,7 @@ TOO_OLD: Final = "too old"
 LOCK_TIMEOUT: Final = "lock timeout"
 DEADLOCK: Final = "deadlock"
 ABORTED: Final = "aborted"
-"""Somebody has decided so meanwhile."""
+"""The transaction was aborted meanwhile."""
 DISK_FULL: Final = "disk full"
 NOT_PUSHED_DOWN: Final = "not sifted"
 """The pushdown fails on a row, or is of another release."""
@@ -453,7 +460,7 @@ Answer = Union[
     Refused,
 ]
 OnAnswer = Callable[[Answer | None], object]
-"""Hears an answer; None: none has come, and the request may have been carried out."""
+"""Receives an answer. None means that none came, and the request may have been carried out."""
 _encode = msgspec.msgpack.Encoder().encode
 _request: msgspec.msgpack.Decoder[Request] = msgspec.msgpack.Decoder(Request)
 _answer: msgspec.msgpack.Decoder[Answer] = msgspec.msgpack.Decoder(Answer)
@@ -464,11 +471,11 @@ class Unanswered(Exception):
 
 
 class UnknownRequest(Exception):
-    """What came is none of ours, or of a newer version."""
+    """A message cannot be decoded: it is foreign, or from a newer version."""
 
 
 def encode(message: Request | Answer) -> bytes:
-    """Return the form between nodes."""
+    """Return a message's wire encoding."""
     return _encode(message)
 
 

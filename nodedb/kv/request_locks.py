@@ -11,7 +11,7 @@ import msgspec
 class Lock(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=3):
     """Lock keys, in order, each in a mode of ``nodedb.kv.locks.table``; the answer is ``Locked``.
 
-    Waits up to ``wait_ms`` for all of them. What was taken before one that is not to be had stays.
+    Waits up to ``wait_ms`` for all of them. If one is unavailable, the earlier ones stay locked.
     """
 
     transaction_id: int
@@ -38,8 +38,8 @@ class Release(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=4):
 class Unlock(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=14):
     """Keys that a transaction has locked and not written are free again.
 
-    Those of ``weakened`` stay locked, but in no other than these modes (bits). What was asked for
-    by a request with a number above ``last_number`` stays as it is: that has overtaken this one.
+    Those of ``weakened`` stay locked, but in no other than these modes (bits). Locks from a request
+    numbered above ``last_number`` stay as they are, because that request has overtaken this one.
     """
 
     transaction_id: int
@@ -50,10 +50,10 @@ class Unlock(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=14):
 
 
 class Touch(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=5):
-    """These transactions are alive, though they ask for nothing.
+    """The transaction heartbeat: these transactions are still running.
 
-    Somebody at the node ``node_id`` may still read at the timestamp ``oldest``, 0 for nobody in
-    particular.
+    ``oldest`` is the oldest timestamp at which the node ``node_id`` may still read, or 0 if it has
+    none to report.
     """
 
     transaction_ids: tuple[int, ...]
@@ -69,10 +69,11 @@ class Locked(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=3):
 
 
 class TakeLocks(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=31):
-    """Lock those of some keys that are free, for a process with a life; the answer is ``Granted``.
+    """Lock the free ones among some keys, for a process with an epoch; answer ``Granted``.
 
-    With ``wait_ms`` it is one key, whose line is joined. The answer comes after so long at the
-    latest, and the same request goes on waiting in the same place.
+    With ``wait_ms`` there is one key, and the transaction joins its queue. The leader answers after
+    that time at the latest. Repeating the request continues the wait at the same place in the
+    queue.
     """
 
     transaction_id: int
@@ -81,7 +82,7 @@ class TakeLocks(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=31):
     number: int
     keys: list[bytes]
     vshards: list[int]
-    """Those which the asker takes the group to have."""
+    """The vshards that the sender believes the group to have."""
     mode: int
     wait_ms: int = 0
     present_at: int = 0
@@ -89,7 +90,7 @@ class TakeLocks(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=31):
 
 
 class InspectKeys(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=32):
-    """What is known of keys that are not to be locked; the answer is ``Inspected``."""
+    """Read the versions and lock holders of keys without locking; the answer is ``Inspected``."""
 
     transaction_id: int
     keys: list[bytes]
@@ -107,7 +108,7 @@ class NoteLeftKeys(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=3
 
 
 class LeftKey(msgspec.Struct, frozen=True, gc=False, array_like=True):
-    """At a timestamp a row left its key: for another one, or (None) for good."""
+    """A row left its key at a timestamp: for ``new_key``, or by deletion if that is None."""
 
     key: bytes
     timestamp: int
@@ -116,7 +117,7 @@ class LeftKey(msgspec.Struct, frozen=True, gc=False, array_like=True):
 
 
 class Granted(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=31):
-    """The newest version of each key, as ``Locked`` has them; None: somebody is in the way.
+    """The newest version of each key, as ``Locked`` has them; None if the lock is blocked.
 
     Without a lock lease nothing was locked, because of ``TakeLocks.present_at``.
     """
@@ -125,13 +126,13 @@ class Granted(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=31):
     versions: Sequence[tuple[int, bytes | None] | None]
     left: Sequence[LeftKey] = ()
     found: int = -1
-    """The timestamp of the key's version when its line was joined; -1: it was free."""
+    """The timestamp of the key's version when the request was queued; -1 if it was free."""
     known_since: int = 0
     """``left`` is complete above this timestamp."""
 
 
 class Inspected(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=32):
-    """The newest versions; ``lockers`` are (key, life, transaction) of those who may change one."""
+    """The newest versions. ``lockers`` has (key, epoch, transaction) of each possible writer."""
 
     versions: list[tuple[int, bytes | None]]
     lockers: list[tuple[bytes, int, int]]

@@ -1,15 +1,16 @@
-"""Decoded rows of tables and indexes that are read from end to end again and again.
+"""The row cache: decoded rows of tables and indexes that are scanned in full again and again.
 
-Finding and decoding rows takes most of a scan's time. The first scan of a key range is only noted,
-the second one keeps the rows that it makes, and later ones take them from here. The first write to
-the range forgets all of it, so what is kept is always the newest committed state: a reader whose
-snapshot is older than a batch reads the engine (``CachedBatch.newest``). Writers pay for one look
-at an empty dictionary where nothing is scanned.
+Finding and decoding rows takes most of a scan's time. The first scan of a key range only registers
+it, the second caches the rows that it decodes, and later scans take them from here. Any write to
+the range evicts all of it, so the cache always holds the newest committed state. A reader whose
+snapshot is older than a batch reads the engine (``CachedBatch.newest``). Where nothing is scanned,
+a write costs one check of an empty dictionary.
 
-Searches keep the rows that they fetch in the same way, one by one (``CachedScan.by_pointer``).
+Index searches cache the rows that they fetch in the same way, one by one
+(``CachedScan.by_pointer``).
 
-A scan takes the place of others only if those were not used since it was itself used last: tables
-that do not fit together do not drive each other out in turn.
+A scan evicts other ranges only if they have not been used since its own previous use. Two tables
+that do not fit together therefore do not keep evicting each other.
 """
 
 from __future__ import annotations
@@ -29,14 +30,14 @@ if TYPE_CHECKING:
 
 KEPT_BYTES_MAX: Final = 256 << 20
 CACHE_SHARE: Final = 16
-"""At most one part in so many of the node's memory is for kept rows."""
+"""The cache takes at most the node's memory divided by this."""
 _RANGES_MAX: Final = 256
 _BATCHES_FREED: Final = 8
 _ROWS_FREED: Final = 8192
 _POINTER_BYTES: Final = 100
 _KINDS_MAX: Final = 8
 _IDLE_LOOKS: Final = 16
-"""The node looks every second at first, later once a minute."""
+"""The checks after which an unused range goes: every second at first, later once a minute."""
 _PREFIX_BYTES: Final = PREFIX.size
 
 
@@ -57,7 +58,7 @@ class CachedBatch(NamedTuple):
 
 
 class CachedScan:
-    """What is kept of one key range in one form; ``batches`` are found by their first key."""
+    """The cached rows of one key range in one form; ``batches`` are found by their first key."""
 
     __slots__ = (
         "_cache", "batches", "by_pointer", "byte_count", "is_growing", "last_use", "newest",
@@ -76,14 +77,14 @@ class CachedScan:
         self.last_use = self.previous_use = use
 
     def add(self, start: bytes, batch: CachedBatch) -> None:
-        """Keep rows if there is room."""
+        """Cache rows if they fit."""
         is_one = batch.rows[0] is batch.rows[-1]
         size = len(batch.rows) * (8 if is_one else row_bytes(batch.rows))
         if self._grow(size):
             self.batches[start] = batch
 
     def add_fetched(self, pointers: list[bytes], rows: list[Any]) -> None:
-        """Keep the newest versions of single rows if there is room."""
+        """Cache the newest versions of single rows if they fit."""
         new_count = len(set(pointers).difference(self.by_pointer))
         if self._grow(new_count * (row_bytes(rows) + _POINTER_BYTES)):
             self.by_pointer.update(zip(pointers, rows, strict=True))
@@ -98,24 +99,24 @@ class CachedScan:
 
 
 class RowCache:
-    """All that one data group keeps. ``ranges`` has the scans by the prefix of their keys."""
+    """One data group's row cache. ``ranges`` has the cached scans by key prefix."""
 
     def __init__(self) -> None:
         self.ranges: dict[bytes, dict[object, CachedScan]] = {}
         self.byte_count = 0
         self.postings = PostingCache()
-        """As much again may be kept of inverted indexes."""
+        """The cache for inverted indexes, which may take as much memory again."""
         self._searches_at_looks = deque([0], maxlen=_IDLE_LOOKS)
         self.run_later: Callable[[Iterator[None]], object] = list
-        """Is given the steps in which many forgotten rows are freed."""
+        """Receives the steps that free large numbers of evicted rows."""
         self._bytes_max = 0
         self._uses = 0
         self._uses_at_looks = deque([0], maxlen=_IDLE_LOOKS)
 
     def open(self, prefix: bytes, form: object, memory: NodeMemory) -> CachedScan | None:
-        """Return what is kept of a range for another scan of it, None for the first one.
+        """Return the cached scan of a range, or None if this is its first scan.
 
-        ``form`` tells how the rows were made: those of another one do not suit.
+        ``form`` identifies how the rows were decoded; rows of another form cannot be used.
         """
         self._uses += 1
         self._bytes_max = cache_bytes_max(memory)
@@ -152,11 +153,11 @@ class RowCache:
             self.forget(found)
 
     def clear(self) -> None:
-        """Forget everything: somebody needs the memory, or the rows are others."""
+        """Evict everything, because memory is short or the group's rows were replaced."""
         self.forget_storage(b"")
 
     def forget_idle(self) -> None:
-        """Forget what nobody has begun to read in the time of ``_IDLE_LOOKS`` calls."""
+        """Evict the ranges that no scan has opened during the last ``_IDLE_LOOKS`` calls."""
         before = self._uses_at_looks[0]
         if len(self._uses_at_looks) == _IDLE_LOOKS:
             for prefix, scans in list(self.ranges.items()):
@@ -168,7 +169,7 @@ class RowCache:
         self._searches_at_looks.append(self.postings.use_count)
 
     def idle_first(self, release: Callable[[], None]) -> Callable[[], None]:
-        """Return what gives back memory that nobody uses, rows that nobody reads among it."""
+        """Wrap a function that releases unused memory, so that it evicts idle ranges first."""
 
         def release_all() -> None:
             self.forget_idle()
@@ -177,7 +178,7 @@ class RowCache:
         return release_all
 
     def make_room(self, size: int, used_after: int) -> bool:
-        """Tell whether so many bytes fit, when what was not used after ``used_after`` has gone."""
+        """Make ``size`` bytes fit by evicting scans unused since ``used_after``; False if not."""
         while self.byte_count + size > self._bytes_max:
             scans = [scan for each in self.ranges.values() for scan in each.values()]
             idle = [scan for scan in scans if scan.byte_count and scan.last_use < used_after]

@@ -1,4 +1,4 @@
-"""What a group answers to a request for keys: their payloads, or the ``xmin`` of their rows."""
+"""Answers a read of keys with their payloads, or with the ``xmin`` of their rows."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 def xmin_at(group: DataGroup, key: bytes, timestamp: int) -> int | None:
-    """Return it for the row that a key had at a timestamp, if any. SnapshotTooOld (72000)."""
+    """Return the ``xmin`` of a key's row at a timestamp, if any. Raises SnapshotTooOld (72000)."""
     value = group.rows.get(key)
     if value is None:
         group.read(key, timestamp)  # It raises where the row may have been collected.
@@ -27,7 +27,7 @@ def xmin_at(group: DataGroup, key: bytes, timestamp: int) -> int | None:
 
 
 def answer_read(group: DataGroup, request: r.Read) -> r.Payloads:
-    """Read keys that nobody can commit to at or below the timestamp any more."""
+    """Read keys. The caller ensures that no more commits can come at or below the timestamp."""
     timestamp = request.timestamp
     if type(request) is r.Read:
         read = group.read

@@ -1,19 +1,19 @@
 """A sample of the keys in a range, and how many there are, without reading the range.
 
-An ordered store can tell the first key from a place on, but not how many are before it. So the
-range is halved, in the number that the keys' bytes are, and each half drawn in to the keys that it
-has; halves again and again, the seemingly fullest first, until there are ``STRATA`` of them or all
-are so short that they can be read. What is still long is estimated: a coin decides at each further
-halving which side to look at, down to a stretch of at most ``BLOCK_ROWS`` rows. Its rows stand for
-2^halvings times as many, so the sum over all strata is right on average whatever the keys are like
-(Knuth, "Estimating the efficiency of backtrack programs", 1975). Ranges of up to some ten thousand
-rows are read whole, and counted exactly.
+An ordered store can find the first key after a position, but cannot count the keys before it. So
+the range is split at its midpoint, treating keys as numbers, and each half is shrunk to the keys
+that it really has. Splitting continues, with the part that seems fullest first, until there are
+``STRATA`` parts or all are short enough to read. A part that is still long is estimated: a coin
+decides at each further halving which side to look at, down to a stretch of at most ``BLOCK_ROWS``
+rows. Its rows stand for 2^halvings times as many, so the sum over all strata is right on average
+whatever the keys are like (Knuth, "Estimating the efficiency of backtrack programs", 1975). Ranges
+of up to some ten thousand rows are read whole, and counted exactly.
 
 A row is kept with a probability that follows its weight (Efraimidis and Spirakis, "Weighted random
 sampling with a reservoir", 2006).
 
 Work is done in steps of less than a millisecond or so, so that the caller may let others run in
-between. What changes meanwhile is seen or not.
+between. Concurrent changes may or may not be seen.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ BLOCK_BYTES: Final = 256 * 1024
 """A block of wide rows has fewer."""
 DESCENTS_MIN: Final = 3
 _WINDOW_BYTES: Final = 12
-"""Of two keys' bytes, behind what they have in common, so many are the numbers between them."""
+"""How many bytes after the common prefix of two keys are treated as a number."""
 
 
 class Reservoir:
@@ -126,7 +126,7 @@ def sample_range(
         for _ in range(descents):
             place, weight, rows = _descend(space, stratum, random_source)
             met = found.get(place)
-            # Met again it is not there twice, but counts twice.
+            # A block that is reached again is stored once, with both weights.
             found[place] = weight / descents + (0.0 if met is None else met[0]), rows
             yield
         for weight, values in found.values():

@@ -1,4 +1,4 @@
-"""A data group's small state, as the engine keeps it."""
+"""The counters and timestamps of a data group, in the form in which the engine stores them."""
 
 import msgspec
 

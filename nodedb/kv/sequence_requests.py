@@ -1,4 +1,4 @@
-"""``nextval`` among the requests of a turn's frame (``nodedb.server.member.sequence_calls``)."""
+"""The ``nextval`` request, sent in shared frames (``nodedb.server.member.sequence_calls``)."""
 
 import msgspec
 
@@ -12,7 +12,7 @@ class DrawValues(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=80)
 
 
 class DrawnValues(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=80):
-    """So many values, one increment apart."""
+    """``count`` values from ``first`` on, one increment apart."""
 
     first: int
     count: int

@@ -1,8 +1,8 @@
 """Rows of a long transaction that are put in place before its decision (ADR 0096).
 
-They are versions at a timestamp above the group's last, so nobody sees them, and the decision has
-nothing left to apply. No entry says that they are staged: the log tells what it would without, and
-is right whatever part of them a crash has left in the engine.
+They are versions above the group's last timestamp, so no reader sees them, and the decision has
+nothing left to apply. Staging is not logged. The log is the same as without it, and replay is
+correct whatever part of the rows a crash has left in the engine.
 
 Layout: ``staged`` -> transaction, timestamp, number of whole slices, whether they are spoiled.
 """
@@ -24,10 +24,10 @@ _KEY: Final = b"staged"
 
 
 class StagedRows:
-    """One group's, of one transaction at most; ``timestamp`` is 0 while there are none.
+    """The staged rows of a group, of one transaction at most. ``timestamp`` is 0 without any.
 
-    ``put`` applies a slice in steps, and ``take_back`` removes the versions of some keys that have
-    a timestamp; both tell bytes.
+    ``put`` applies a slice in steps, and ``take_back`` removes some keys' versions at a timestamp.
+    Both report the bytes that they changed.
     """
 
     def __init__(
@@ -51,7 +51,7 @@ class StagedRows:
         self.transaction_id, self.timestamp, self._slice_count, self._is_spoiled = state
 
     def stage(self, transaction_id: int, timestamp: int) -> Iterator[int]:
-        """Put a transaction's pieces in place, step by step, until they are or it is of no use."""
+        """Store a transaction's chunks step by step, until they are all there or are spoiled."""
         assert not self.timestamp, "one at a time"
         self.transaction_id, self.timestamp = transaction_id, timestamp
         self._save()
@@ -68,7 +68,7 @@ class StagedRows:
         timestamp = self.timestamp
         self.spoil()
         while timestamp and self.timestamp == timestamp:
-            # The slice behind the whole ones may be there in part.
+            # The slice after the whole ones may be there in part.
             writes = self._chunks.slice_at(self.transaction_id, self._slice_count)
             byte_count = self._take_back(timestamp, writes)
             if self._slice_count:
@@ -85,7 +85,7 @@ class StagedRows:
             self._save()
 
     def make_way(self, timestamp: int, writes: list[Write]) -> None:
-        """Take back what is in the way of a commit's writes, or would be seen at its timestamp."""
+        """Remove the staged versions that conflict with a commit, or that it would make visible."""
         if timestamp > self.timestamp:
             for _ in self.unstage():
                 pass
@@ -93,7 +93,7 @@ class StagedRows:
             self.spoil()
 
     def adopt(self, timestamp: int) -> int | None:
-        """Leave the rows to their decision; returns how many slices are there, None: unstage."""
+        """Hand the rows to their decision; returns the slice count, or None if unusable."""
         if self._is_spoiled or timestamp != self.timestamp:
             return None
         count = self._slice_count

@@ -1,8 +1,9 @@
-"""Rows of long transactions, kept aside piece by piece until their outcome is in the log.
+"""The rows of long transactions, stored in chunks until their outcome is in the log.
 
-An entry of the log goes to each peer as one message, and what is behind it waits; so a transaction
-of more than a few megabytes comes in several (``RowsChunk``), each durable and invisible. They lie
-beside the group's small state: a snapshot carries them, and a new leader finds them.
+A log entry goes to each peer as one message, and later entries wait behind it. A transaction of
+more than a few megabytes is therefore logged as several ``RowsChunk`` entries, each durable and
+invisible. They lie in the group's meta space, so a Raft snapshot carries them and a new leader
+finds them.
 
 Layout: ``long/<transaction:8>`` -> number of slices; ``slice/<transaction:8><number:4>`` -> slice.
 """
@@ -33,7 +34,7 @@ def _slice_key(transaction_id: int, number: int) -> bytes:
 
 
 class TransactionChunks:
-    """One group's; ``counts`` has the number of slices of each transaction."""
+    """One group's chunks. ``counts`` has the number of slices of each transaction."""
 
     def __init__(self, meta: Space) -> None:
         self._meta = meta
@@ -56,7 +57,7 @@ class TransactionChunks:
         self._meta.put(_count_key(chunk.transaction_id), count.to_bytes(4, "big"))
 
     def are_whole(self, transaction_id: int) -> bool:
-        """Tell whether none of a transaction's pieces was dropped: the first goes with any."""
+        """Tell whether a transaction has all its chunks: a drop always takes the first one."""
         return self._meta.get(_slice_key(transaction_id, 0)) is not None
 
     def slices(self, transaction_id: int) -> Iterator[list[Write]]:
@@ -65,7 +66,7 @@ class TransactionChunks:
             yield self.slice_at(transaction_id, number)
 
     def slice_at(self, transaction_id: int, number: int) -> list[Write]:
-        """Read one slice of them; behind the last there is an empty one."""
+        """Read one slice. The slice after the last one is empty."""
         if number == self.counts[transaction_id]:
             return []
         rows = self._meta.get(_slice_key(transaction_id, number))
@@ -73,9 +74,9 @@ class TransactionChunks:
         return decode_slice(rows)
 
     def take(self, transaction_id: int, applied_count: int = 0) -> Iterator[list[Write]]:
-        """Read the slices to apply them; so many need not be, and come without rows.
+        """Yield the slices to apply; the first ``applied_count`` are yielded without rows.
 
-        A slice is emptied once the next is asked for, or freeing them all would stop the loop. The
+        A slice is emptied once the next is asked for, or freeing them all would block the loop. The
         engine commits that with the slice's versions, so after a crash just the rest is applied.
         """
         for number in range(self.counts[transaction_id]):

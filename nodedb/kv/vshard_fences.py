@@ -1,8 +1,9 @@
-"""Which vshards a data group takes no writes for, as its log says (PROTOCOL rule 76).
+"""Vshard fences: the vshards for which a data group accepts no writes (PROTOCOL rule 76).
 
-A fence belongs to the transaction that moves the vshards, in the old group and in the new one, and
-ends with it. If that commits they are *gone* from the old group, until a move brings them back.
-Both lie beside the group's small state: a snapshot carries them, and a new leader finds them.
+A fence belongs to the transaction that moves the vshards, in both the old and the new group, and
+ends with that transaction. If it commits, the vshards are *gone* from the old group until a move
+brings them back. Fences and gone vshards lie in the group's meta space, so a Raft snapshot carries
+them and a new leader finds them.
 
 The system's own keys stay in the first group, whatever their vshards are.
 """
@@ -36,18 +37,18 @@ def written_vshards(writes: Iterable[Write]) -> set[int]:
 
 
 class VshardFences:
-    """One group's."""
+    """The fenced and the departed vshards of one group."""
 
     def __init__(self, meta: Space) -> None:
         self._meta = meta
         self.standing: dict[int, VshardFence] = {}
-        """By the transactions that have no outcome yet."""
+        """The fences of the moves that have no outcome yet, by transaction."""
         self.gone: set[int] = set()
         self.closed: set[int] = set()
-        """The vshards of both."""
+        """All vshards that are fenced or gone."""
         self.hidden = HiddenVshards(meta)
         self.last_cutover = 0
-        """When vshards left last. Who routes by less than that is shown no rows."""
+        """The last cutover at which vshards left. A reader with older routing is refused."""
 
     def load(self) -> None:
         """Read what is durable."""

@@ -1,4 +1,4 @@
-"""The search for a deadlock among those who wait in one lock table; ``waiting`` is by session."""
+"""Deadlock detection within one lock table. ``waiting`` maps each session to its request."""
 
 from collections.abc import Mapping
 
@@ -9,8 +9,8 @@ from nodedb.kv.locks.queue import LockRequest
 def find_cycle(waiting: Mapping[str, LockRequest], start: LockRequest) -> list[LockRequest] | None:
     """Depth-first search of the waits-for graph from ``start``, without recursion.
 
-    Of the requests of one mode in one queue an earlier one waits for no more than a later one
-    does, so once the later has been looked at the earlier needs no look.
+    Among the requests for one mode in one queue, a later one waits for everything that an earlier
+    one does. Once the search has visited the later one, it can skip the earlier one.
     """
     name = start.owner.deadlock_name
     path = [start]
@@ -44,7 +44,7 @@ def find_cycle(waiting: Mapping[str, LockRequest], start: LockRequest) -> list[L
 def queued_behind(cycle: list[LockRequest]) -> LockRequest | None:
     """Return the last request of a cycle that waits for the next one only by the order of a queue.
 
-    Rows keep their order: in PostgreSQL the first in line for a row holds a lock of its own.
+    Rows keep their order: in PostgreSQL the first waiter for a row holds a lock of its own.
     """
     for request, following in reversed(list(zip(cycle, cycle[1:] + cycle[:1], strict=True))):
         holders = request.lock.conflicting_holders(request.owner, request.mode)

@@ -1,4 +1,4 @@
-"""One resource of the lock table: who holds it, who waits for it, and who is in whose way."""
+"""One resource of the lock table: its holders, its queue, and which of them block each other."""
 
 from collections.abc import Hashable, Iterator
 from dataclasses import dataclass
@@ -10,10 +10,10 @@ from nodedb.runtime.waiter import Waiter
 
 @dataclass(frozen=True, slots=True)
 class CatalogResource:
-    """A name or a descriptor of the catalog, which DDL locks (``nodedb.kv.metadata.claims``).
+    """A name or descriptor of the catalog, which DDL locks (``nodedb.kv.metadata.claims``).
 
-    ``kind`` "object": ``number`` is the descriptor's id. Else ``name`` is one, of this kind and
-    within the object ``number``.
+    If ``kind`` is "object", ``number`` is the descriptor's id. Otherwise ``name`` is a name of that
+    kind within the object ``number``.
     """
 
     kind: str
@@ -22,14 +22,14 @@ class CatalogResource:
 
 
 class LockOwner(Protocol):
-    """Whoever holds locks: a transaction, or a session for session-level advisory locks.
+    """A holder of locks: a transaction, or a session for its session-level advisory locks.
 
     ``started`` orders owners by age (larger is younger). ``held`` lists what to release at the end,
     each resource once, and in between when a lock was strengthened. ``waiting`` is set by the table
     while the owner waits. ``deadlock_name`` is the process id: the same for both owners of a
     session, of which at most one waits at a time.
-    ``is_expendable``: whatever its age, it is the victim of a deadlock rather than others, because
-    it works on nobody's behalf whose work could be lost.
+    An owner that ``is_expendable`` is chosen as a deadlock's victim whatever its age, because no
+    client's work is lost with it.
     """
 
     started: int
@@ -40,7 +40,7 @@ class LockOwner(Protocol):
 
 
 class LockNames(Protocol):
-    """What the lock table does not know of what it locks; for messages and pg_locks only."""
+    """Supplies the names of locked things, for messages and pg_locks only."""
 
     def database_id(self, owner: LockOwner) -> int:
         """Return the database of the owner's session, 0 when the session is gone."""
@@ -53,20 +53,20 @@ class LockNames(Protocol):
 
 
 class NoNames:
-    """Stands in where nobody has said what the keys mean."""
+    """The default ``LockNames``, for a lock table whose keys have no known meaning."""
 
     def database_id(self, owner: LockOwner) -> int:
-        """Know of no session."""
+        """Return 0: no session is known."""
         del owner
         return 0
 
     def relation(self, key: bytes, *, is_row: bool) -> tuple[int, str]:
-        """Know of no table."""
+        """Return (0, ""): no table is known."""
         del key, is_row
         return 0, ""
 
     def is_row(self, key: bytes) -> bool:
-        """Take every key for a row's."""
+        """Treat every key as the key of a row."""
         del key
         return True
 
@@ -74,10 +74,10 @@ class NoNames:
 class LockRequest:
     """One owner's place in a queue.
 
-    ``ticket`` grows with arrival. ``is_upgrade``: the request stands in front whatever its ticket
-    is, and waits for holders only, because its session holds the lock in another mode or would
-    deadlock in its place. ``since_us`` is the wall clock and ``purpose`` what is done to a row that
-    way ("updating"), both for who looks on.
+    ``ticket`` increases in order of arrival. A request that ``is_upgrade`` goes to the front
+    whatever its ticket, and waits only for holders: its session holds the lock in another mode, or
+    would deadlock further back. ``since_us`` (wall clock) and ``purpose`` (such as "updating") are
+    only for monitoring and messages.
     """
 
     __slots__ = ("is_upgrade", "lock", "mode", "owner", "purpose", "since_us", "ticket", "waiter")
@@ -99,7 +99,7 @@ class QueuedLock:
     """Holders (owner to mode bits) and the queue of one contended or shared resource.
 
     ``modes`` covers every bit held, and maybe some that no longer are: releasing leaves it alone.
-    ``waiting_modes`` is that for the queue, until it is empty.
+    ``waiting_modes`` is the same for the queue, and is reset when the queue is empty.
     """
 
     __slots__ = ("holders", "modes", "queue", "resource", "waiting_modes")
@@ -119,9 +119,9 @@ class QueuedLock:
         return False
 
     def is_free(self, owner: LockOwner, mode: int) -> bool:
-        """Tell whether nobody stands in the way of a request that is not queued.
+        """Tell whether a request that is not queued could be granted now.
 
-        As in PostgreSQL, only holders keep a newcomer from a row: it joins the queue if one does.
+        As in PostgreSQL, only holders block a new request for a row; waiters do not.
         """
         mask = CONFLICTS[mode]
         if not self.modes & mask and not self.queue:
@@ -142,10 +142,7 @@ class QueuedLock:
     def blockers(
         self, owner: LockOwner, mode: int, before: LockRequest | None
     ) -> Iterator[LockOwner]:
-        """Yield those ``owner`` has to wait for.
-
-        Conflicting holders, then conflicting earlier waiters.
-        """
+        """Yield the owners that block ``owner``: conflicting holders, then earlier waiters."""
         mask = CONFLICTS[mode]
         name = owner.deadlock_name
         is_holder = False

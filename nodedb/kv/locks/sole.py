@@ -1,4 +1,4 @@
-"""What stands in the lock table for rows that one owner has alone: one object for many rows."""
+"""Compact lock table entries for rows with a single holder: one object serves many rows."""
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Hashable, Iterator, Sequence
@@ -12,9 +12,9 @@ from nodedb.kv.ranged_dict import RangedDict
 
 
 class SoleRowLock:
-    """Stands for each row that one owner alone has locked in one mode below ROW_UPDATE.
+    """The shared entry of the rows that one owner alone has locked in a mode below ROW_UPDATE.
 
-    Under ROW_UPDATE the owner itself stands there, unless the rows are a batch.
+    For ROW_UPDATE the entry is the owner itself, unless the rows are a batch.
     """
 
     __slots__ = ("mode", "owner")
@@ -24,7 +24,7 @@ class SoleRowLock:
         self.mode = mode
 
     def includes(self, owner: LockOwner, mode: int) -> bool:
-        """Tell whether an owner that asks for a mode has nothing to gain."""
+        """Tell whether this entry already gives an owner the mode that it asks for."""
         return self.owner is owner and self.mode in (mode, ROW_UPDATE)
 
 
@@ -32,22 +32,22 @@ NO_ROW: Final = SoleRowLock(None, 0)
 
 
 class RowBatch(SoleRowLock):
-    """Rows that were locked by one call; it is their one entry of ``LockOwner.held`` too.
+    """Rows that one call has locked. The batch is also their only entry in ``LockOwner.held``.
 
-    So a million rows are released in a thousand steps, within one turn of the loop.
+    A million rows are thus released in a thousand steps, within one event-loop iteration.
     """
 
     __slots__ = ("is_ordered", "keys", "singled")
 
     def __init__(self, owner: LockOwner, mode: int, keys: Sequence[bytes]) -> None:
         super().__init__(owner, mode)
-        self.keys = tuple(keys)  # The collector stops looking at a tuple of bytes.
+        self.keys = tuple(keys)  # Python's collector stops tracking a tuple of bytes.
         self.is_ordered = False
         self.singled: list[Hashable] = []
-        """Those that have got a lock of their own since, for others wanted them too."""
+        """The rows that have since got their own entry, because another owner wanted them."""
 
     def release(self) -> list[Hashable]:
-        """Let go of the rows; returns those that have to be released one by one."""
+        """Release the rows, and return those that have to be released one by one."""
         self.owner, self.mode = None, 0
         return self.singled
 
@@ -55,9 +55,10 @@ class RowBatch(SoleRowLock):
 class RowBatches:
     """The batches of a lock table. Their rows have no entries there unless others want them too.
 
-    A dictionary of millions is slow, and stops the loop when it grows. Scans and loads lock batches
-    whose keys ascend and lie between those of no other one: these are found by bisection. The rows
-    of the others are *loose*. Their entries here outlive a release by some turns, and are ignored.
+    A dictionary of millions is slow, and blocks the loop when it grows. Scans and loads lock
+    batches whose keys ascend and lie between those of no other one: these are found by bisection.
+    The rows of the others are *loose*. Their entries here outlive a release by a few event-loop
+    iterations, and are ignored meanwhile.
     """
 
     __slots__ = ("_firsts", "_loose", "_ordered", "held")
@@ -143,7 +144,7 @@ class RowBatches:
 
 
 def alone(compact: LockOwner | SoleRowLock) -> tuple[LockOwner, int]:
-    """Return who has locked a row alone, and how."""
+    """Return the only holder of a row, and its mode."""
     if isinstance(compact, SoleRowLock):
         assert compact.owner is not None
         return compact.owner, compact.mode

@@ -1,26 +1,26 @@
-"""The lock table: who may change what, until its transaction ends.
+"""The lock table, in which a lock is held until its transaction ends. It lives only in memory.
 
-Memory of the leader, volatile by design.
+One table serves rows (the resource is the row's key as ``bytes``), tables (the id as ``int``),
+advisory locks (``tuple``) and catalog objects (``CatalogResource``). The modes are in
+``nodedb.kv.locks.modes``, and one resource's holders and waiters in ``nodedb.kv.locks.queue``.
 
-One table serves rows (resource: the row's key as ``bytes``), tables (table id as ``int``), advisory
-locks (``tuple``) and what DDL changes (``CatalogResource``). Modes are in
-``nodedb.kv.locks.modes``, one resource's holders and waiters in ``nodedb.kv.locks.queue``.
+Queues are fair: a request waits behind the earlier waiters that it conflicts with. An upgrade of a
+lock that the session already holds goes first, or it would wait for sessions that wait for it. A
+request for a row joins the queue only if a holder blocks it. An uncontended row lock is one
+dictionary entry, because bulk writes take millions of them, and those are released a batch at a
+time (``nodedb.kv.locks.sole``).
 
-Fair queues: a request waits behind earlier waiters it conflicts with, unless its session already
-holds a lock on the resource (an upgrade goes first, or it would wait for those who wait for
-itself). A request for a row joins the queue only if a holder is in its way. An uncontended row lock
-is one dictionary entry, because bulk writes take millions, and these are released a batch at a time
-(``nodedb.kv.locks.sole``).
-Deadlocks are looked for when somebody starts to wait: the waits-for graph is local, so the search
-is exact and immediate. If a request of the cycle only stands behind the next one in a queue, it
-goes to the front; otherwise the youngest of the cycle is the victim. Where every process
-coordinates, a table has only a part of the graph, and ``nodedb.txn.deadlocks`` does that.
+The table looks for a deadlock whenever a request starts to wait. The waits-for graph is local, so
+the search is exact and immediate. If a request in the cycle is blocked only by its position in a
+queue, it moves to the front; otherwise the youngest owner in the cycle is the victim. Under
+distributed coordination a table has only a part of the graph, and ``nodedb.txn.deadlocks`` does the
+search instead.
 
-A session has two owners, its transaction and itself (session-level advisory locks). They carry the
-same ``deadlock_name``, never conflict with each other, and are one node of the waits-for graph:
-what one holds the other may wait behind.
+A session has two owners: its transaction, and itself for session-level advisory locks. They have
+the same ``deadlock_name``, never conflict with each other, and are one node of the waits-for graph,
+because one may wait behind a session that waits for the other.
 
-Losing this table costs aborts, never correctness: commit validates.
+Losing this table aborts transactions but never corrupts data, because every commit is validated.
 """
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
@@ -61,7 +61,7 @@ from nodedb.kv.locks.waits import deadlock_error
 from nodedb.runtime.waiter import Waiter
 from sql.errors import QueryCanceled
 
-# Whoever uses the table finds here what its methods take and give.
+# Re-exported, so that callers import the table and the types of its methods from one place.
 __all__ = [
     "ACCESS_EXCLUSIVE",
     "ACCESS_SHARE",
@@ -91,9 +91,9 @@ __all__ = [
 ]
 
 BULK_KEYS: Final = 1024
-"""An owner that holds so many takes further rows in batches."""
+"""An owner with this many locks takes further row locks in batches."""
 _SPARSE_BYTES: Final = 400
-"""A dictionary of so many bytes for each key is mostly empty."""
+"""A dictionary that takes this many bytes per key is mostly empty."""
 
 
 class _Strengthened:
@@ -145,9 +145,9 @@ class LockTable:
     def __init__(self) -> None:
         self._locks: dict[Hashable, LockOwner | SoleRowLock | QueuedLock] = {}
         self._batches = RowBatches()
-        """Looked at for a row that has no entry."""
+        """Consulted for a row that has no entry of its own."""
         self._row_lock = NO_ROW
-        """The newest one."""
+        """The most recent ``SoleRowLock``, reused for further rows of its owner and mode."""
         self._queued: dict[Hashable, QueuedLock] = {}
         self._waiting: dict[str, LockRequest] = {}
         self._spent: dict[LockOwner, int] = {}
@@ -155,19 +155,19 @@ class LockTable:
         self._next_ticket = 1
         self.names: LockNames = NoNames()
         self.deadlocks: dict[int, int] = {}
-        """How many there were so far, by the victim's database."""
+        """The number of deadlocks so far, by the victim's database."""
         self.on_wait: Callable[[], None] | None = None
-        """Told that somebody has begun to wait, in place of a search for cycles in this table."""
+        """If set, it is called when a request starts to wait, instead of the deadlock search."""
         self.run_later: Callable[[Iterator[None]], object] = list
-        """Is given the steps in which released batches are freed."""
+        """Receives the steps that free released batches."""
 
     @property
     def waiter_count(self) -> int:
-        """How many wait for a lock."""
+        """The number of requests that wait for a lock."""
         return len(self._waiting)
 
     def try_acquire(self, owner: LockOwner, resource: Hashable, mode: int) -> bool:
-        """Take the lock if nobody stands in the way; the hot path of every write."""
+        """Take the lock if nothing blocks it. This is the hot path of every write."""
         locks = self._locks
         current = locks.get(resource)
         if current is None and (
@@ -208,9 +208,9 @@ class LockTable:
         return True
 
     def is_free(self, resource: Hashable, mode: int) -> bool:
-        """Tell whether anybody could take the lock now; it may be, though told otherwise.
+        """Tell whether any owner could take the lock now; False may be a false alarm.
 
-        For a read that is over in this very turn, and needs no lock if this one would be granted.
+        A read that ends within this event-loop iteration needs no lock if it would be granted one.
         """
         current = self._locks.get(resource)
         if current is None:
@@ -224,10 +224,7 @@ class LockTable:
         )
 
     def claim(self, owner: LockOwner, key: bytes) -> bool:
-        """Take an exclusive row lock, as ``try_acquire``.
-
-        The shortest way for keys nobody has locked.
-        """
+        """Take an exclusive row lock as ``try_acquire`` does, faster if the key is unlocked."""
         locks = self._locks
         if key not in locks and not self._batches.held:
             locks[key] = owner
@@ -236,9 +233,9 @@ class LockTable:
         return locks.get(key) is owner or self.try_acquire(owner, key, ROW_UPDATE)
 
     def claim_all(self, owner: LockOwner, keys: Sequence[bytes], mode: int = ROW_UPDATE) -> bool:
-        """Take row locks on keys that nobody has locked, the owner included.
+        """Lock rows that no owner has locked, not even this one.
 
-        False, and none is taken, when one is locked or comes twice.
+        Returns False, and takes no lock, if a key is locked or appears twice.
         """
         locks = self._locks
         if self._batches.has_any(keys) or not locks.keys().isdisjoint(keys):
@@ -272,7 +269,7 @@ class LockTable:
         )
 
     def _entry(self, resource: Hashable) -> LockOwner | SoleRowLock | QueuedLock | None:
-        """Return what stands for a resource, None if nobody has it."""
+        """Return a resource's entry, or None if it is not locked."""
         current = self._locks.get(resource)
         if current is None:
             return self._batches.find(resource) if self._batches.held else None
@@ -288,7 +285,7 @@ class LockTable:
         return ROW_UPDATE if current is owner else 0
 
     def holders(self, resource: Hashable, mode: int) -> list[LockOwner]:
-        """Return who holds a resource in a mode that conflicts with this one."""
+        """Return the owners that hold a resource in a mode that conflicts with this one."""
         current = self._entry(resource)
         if current is None:
             return []
@@ -298,7 +295,7 @@ class LockTable:
         return [holder for holder, held in current.holders.items() if held & CONFLICTS[mode]]
 
     def is_taken(self, keys: Iterable[bytes], mode: int, owner: LockOwner | None) -> bool:
-        """Tell whether anybody but ``owner`` has a row locked in a mode that conflicts."""
+        """Tell whether any owner but ``owner`` holds one of the rows in a conflicting mode."""
         find = self._entry if self._batches.held else self._locks.get
         conflicting = CONFLICTS[mode]
         for key in keys:
@@ -342,8 +339,8 @@ class LockTable:
         """Queue for a lock that ``try_acquire`` refused; the waiter completes when it is granted.
 
         Raises DeadlockDetected (40P01) at once when this owner is the youngest of a cycle it has
-        just closed; when another is, that one's waiter gets the error. Cancelling: complete the
-        waiter with an error, then ``forget``.
+        just closed; if another owner is the youngest, its waiter gets the error. To cancel,
+        complete the waiter with an error and call ``forget``.
         """
         earlier = self._waiting.get(owner.deadlock_name)
         if earlier is not None:
@@ -380,7 +377,7 @@ class LockTable:
     def forget(self, owner: LockOwner) -> None:
         """Leave the queue after a timeout, a cancellation or a deadlock.
 
-        Nothing when granted meanwhile.
+        This does nothing if the lock was granted meanwhile.
         """
         request = owner.waiting
         if request is None:
@@ -389,7 +386,10 @@ class LockTable:
         self._grant_waiters(request.lock)
 
     def impose(self, owner: LockOwner, resource: Hashable, mode: int) -> None:
-        """Record a lock that the book has granted, whoever waits here. Not for rows."""
+        """Record a lock that the global lock manager has granted, ahead of any waiter here.
+
+        This is not for rows.
+        """
         if not self.holds(owner, resource, mode):
             self._grant(self._queued_lock(resource), owner, mode)
 
@@ -401,7 +401,7 @@ class LockTable:
     def keep_place(
         self, owner: LockOwner, resource: Hashable, mode: int, *, is_first: bool
     ) -> LockRequest:
-        """Stand in a table's queue, in the way of later ones, without being granted anything."""
+        """Reserve a place in a table's queue. It blocks later requests, but is never granted."""
         lock = self._queued[resource] = self._queued_lock(resource)
         place = LockRequest(owner, lock, mode, 0, is_upgrade=False)
         place.waiter.set_result(None)
@@ -410,9 +410,9 @@ class LockTable:
         return place
 
     def take_place(self, place: LockRequest, *, overtakes: bool = False) -> Waiter[None]:
-        """Wait from a kept place, before all others that are kept; may be done at once.
+        """Start to wait from a reserved place, ahead of all other reserved places.
 
-        A request that ``overtakes`` goes before those who wait, too.
+        The waiter may be done at once. A request that ``overtakes`` also goes ahead of the waiters.
         """
         owner, lock = place.owner, place.lock
         earlier = self._waiting.get(owner.deadlock_name)
@@ -433,7 +433,7 @@ class LockTable:
         return place.waiter
 
     def leave_place(self, place: LockRequest) -> None:
-        """Give a kept place up."""
+        """Give up a reserved place."""
         lock = place.lock
         lock.queue.remove(place)
         if not lock.queue:
@@ -447,7 +447,7 @@ class LockTable:
         return lock
 
     def release_all(self, owner: LockOwner) -> None:
-        """Release everything the owner holds and wake whoever can go on."""
+        """Release everything that the owner holds, and wake the waiters that can proceed."""
         if owner.held:
             if self._spent:
                 self._spent.pop(owner, None)
@@ -604,7 +604,7 @@ class LockTable:
         self._shrink()
 
     def blocking_owners(self, owner: LockOwner) -> list[LockOwner]:
-        """Return whom this owner waits for right now."""
+        """Return the owners that this one waits for right now."""
         request = owner.waiting
         return [] if request is None else list(request.lock.blockers(owner, request.mode, request))
 
@@ -626,7 +626,7 @@ class LockTable:
         return sorted(self._waiting.values(), key=_ticket)
 
     def contended(self) -> list[QueuedLock]:
-        """Return the locks that somebody waits for."""
+        """Return the locks that have waiters."""
         return list(self._queued.values())
 
     def request_of(self, name: str) -> LockRequest | None:
@@ -634,11 +634,11 @@ class LockTable:
         return self._waiting.get(name)
 
     def __len__(self) -> int:
-        """Return the number of resources that somebody holds or waits for."""
+        """Return the number of resources that are held or waited for."""
         return len(self._locks) + self._batches.count()
 
     def _inflate(self, resource: Hashable, compact: LockOwner | SoleRowLock) -> QueuedLock:
-        """Turn the compact form of a row lock that somebody has alone into a Lock."""
+        """Turn the compact entry of a row with a single holder into a ``QueuedLock``."""
         lock = QueuedLock(resource)
         holder, mode = alone(compact)
         lock.holders[holder] = lock.modes = mode
@@ -664,16 +664,16 @@ class LockTable:
         del self._waiting[request.owner.deadlock_name]
 
     def _grant_waiters(self, lock: QueuedLock) -> None:
-        """Grant from the front while nothing earlier conflicts.
+        """Grant requests from the front of the queue while no earlier one conflicts.
 
-        Resume after the queue is consistent.
+        The waiters resume only after the queue is consistent again.
         """
         granted: list[LockRequest] = []
         in_line = lock.waiting_modes
         refused = 0
         for request in list(lock.queue):
             if not in_line & ~refused and not request.is_upgrade:
-                break  # Whatever the others want: somebody before them stands in their way.
+                break  # Every mode that the rest wait for is blocked by an earlier request.
             if request.waiter.done:
                 continue
             if next(lock.blockers(request.owner, request.mode, request), None) is not None:
@@ -691,10 +691,7 @@ class LockTable:
     # Deadlocks
 
     def _somebody_waits_for(self, owner: LockOwner) -> bool:
-        """Tell whether the session holds anything that others queue for.
-
-        Without that there is no cycle.
-        """
+        """Tell whether the session holds a lock that has waiters; if not, there is no cycle."""
         name = owner.deadlock_name
         for lock in self._queued.values():  # noqa: SIM110  see ``is_held_by``
             if lock.is_held_by(name):

@@ -1,16 +1,16 @@
-"""What waiting for a lock is called: in pg_locks, in errors, in the log.
+"""Describes a lock wait in PostgreSQL's terms, for pg_locks, error messages and the log.
 
-PostgreSQL has no lock table for rows: a row names the transaction that has it, and whoever wants
-the row waits for that transaction. Only the first in line does so; it holds the ``tuple`` lock
-meanwhile, for which the others queue. Our lock table keeps one queue per row, so what PostgreSQL
-would show is worked out here: a request with nobody before it in the queue waits for a transaction,
-the others wait for the tuple. Whoever wants a key that no row has, inserts it, and in PostgreSQL
-every one of them waits for the transaction that was first.
+PostgreSQL has no lock table for rows. A row names the transaction that has locked it, and the first
+waiter waits for that transaction. Meanwhile it holds the ``tuple`` lock, for which the other
+waiters queue. nodedb keeps one queue per row, so this module works out what PostgreSQL would show:
+the first request in the queue waits for a transaction, and the others wait for the tuple. Waiters
+for a key that has no row are inserters, and in PostgreSQL they all wait for the transaction that
+inserted first.
 
-Pure functions over ``nodedb.kv.locks.queue``.
+These are pure functions over ``nodedb.kv.locks.queue``.
 
-Sources: PostgreSQL docs, "pg_locks", "Explicit Locking";
-``README.tuplock`` and ``lmgr.c`` of PostgreSQL's sources for modes and wording.
+Sources: PostgreSQL docs, "pg_locks" and "Explicit Locking"; ``README.tuplock`` and ``lmgr.c`` in
+PostgreSQL's sources for modes and wording.
 """
 
 from __future__ import annotations
@@ -75,7 +75,7 @@ def wait_of(request: LockRequest, names: LockNames) -> Wait:
 
 
 def blockers_of(request: LockRequest, names: LockNames) -> list[LockOwner]:
-    """Return all whom a request waits for, each once: who has the lock, who is in line before."""
+    """Return each owner that blocks a request once: the holders, or the waiters ahead of it."""
     if isinstance(request.lock.resource, bytes):
         is_in_line = wait_of(request, names).locktype == "tuple"
         found = _ahead(request) if is_in_line else _holders(request)
@@ -111,7 +111,7 @@ LOCKTYPES: Final[dict[type, str]] = {
 
 
 def tuple_place(key: bytes) -> tuple[int, int]:
-    """Return a (page, tuple) that stands for a key: the same for all who ask, others rarely."""
+    """Return a (page, tuple) for a key. It is the same on all nodes, and rarely collides."""
     page, number = _PLACE.unpack(blake2b(key, digest_size=_PLACE.size).digest())
     return page >> 1, number % 0x7FFF + 1
 
@@ -128,7 +128,7 @@ def advisory_place(resource: Hashable) -> tuple[int, int, int, int]:
 def described(request: LockRequest, names: LockNames, blocker: LockOwner | None = None) -> str:
     """Say what a request waits for, as in ``ShareLock on transaction 745``.
 
-    Of several to wait for, it is ``blocker``.
+    If several owners block it, the text names ``blocker``.
     """
     wait = wait_of(request, names)
     resource = request.lock.resource
@@ -158,7 +158,7 @@ def context_of(request: LockRequest, names: LockNames) -> str:
 
 
 def key_context(key: bytes, purpose: str, names: LockNames, *, is_row: bool) -> str:
-    """Return that of who waits for the transaction that has a key."""
+    """Return the CONTEXT for a wait on the transaction that has locked a key."""
     page, number = tuple_place(key)
     relation = names.relation(key, is_row=is_row)[1]
     if not relation:

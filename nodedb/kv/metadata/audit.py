@@ -1,8 +1,8 @@
-"""The audit of catalog changes: who committed what, one record per entry of the metadata log.
+"""The audit log of catalog changes: which user committed what, one record per change.
 
-Written by every replica when it applies the entry, so a record is there exactly if the change is.
-Kept bounded: of more than ``ENTRIES_MAX`` records the oldest go. No statement's text is kept, which
-may hold passwords, only the command tags. Shown as ``pg_catalog.nodedb_ddl_audit``.
+Every replica writes the record when it applies the entry, so the record exists exactly if the
+change does. Only the newest ``ENTRIES_MAX`` records are kept. They hold command tags and not the
+statements, whose text may contain passwords. They are shown as ``pg_catalog.nodedb_ddl_audit``.
 
 Key: ``index of the log entry:8 | number of the change within it:4`` (big-endian); value:
 MessagePack.
@@ -55,7 +55,7 @@ class Audit:
     def note(self, change: CatalogChange, index: int) -> None:
         """Keep a record of a change that the entry at ``index`` holds.
 
-        Not of statistics that the node has gathered by itself: they would drive out all others.
+        Automatic ANALYZE is not recorded, because it would push out all other records.
         """
         if change.statements == _GATHERED and not change.user:
             return

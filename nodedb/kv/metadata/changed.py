@@ -1,16 +1,17 @@
-"""Since when each relation is defined as it is, in timestamps of the oracle.
+"""For each relation, the timestamp since which it has had its current definition.
 
-A read at an earlier timestamp may not use today's definition (PROTOCOL rule 49): the column was not
-there, the rows lay elsewhere, the index had no entries. Kept are relations that are still there,
-and of what changes them only what matters to reading: not statistics, privileges, comments,
-defaults or constraints.
+A read at an earlier timestamp may not use today's definition (PROTOCOL rule 49): a column may have
+been missing, the rows stored elsewhere, or an index empty. Only existing relations are tracked, and
+only changes that affect reading. Statistics, privileges, comments, defaults and constraints do not
+count.
 
 In a cluster with one data group, a transaction's rows get a later timestamp than its definitions
-(``nodedb.txn.catalog_commit``). Its relations *await* the entry that says which, and count from
-then.
+(``nodedb.txn.catalog_commit``). Its relations *await* the entry that reports that timestamp, and
+count as changed from then.
 
-Changed only while an entry of the metadata group is applied. Key: ``relation id:8``; value:
-``timestamp:8``, both big-endian. One that awaits has the key ``transaction:8 | relation id:8`` too.
+This state changes only while an entry of the metadata group is applied. Key: ``relation id:8``;
+value: ``timestamp:8``, both big-endian. An awaiting relation also has the key
+``transaction:8 | relation id:8``.
 """
 
 from __future__ import annotations
@@ -55,12 +56,12 @@ class ChangeTimes:
     def note(
         self, before: CatalogSnapshot, change: CatalogChange, rows_at: int = 0, awaited: int = 0
     ) -> None:
-        """Take note of a change that is about to be applied; it counts from when its rows do."""
+        """Record a change that is about to be applied. It counts from its rows' timestamp."""
         for relation_id in change.deletes:
             if self._changed_at.pop(relation_id, None) is not None:
                 self._space.delete(_key(relation_id))
         if not change.timestamp:
-            return  # Made by a release that did not say.
+            return  # An older release wrote it, without a timestamp.
         timestamp = max(change.timestamp, rows_at)
         for descriptor in change.puts:
             if not isinstance(descriptor, (Table, View)):
@@ -72,14 +73,14 @@ class ChangeTimes:
                     self._space.put(_key(awaited) + _key(descriptor.id), _key(timestamp))
 
     def note_rows(self, transaction_id: int, timestamp: int) -> None:
-        """Take note of when the rows of a transaction have appeared."""
+        """Record the timestamp at which a transaction's rows became visible."""
         for relation_id in sorted(self.awaiting.pop(transaction_id, ())):
             self._space.delete(_key(transaction_id) + _key(relation_id))
             if self._changed_at.get(relation_id, timestamp) < timestamp:
                 self._put(relation_id, timestamp)
 
     def is_awaiting(self, relation_ids: Collection[int]) -> bool:
-        """Tell whether one of these may yet come to count from later than ``newest_of`` says."""
+        """Tell whether ``newest_of`` may still rise for one of these relations."""
         return any(not each.isdisjoint(relation_ids) for each in self.awaiting.values())
 
     def _put(self, relation_id: int, timestamp: int) -> None:
@@ -87,7 +88,7 @@ class ChangeTimes:
         self._space.put(_key(relation_id), _key(timestamp))
 
     def newest_of(self, relation_ids: Iterable[int]) -> int:
-        """Return since when all of these are what they are; 0: for as long as anybody knows."""
+        """Return the timestamp of the last change to any of these relations, or 0 if unknown."""
         changed_at = self._changed_at
         return max((changed_at.get(relation_id, 0) for relation_id in relation_ids), default=0)
 

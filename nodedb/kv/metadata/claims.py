@@ -12,15 +12,15 @@ Resources of the lock table, and their modes:
 * ``CatalogResource(kind, scope, name)``, ACCESS EXCLUSIVE: a name that the statement takes.
   Relations, indexes and types of a schema share one space of names, as do schemas of a database,
   databases, and roles.
-* ``CatalogResource("object", id)``: SHARE UPDATE EXCLUSIVE for who changes a descriptor, ACCESS
-  EXCLUSIVE for who drops it, ACCESS SHARE for who makes something that needs it to stay: a table
-  its schema, an object its owner, a privilege its grantee.
+* ``CatalogResource("object", id)``: SHARE UPDATE EXCLUSIVE to change a descriptor, ACCESS
+  EXCLUSIVE to drop it, and ACCESS SHARE to create something that depends on it, as a table does on
+  its schema, an object on its owner, and a privilege on its grantee.
 * A relation's own lock (its id), ACCESS SHARE, for a view over it, a default that draws from a
-  sequence, a sequence owned by a column: whoever drops the relation holds ACCESS EXCLUSIVE.
+  sequence, a sequence owned by a column: dropping the relation takes ACCESS EXCLUSIVE.
 
-Differs from PostgreSQL: who waited for a name and lost it gets the error of a name that exists
-(42P07, 42P06, 42710), and IF NOT EXISTS its notice, where PostgreSQL reports a duplicate key of a
-system table (23505): there the statement does not look again.
+Differs from PostgreSQL: a statement that waited for a name and lost it gets the error for an
+existing name (42P07, 42P06, 42710), and IF NOT EXISTS its notice, where PostgreSQL reports a
+duplicate key of a system table (23505): there the statement does not look again.
 """
 
 from __future__ import annotations

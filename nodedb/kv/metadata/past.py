@@ -1,9 +1,9 @@
 """The changes of the catalog that a replication slot has yet to pass (ADR 0082).
 
-A feed undoes them to get the definitions of its position, and does them again as it goes on.
+The change feed undoes them to get the definitions at its position, and redoes them as it advances.
 Written and removed only while an entry of the metadata group is applied.
 
-Key: ``past/ | count of the changes before:8``, beside the group's small state.
+Key: ``past/ | count of the changes before:8``, in the group's meta space.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ _decode_head: Final = msgspec.msgpack.Decoder(_Head).decode
 
 
 class PastChanges:
-    """Those of one replica."""
+    """The past catalog changes that one replica keeps."""
 
     def __init__(self, space: Space) -> None:
         self._space = space

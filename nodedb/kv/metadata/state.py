@@ -2,14 +2,14 @@
 
 Changed only by applied entries. Descriptors are stored one by one in the engine, keyed by id, so a
 start reads them back without the log; the snapshot in memory is replaced as a whole. The entry's
-log index is the schema version. Who committed it is kept beside them
+log index is the schema version. The user who committed it is recorded beside them
 (``nodedb.kv.metadata.audit``). Nodes, routing, settings and the like are ``cluster``
 (``cluster.metadata.state``), stored as one value when the engine commits.
 
 Everything lies in spaces whose names begin with ``metadata.``: a snapshot of the group carries
-those, and after one was installed ``reload`` reads all of it again. What applies on this node is
-told to the callbacks at once (``on_catalog_change``, ``on_cluster_change``): a committed change of
-the topology takes effect on the running node, not at its next start.
+those, and after one was installed ``reload`` reads all of it again. The callbacks hear of each
+applied entry at once (``on_catalog_change``, ``on_cluster_change``): a committed change of the
+topology takes effect on the running node, not at its next start.
 """
 
 from collections import OrderedDict
@@ -45,7 +45,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 OUTCOMES_MAX: Final = 1000
-"""Entries whose outcome is remembered, the newest ones."""
+"""How many of the newest entries have their outcome remembered."""
 _STATE_KEY: Final = b"metadata-state"
 _CLUSTER_KEY: Final = b"cluster-state"
 _encoder: Final = msgspec.msgpack.Encoder()
@@ -72,13 +72,13 @@ class MetadataState:
         self._open_spaces()
         self.catalog = CatalogSnapshot()
         self.schedules: dict[int, CronSchedule] = {}
-        """Those of the catalog, for who must follow them without going through all of it."""
+        """The catalog's schedules, so that the scheduler need not search the whole catalog."""
         self.cluster = ClusterState()
         self.change_count = 0
         """Catalog changes applied so far: each transaction with DDL is one, and one log entry."""
         self.on_catalog_change: list[Callable[[CatalogSnapshot], None]] = []
         self.on_cluster_change: list[Callable[[ClusterState], None]] = []
-        """Called after each entry that may have changed it; the ``*_version``s tell what did."""
+        """Called after each entry that may change ``cluster``; its ``*_version``s tell what did."""
         self._outcomes: OrderedDict[int, Outcome] = OrderedDict()
         self._is_cluster_saved = True
         self._needed_at: dict[int, int] = {}
@@ -158,16 +158,16 @@ class MetadataState:
 
     @staticmethod
     def decode(payload: bytes) -> Command:
-        """Read an entry as it stands in the log. UnknownCommand stops the replica."""
+        """Read an entry in its log encoding. UnknownCommand stops the replica."""
         return decode_command(payload)
 
     def refusal(self, index: int) -> str:
-        """Return why an entry was refused, "" if it was not or nobody remembers."""
+        """Return why an entry was refused, "" if it was not or is forgotten."""
         outcome = self._outcomes.get(index)
         return outcome.reason if isinstance(outcome, CommandRefused) else ""
 
     def apply_payload(self, payload: bytes, index: int) -> None:
-        """Apply an entry as it stands in the log."""
+        """Apply an entry in its log encoding."""
         self.apply(decode_command(payload), index)
 
     def apply(self, value: Command, index: int) -> None:
@@ -210,7 +210,7 @@ class MetadataState:
             if isinstance(descriptor, CronSchedule):
                 self.schedules[descriptor.id] = descriptor
         self.audit.note(change, index)
-        # Only a node by itself gives the rows a later timestamp than their change in one entry.
+        # Only a standalone node gives the rows a later timestamp than their change in one entry.
         is_told = self.cluster.cluster_version >= AWAITING_VERSION
         self.changed.note(
             self.catalog, change, 0 if self.cluster.nodes else rows_at, awaited if is_told else 0

@@ -1,13 +1,14 @@
-"""Committed entries take effect: in the order of the log, and then in the engine's file.
+"""Applies committed entries in log order, and makes the result durable in the engine.
 
-The engine commits what was applied every ``COMMIT_INTERVAL_SECONDS`` or ``COMMIT_BYTES``; then the
-log below the commit before that one is compacted and recycled (rules 57, 61), as far as no other
-replica is likely to need it. What was applied in part is never committed: the engine is abandoned,
-and the next start applies it again from the log. Long entries are another matter
-(``_begin_slices``): the engine commits amid them, their index with the last one.
+The engine commits every ``COMMIT_INTERVAL_SECONDS`` or ``COMMIT_BYTES``. The log below the previous
+engine commit is then compacted and recycled (PROTOCOL rules 57, 61), unless another replica is
+likely to need it. An entry that failed halfway is never committed: the engine is abandoned, and the
+next start applies the entry again from the log. Long entries are the exception (``_begin_slices``).
+The engine may commit between their slices, and records their index only with the last one.
 
-Commit and recycling wait for the disk in jobs (``nodedb.storage.disk_jobs``). When the next commit
-is due before they are over, the applier *is behind*: slices and flushes wait, and readers do not.
+Engine commits and recycling wait for the disk in background jobs (``nodedb.storage.disk_jobs``). If
+the next commit is due before those end, the applier *is behind*: slices and log flushes wait, but
+readers do not.
 """
 
 from __future__ import annotations
@@ -43,7 +44,7 @@ if TYPE_CHECKING:
 COMMIT_INTERVAL_SECONDS: Final = 2.0
 """Rarer commits cost less, for hot pages are written once each, but take longer."""
 BUSY_INTERVAL_SECONDS: Final = 0.5
-"""With peers, who wait for heartbeats meanwhile, once ``LogRetention.busy_bytes`` are applied."""
+"""The interval once ``LogRetention.busy_bytes`` are applied, if peers await heartbeats."""
 WRITEBACK_SHARE: Final = 0.5
 """With peers a commit's pages are written over this part of the time in which they changed."""
 WRITEBACK_BYTES: Final = 16 * 1024
@@ -52,16 +53,16 @@ DISK_RETRY_SECONDS: Final = 0.2
 FILL_STEPS: Final = 4
 FILL_SECONDS: Final = 0.1
 BULK_BYTES: Final = 16 * 1024
-"""An entry of so many is part of large work."""
+"""An entry of this size counts as bulk work."""
 BULK_SHARE: Final = 4
-"""Amid that the engine commits so many times as often: each page is written once all the same."""
+"""During bulk work the engine commits this many times as often; a page is still written once."""
 HELD_SECONDS_MAX: Final = 0.3
 BEHIND_FACTOR: Final = 4
-"""With so many times the bytes of a commit the loop waits for the disk: collection goes on."""
+"""At this multiple of a commit's bytes the loop waits for the disk, since collection goes on."""
 
 
 class _Sliced:
-    """A long entry, who waits for it, and up to which index its group is committed."""
+    """A long entry being applied, its waiter, and the index up to which its group is committed."""
 
     def __init__(
         self, slices: Iterator[int], replica: Replica, index: int, waiter: Waiter[int] | None
@@ -74,7 +75,7 @@ class _Sliced:
 
 
 class Applier:
-    """Applies the committed entries of all groups of a node, and wakes those who proposed them."""
+    """Applies the committed entries of all groups of a node, and wakes their proposers."""
 
     def __init__(
         self,
@@ -89,7 +90,7 @@ class Applier:
         on_failure: Callable[[StorageError, Sequence[Waiter[int]]], None],
         on_slices_end: Callable[[], None],
     ) -> None:
-        """``on_failure`` stops the node, and gets those whose entries' fate is unknown by that.
+        """``on_failure`` stops the node, and gets the waiters whose outcome that leaves unknown.
 
         ``on_slices_end`` is called when a long entry is applied, which happens outside of a flush.
         """
@@ -105,7 +106,7 @@ class Applier:
         self.committed: deque[tuple[Replica, int]] = deque()
         """What is to be applied, up to which index."""
         self._sliced: dict[int, _Sliced] = {}
-        """The entries that are amid their slices, by group; the first one gets the turns."""
+        """The entries being applied in slices, by group. Only the first one makes progress."""
         self.are_groups_independent = False
         """Whether a long entry holds up its own group only."""
         self._uncommitted_bytes = 0
@@ -132,21 +133,21 @@ class Applier:
         self.committed = deque(item for item in self.committed if item[0] is not replica)
 
     def finish_slices(self) -> None:
-        """Apply the rest of long entries at once, as far as there is room."""
+        """Apply the rest of long entries at once, as far as disk space allows."""
         while self._sliced and not self.is_stopped and self._retention.can_apply():
             self._go_on()
 
     def stop(self) -> list[Waiter[int]]:
-        """Apply no more slices and commit no more; return who waits for an entry amid them."""
+        """Stop applying and committing, and return the waiters of half-applied long entries."""
         self.is_stopped = True
         return [each.waiter for each in self._sliced.values() if each.waiter is not None]
 
     # Applying
 
     def apply_committed(self, done: list[tuple[Waiter[int], int]]) -> None:
-        """Apply what is committed, in order, unless it stands behind a long entry; then wake.
+        """Apply the committed entries that no long entry holds up, then wake their waiters.
 
-        ``done`` are those who wait for what was applied just before.
+        ``done`` has the waiters of entries that were applied just before this call.
         """
         self._is_saved = False
         self._pass(Place.APPLY_BEGIN)
@@ -203,7 +204,7 @@ class Applier:
                     self._pass(Place.APPLY_ENTRY)
                     term = proposed_term
                     continue
-                # Rule 23: another leader's committed entry stands where ours was.
+                # Rule 23: another leader's committed entry has replaced ours.
                 overwritten.append(proposed.popleft().waiter)
             limit = min(upto, proposed[0].at - 1) if proposed else upto
             for at, _, payload in self._wal.entries(group_id, index, limit + 1, REPLAY_BYTES):
@@ -224,7 +225,7 @@ class Applier:
         done: list[tuple[Waiter[int], int]],
         overwritten: list[Waiter[int]],
     ) -> None:
-        """Find what became of proposals from earlier times as the leader (rule 23)."""
+        """Find the outcomes of proposals from this replica's earlier terms as leader (rule 23)."""
         applied, term_at = replica.applied_index, self._wal.term_at
         for entry in replica.aside:
             if entry.at <= applied:
@@ -235,7 +236,7 @@ class Applier:
         replica.aside = [entry for entry in replica.aside if entry.at > applied]
 
     def _apply_foreign(self, replica: Replica, index: int, payload: bytes) -> bool:
-        """Apply an entry as it stands in the log; True when it goes on in slices."""
+        """Apply an entry from its log encoding. Returns True if it continues in slices."""
         if payload and payload[0] != CONF_CHANGE:
             slices = replica.machine.apply(replica.machine.decode(payload), index)
             if slices is not None:
@@ -254,8 +255,8 @@ class Applier:
     def _fail_apply(self, error: Exception, lost: list[Waiter[int]]) -> bool:
         """Stop after an entry was applied in part; True for a failure of the engine.
 
-        It stays so: nothing may be served, or committed, on top of that. ``lost`` are those whose
-        entries were settled in the same turn and who were not told.
+        Nothing may be served or committed on top of such a state. ``lost`` has the waiters whose
+        entries were settled in the same cycle and have not been told.
         """
         self._engine.abandon()
         if isinstance(error, StorageError):
@@ -264,19 +265,19 @@ class Applier:
         self._fail(StorageError(f"an entry of the log could not be applied: {error!r}"), lost)
         return False
 
-    # Long entries: a slice in each turn of the loop. Whatever is committed meanwhile waits behind
+    # Long entries: one slice per loop iteration. Whatever is committed meanwhile waits behind
     # them, because entries take effect in the log's order; with ``are_groups_independent`` only
     # that of their own group. The engine may commit between slices: after a crash the entry is
     # applied once more, over what is there of it.
 
     def _begin_slices(self, slices: Iterator[int], replica: Replica, index: int) -> None:
-        """Have an entry applied in the turns to come."""
+        """Schedule an entry's slices for the coming event-loop iterations."""
         before = self._wal.term_at(replica.group_id, index - 1)
         if index > 1 and before is not None:
             self._engine.set_applied(replica.group_id, index - 1, before)
         waiter = None
         if replica.proposed and replica.proposed[0].at == index:
-            # Its value goes slice by slice, and is no longer in flight for anybody else.
+            # Its value goes slice by slice, and is no longer in flight for other callers.
             waiter = replica.proposed.popleft().waiter
         if not self._sliced:
             self._timers.soon(self._go_on)
@@ -377,7 +378,7 @@ class Applier:
             self._fill_log(FILL_STEPS)
 
     def _fill_log(self, step_count: int) -> None:
-        """Get a new segment ready for short flushes, in turns of their own."""
+        """Prepare a new log segment for short flushes, in separate event-loop iterations."""
         if not step_count or self.is_stopped or self._sliced:
             return
         if self._is_disk_busy():
@@ -407,7 +408,7 @@ class Applier:
             self._commit(writeback, in_jobs=True)
 
     def watch_jobs(self, now: float) -> None:
-        """Stand still for a disk that holds up the log for long, so that peers take over."""
+        """Block the loop if the disk has held up the log for long, so that peers take over."""
         if not (self._wal.jobs.is_waiting or self.is_behind):
             return
         if self._held_since is None:
@@ -427,7 +428,7 @@ class Applier:
             self._timers.soon(self._go_on)
 
     def commit(self) -> None:
-        """Commit the engine with each group's applied index, then let go of log nobody needs."""
+        """Commit the engine with each group's applied index, then release the obsolete log."""
         self._finish_jobs()
         self._commit(None, in_jobs=False)
 
@@ -447,7 +448,7 @@ class Applier:
             self._pass(Place.COMMIT_END)
             self._retention.compact(self._replicas.values())
             self._pass(Place.RECYCLE_BEGIN)
-            if self._engine.jobs.is_waiting:  # Never where room is short: the log may borrow then.
+            if self._engine.jobs.is_waiting:  # Never if space is short: the log may borrow then.
                 self._wal.jobs.begin(self._retention.recycle)
             else:
                 self.commits.end()
@@ -461,7 +462,7 @@ class Applier:
             raise
 
     def save(self) -> None:
-        """Put the machines' small state beside their rows; the engine calls it before a commit."""
+        """Save the state machines' counters. The engine calls this before each commit."""
         if not self._is_saved:
             for replica in self._replicas.values():
                 replica.machine.save()

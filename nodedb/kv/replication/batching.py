@@ -1,7 +1,7 @@
-"""Work that costs the same for much as for little lets a few turns of the loop go first.
+"""Batching: delay a log flush or a network frame so that more requests share its fixed cost.
 
-A frame, or a flush of the log, is then shared with what has arrived while the last turn ran. An
-empty turn takes microseconds, and no timer is involved: a process with little to do loses nothing.
+The delay is a few event-loop iterations, not a timer. An empty iteration takes microseconds, so an
+idle process loses nothing, while a busy one collects whatever arrived during the last iteration.
 """
 
 from __future__ import annotations
@@ -14,11 +14,11 @@ if TYPE_CHECKING:
     from nodedb.runtime.timers import Timers
 
 BATCH_SECONDS: Final = 0.008
-"""No further turn is awaited after so long; less than a long statement's time slice."""
+"""The longest delay; it is shorter than a long statement's time slice."""
 
 
 class Batcher:
-    """Calls ``work`` once for all ``begin`` before it, after so many further turns."""
+    """Calls ``work`` once for all earlier calls of ``begin``, ``iteration_count`` iterations on."""
 
     __slots__ = ("_iteration_count", "_left", "_now", "_soon", "_until", "_work", "is_due")
 
@@ -38,14 +38,14 @@ class Batcher:
         self._until = 0.0
 
     def begin(self) -> None:
-        """Have the work done soon."""
+        """Schedule the work, unless it is scheduled already."""
         if not self.is_due:
             self.is_due = True
             self._left, self._until = self._iteration_count, self._now() + BATCH_SECONDS
             self._soon(self._on_iteration)
 
     def join(self) -> None:
-        """Do as ``begin``, and count the turns anew: where one has come, more are likely to."""
+        """Schedule the work and restart the count: after one request, more are likely to come."""
         self.begin()
         self._left = self._iteration_count
 

@@ -1,4 +1,4 @@
-"""What is counted of the engine's commits, which monitors know as checkpoints."""
+"""Statistics of the engine's commits, which monitoring tools know as checkpoints."""
 
 from __future__ import annotations
 
@@ -15,26 +15,26 @@ if TYPE_CHECKING:
 
 
 class EngineCommits:
-    """Those of one process. Nothing is decided by the times, so they are the system's."""
+    """The counters of one process. They decide nothing, so they use the system's clock."""
 
     def __init__(self) -> None:
         self._clock = SystemClock()
         self.timed_count = 0
-        """Those that came with their interval, and not for the amount of changes."""
+        """The commits that their interval triggered, as opposed to the amount of changes."""
         self.byte_count = 0
         self.seconds = 0.0
         self.writeback_seconds = 0.0
-        """Besides those: pages were written little by little, and nobody waited."""
+        """Further time in which pages were written back gradually and nothing waited."""
         self.last_us = 0
         self.timestamp = 0
-        """Of the newest transaction that the last one has made durable."""
+        """The timestamp of the newest transaction that the last commit made durable."""
         self._begun: tuple[float, int, Writeback | None] | None = None
-        """Of the one that is on its way to the disk: beginning, newest timestamp, writeback."""
+        """The start time, newest timestamp and writeback of the commit in progress."""
 
     def begin(
         self, byte_count: int, replicas: Iterable[Replica], writeback: Writeback | None
     ) -> None:
-        """Count a commit of so many bytes of changes; the one before is over."""
+        """Count a commit of ``byte_count`` bytes of changes, and end the previous one."""
         self.end()
         self.byte_count += byte_count
         machines = [replica.machine for replica in replicas]

@@ -69,7 +69,7 @@ class FaultDirectory:
         self.path = real.path
         self.is_recovering = True
         self.is_full = False
-        """The disk has no room for anything new."""
+        """Simulates a disk that has no free space."""
         self._pass = pass_place
 
     def pass_one_of(self, running: Place | None, recovering: Place | None) -> None:

@@ -1,9 +1,9 @@
-"""Which part of the log a node keeps: what it has not applied for good, and what peers may ask for.
+"""Decides how much of the log a node keeps, and what the disk has space for.
 
-Forgetting is the engine's commits' affair (PROTOCOL rules 57, 61): nothing above the applied index
-that no crash can undo is ever let go. Below it, a group with other replicas keeps its newest
-``kept_entries`` for those that are a little behind, and what is *held* for a peer that is being
-sent a snapshot; but a log longer than ``KEPT_LOG_BYTES_MAX`` is cut for nobody's sake.
+The log is compacted only after an engine commit, and never above the applied index that no crash
+can undo (PROTOCOL rules 57, 61). Below that index, a group with other replicas keeps its newest
+``kept_entries`` for followers that lag a little, and any entries *held* for a peer that is
+receiving a Raft snapshot. Once the log exceeds ``KEPT_LOG_BYTES_MAX``, nothing is kept for peers.
 """
 
 from __future__ import annotations
@@ -26,15 +26,15 @@ if TYPE_CHECKING:
 KEPT_ENTRIES: Final = 10_000
 """Applied entries that a replica keeps in the log for peers that are a little behind."""
 KEPT_LOG_BYTES_MAX: Final = 512 * 1024 * 1024
-"""A log on the disk beyond this is cut for nobody's sake: who needs more gets a snapshot."""
+"""A log larger than this keeps nothing for peers; a peer that needs more gets a snapshot."""
 REWRITE_BYTES: Final = 1024 * 1024
-"""A step of copying kept entries out of an old segment: the loop stands still for it."""
+"""One step of copying kept entries out of an old segment. It blocks the loop."""
 
 COMMIT_BYTES: Final = 8 * 1024 * 1024
 """What an entry replaces counts too: half of it is new where rows are updated."""
 BUSY_BYTES: Final = 256 * 1024
 LONG_ENTRY_BYTES: Final = 64 * 1024
-"""Longer ones are asked about before they are proposed."""
+"""Before a longer entry is proposed, the node checks that it has the space to apply it."""
 FLUSH_BYTES: Final = 64 * 1024
 SMALL_BYTES: Final = 4096
 VOTE_BYTES: Final = 256
@@ -51,7 +51,7 @@ def no_space(detail: str) -> sql_errors.DiskFull:
 
 
 def _check_nothing(_payload: bytes) -> None:
-    """Have room for everything."""
+    """Accept every entry."""
 
 
 def _always(_uncommitted_bytes: int) -> bool:
@@ -60,29 +60,29 @@ def _always(_uncommitted_bytes: int) -> bool:
 
 
 class LogRetention:
-    """Decides what of the log may go, and what there is room to take into it."""
+    """Decides which entries may be dropped, and which new ones fit on the disk."""
 
     def __init__(self, wal: Wal, engine: Engine) -> None:
         self._wal = wal
         self._engine = engine
         self.commit_bytes = COMMIT_BYTES
-        """After so many bytes the engine commits, if ``is_commit_due`` agrees."""
+        """After this many bytes the engine commits, if ``is_commit_due`` agrees."""
         self.busy_bytes = BUSY_BYTES
-        """With so many, a node that has peers does not wait for the whole interval."""
+        """After this many bytes, a node with peers does not wait for the whole interval."""
         self.is_commit_due: Callable[[int], bool] = _always
         """Asked anew each time on a disk that is getting full: a commit's pages have to fit."""
         self.check_entry: Callable[[bytes], None] = _check_nothing
-        """Raises DiskFull (53100) for a long entry that there is no room to apply."""
+        """Raises DiskFull (53100) for a long entry that there is no space to apply."""
         self.kept_entries = KEPT_ENTRIES
         self.kept_bytes_max = KEPT_LOG_BYTES_MAX
         self.store_use = StoreUse()
-        """Of engine and log together, as last measured."""
+        """The space that engine and log use together, as last measured."""
         self._held: list[tuple[int, int]] = []
 
     def ensure(self, byte_count: int, node_id: int) -> int:
-        """Refuse (53100) a statement that needs space when a reserve of it is touched.
+        """Refuse (53100) a statement that would use the disk's reserve.
 
-        Return how much fits besides, at least.
+        Otherwise return a lower bound on how many more bytes fit.
         """
         try:
             return self._engine.ensure_free_space(byte_count)
@@ -90,14 +90,14 @@ class LogRetention:
             raise no_space(f"Node {node_id}: {error}.") from error
 
     def can_apply(self) -> bool:
-        """Tell whether there is room for a slice of a long entry.
+        """Tell whether there is space to apply a slice of a long entry.
 
-        It can neither fail nor be refused any more: else it waits until space was freed.
+        A committed entry cannot be refused any more, so without space it waits until some is freed.
         """
         return self._engine.can_take(FLUSH_BYTES)
 
     def hold(self, group_id: int, index: int) -> None:
-        """Keep a group's log behind an index; holds are counted."""
+        """Keep a group's log after an index; holds are counted."""
         self._held.append((group_id, index))
 
     def release(self, group_id: int, index: int) -> None:
@@ -119,15 +119,16 @@ class LogRetention:
                 self._wal.compact(group_id, upto)
 
     def recycle(self) -> None:
-        """Free segments that are mostly dead: in steps, unless room is too short to keep any log.
+        """Free mostly obsolete segments, in steps unless space is too short to keep any log.
 
-        On a full disk the oldest one cannot be rewritten: the log stays long until there is room.
+        On a full disk the oldest segment cannot be rewritten, so the log stays long until space is
+        freed.
         """
         with contextlib.suppress(StorageFull):
             self._wal.recycle(REWRITE_BYTES if self.kept_bytes_max else sys.maxsize)
 
     def limit_flushes(self) -> None:
-        """Take nothing into the log that the engine may have no room to apply.
+        """Take nothing into the log that the engine may have no space to apply.
 
         Small entries go on for longer: one of them lets replaced versions be collected.
         """

@@ -1,4 +1,4 @@
-"""What a replicator tells the node's cluster side."""
+"""The interface through which a replicator reaches its peers."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ if TYPE_CHECKING:
 
 
 class Outside(Protocol):
-    """The way to the peers. Nothing of it may raise: what cannot be sent is lost."""
+    """Sends to the peers. No method may raise: a message that cannot be sent is lost."""
 
     def send(self, node_id: int, messages: list[Message]) -> None:
-        """Send a turn's messages to a peer."""
+        """Send one replication cycle's messages to a peer."""
 
     def send_beat(self, node_id: int, beat: Beat) -> None:
-        """Send a sign of life to a peer."""
+        """Send a beat, which stands in for the heartbeats of all quiescent groups."""
 
     def send_snapshot(self, group_id: int, node_id: int) -> None:
         """Bring a peer that is behind the log up to date; ``on_snapshot_result`` follows."""
@@ -26,19 +26,19 @@ class Outside(Protocol):
 
 
 class Nobody:
-    """The outside of a node by itself."""
+    """The ``Outside`` of a standalone node."""
 
     def send(self, node_id: int, messages: list[Message]) -> None:
         """Refuse: there is no peer."""
-        raise AssertionError(f"a node by itself has no peer {node_id}: {messages}")
+        raise AssertionError(f"a standalone node has no peer {node_id}: {messages}")
 
     def send_beat(self, node_id: int, beat: Beat) -> None:
         """Refuse: there is no peer."""
-        raise AssertionError(f"a node by itself has no peer {node_id}: {beat}")
+        raise AssertionError(f"a standalone node has no peer {node_id}: {beat}")
 
     def send_snapshot(self, group_id: int, node_id: int) -> None:
         """Refuse: there is no peer."""
-        raise AssertionError(f"group {group_id} of a node by itself has no peer {node_id}")
+        raise AssertionError(f"group {group_id} of a standalone node has no peer {node_id}")
 
     def on_cycle(self) -> None:
-        """Do nothing: nobody looks."""
+        """Do nothing: there is no observer."""

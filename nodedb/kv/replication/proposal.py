@@ -8,7 +8,7 @@ from nodedb.runtime.waiter import Waiter
 
 
 class Proposal(msgspec.Struct, frozen=True):
-    """An entry that waits for the flush at the end of the turn."""
+    """An entry that waits for the flush of the next replication cycle."""
 
     group_id: int
     payload: bytes

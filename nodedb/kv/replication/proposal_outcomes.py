@@ -1,4 +1,4 @@
-"""What is said of entries that were not applied, or whose fate nobody knows."""
+"""The errors for proposals that were not applied, or whose outcome is unknown."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 def refuse(waiters: Iterable[Waiter[int]], error: StorageFull) -> None:
-    """Say that the disk had no room, so that surely nothing was written (53100)."""
+    """Fail proposals that were certainly not written, because the disk was full (53100)."""
     for waiter in waiters:
         waiter.set_error(
             sql_errors.DiskFull(
@@ -27,7 +27,7 @@ def refuse(waiters: Iterable[Waiter[int]], error: StorageFull) -> None:
 
 
 def leave_unknown(lost: Iterable[Waiter[int]], reason: str) -> None:
-    """Say of entries that may be in effect one day, or not, just that (40003)."""
+    """Fail proposals that may or may not take effect later (40003)."""
     for waiter in lost:
         waiter.set_error(
             sql_errors.StatementCompletionUnknown(
@@ -39,7 +39,7 @@ def leave_unknown(lost: Iterable[Waiter[int]], reason: str) -> None:
 
 
 def surely_not_applied(waiters: Iterable[Waiter[int]]) -> None:
-    """Say that another entry stands where theirs was to be, or that nobody took it (40001)."""
+    """Fail proposals that another entry has replaced, or that no leader accepted (40001)."""
     for waiter in waiters:
         waiter.set_error(LeaderChanged())
 

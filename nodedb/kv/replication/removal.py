@@ -1,10 +1,11 @@
 """Removing a replica with its rows and its log, and what stays of it.
 
-A replica that has forgotten its log must not be taken for one that never had any. It may be given
-the group again, and then meet a voter of the old days that has not heard of its own removal: the
-two would be a majority of a configuration that is over. Or it reads in the log that it votes alone.
-So term and vote stay, and a *floor*: a committed entry at or beyond all that it had. Until its log
-reaches that again it does not campaign, and it votes for nobody who has less.
+A replica that has dropped its log must not be mistaken for one that never had a log. If it is given
+the group again, it may meet an old voter that has not heard of its own removal, and the two would
+form a majority of an obsolete configuration. Or it may replay an old configuration in which it is
+the only voter. The process therefore keeps its term, its vote and a *floor*: a committed entry at
+or beyond all that it had. Until its log reaches that again it does not campaign, and it votes for
+no candidate whose log is behind the floor.
 
 The engine's commit, which empties the spaces and stores the floor, decides. The log goes next; a
 crash in between is healed by ``settle_removal``.

@@ -1,4 +1,4 @@
-"""Reading the log back at start, into the state of a group whose only voter this node is."""
+"""Replays the log at startup, for a group whose only voter is this node."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def replay(
 ) -> Replayed:
     """Apply what the engine lacks, some of the log at a time.
 
-    All of it is committed, for nobody else has a say; but only up to the first change of the
+    All of it is committed, because there is no other voter; but only up to the first change of the
     group's members, from which on the core decides.
     """
     applied_index, applied_term = engine.applied(group_id)

@@ -1,7 +1,7 @@
 """One group's replica on this node: its core, its part of the log, its state machine.
 
 ``ReplicaLog`` is the node-wide log as the Raft core wants to see it: one group's entries, appended
-in memory, durable with the turn's flush.
+in memory, durable with the replication cycle's flush.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ CONFIGURATION_KEY: Final = b"raft-configuration"
 CONF_CHANGE: Final = 0xFF
 """First byte of an entry that changes the group's configuration."""
 UNKNOWN_AFTER_SECONDS: Final = 5.0
-"""How long after losing leadership an entry may wait for its fate before that is unknown."""
+"""How long a deposed leader waits for an entry's outcome before it reports it as unknown."""
 _configuration_decoder: Final = msgspec.msgpack.Decoder(Configuration)
 
 
@@ -39,7 +39,7 @@ class StateMachine(Protocol):
     """What a group's entries are applied to."""
 
     def decode(self, payload: bytes) -> Any:
-        """Read an entry as it stands in the log."""
+        """Read an entry in its log encoding."""
 
     def apply(self, value: Any, index: int) -> Iterator[int] | None:
         """Apply a decoded entry: the proposer's own value, or what ``decode`` made of it.
@@ -82,9 +82,9 @@ class Replica:
         self.proposed: deque[Proposed] = deque()
         """Ascending by index, one at each."""
         self.aside: list[Proposed] = []
-        """From earlier times as the leader, at indexes at which there are others in ``proposed``.
+        """Proposals from earlier terms as leader, whose indexes ``proposed`` now uses again.
 
-        Any of the two may be in effect one day, until an entry at the index is committed.
+        Either proposal may still take effect, until an entry at that index is committed.
         """
         self.reads: list[tuple[int, Waiter[bool]]] = []
         """Confirmed reads, and the index that must be applied before they are served."""
@@ -113,7 +113,7 @@ class Replica:
         }
 
     def note_role(self, timers: Timers) -> None:
-        """Serve confirmed reads, and limit the wait of what was proposed by a leader that was."""
+        """Serve confirmed reads, and limit how long a deposed leader's proposals wait."""
         if self.reads:
             ready = [waiter for index, waiter in self.reads if index <= self.applied_index]
             self.reads = [read for read in self.reads if read[0] > self.applied_index]
@@ -134,7 +134,7 @@ class Replica:
         self.proposed = deque(e for e in self.proposed if not first <= e.at <= last)
 
     def take_proposed(self, last_term: int = sys.maxsize) -> list[Waiter[int]]:
-        """Forget what was proposed up to a term; returns who waits for it."""
+        """Forget what was proposed up to a term; returns its waiters."""
         every = (*self.aside, *self.proposed)
         self.aside = [entry for entry in self.aside if entry.term > last_term]
         self.proposed = deque(entry for entry in self.proposed if entry.term > last_term)
@@ -180,7 +180,7 @@ class ReplicaLog:
         return self._wal.entries(self._group_id, lo, hi, bytes_max)
 
     def append(self, entries: Sequence[Entry]) -> None:
-        """Add entries, replacing what stands at their indexes and above."""
+        """Add entries, replacing any at their indexes and above."""
         self._wal.append_entries(self._group_id, entries)
 
 

@@ -1,18 +1,19 @@
-"""The path of every write: log entry, durable, committed by its group, applied, acknowledged.
+"""The path of every write: appended to the log, flushed, committed, applied and acknowledged.
 
-All groups of a node share one log and one flush per turn of the loop. ``propose`` queues an entry;
-at the end of the turn what was proposed, and what the peers' messages appended, is flushed
-together, and only then do the groups' cores (``cluster.multiraft``) say what may be sent, what is
-committed and applied, and who may be told (PROTOCOL rules 21, 62). On a node that is a group's only
-voter durable means committed, so all of it happens in the turn. Amid large work a flush is a
-job (``nodedb.storage.disk_jobs``): readers go on, and its turn ends when the disk has answered.
+All groups of a process share one log, and one flush per replication cycle. ``propose`` queues an
+entry. The cycle flushes the proposals together with what the peers' messages have appended. Only
+then do the Raft cores (``cluster.multiraft``) say what may be sent and what is committed, so that
+it can be applied and acknowledged (PROTOCOL rules 21, 62). For a group's only voter, durable means
+committed, so all of this happens in one event-loop iteration. During bulk work the flush is a
+background job (``nodedb.storage.disk_jobs``): readers continue, and the cycle ends when the disk
+has answered.
 
-A waiter belongs to (term, index): it gives the index once that very entry is applied here. It fails
-with 40001 when another entry was applied in its place, with 40003 when nobody can tell (rule 23),
-with 53100 when the disk was full and surely nothing was written. Any other failure of the log or
-the engine stops the node: ``on_fatal``.
+A waiter belongs to one (term, index), and yields the index once that very entry is applied here. It
+fails with 40001 if another entry was applied in its place, with 40003 if the outcome is unknown
+(rule 23), and with 53100 if the disk was full and certainly nothing was written. Any other failure
+of the log or the engine stops the node through ``on_fatal``.
 
-What is committed takes effect in ``nodedb.kv.replication.applier``.
+``nodedb.kv.replication.applier`` applies the committed entries.
 """
 
 from __future__ import annotations
@@ -69,7 +70,7 @@ if TYPE_CHECKING:
 
 _LOGGER: Final = logging.getLogger("nodedb.replicator")
 LOG_DELAY_ITERATIONS: Final = 4
-"""Entries that are shared wait for so many turns: more than frames, so peers work meanwhile."""
+"""The iterations that a batched entry waits: more than a frame does, so peers work meanwhile."""
 REPLICATED_ENTRY_BYTES_MAX: Final = 48 * 1024 * 1024
 """An entry that goes to peers must fit into a frame of the transport, with room to spare."""
 JOB_BYTES: Final = 256 * 1024
@@ -121,14 +122,14 @@ class Replicator:
         self.replicas: dict[int, Replica] = {}
         self._pending: list[Proposal] = []
         self._bundles: list[list[Proposal]] = []
-        """Those of them that were proposed together."""
+        """The pending proposals that must be appended together or not at all."""
         self._batcher = Batcher(timers, now, self._flush_batch, LOG_DELAY_ITERATIONS)
         self._has_several_groups = False
         self._closers: list[Callable[[], None]] = []
         self._is_cycle_due = False
         self._is_retry_due = False
         self._is_cycle_open = False
-        """Its flush has become a job."""
+        """Whether the current cycle is waiting for its flush in a background job."""
         self._was_flush_long = False
         self.job_bytes = JOB_BYTES
         self._stopped = False
@@ -248,7 +249,7 @@ class Replicator:
         return self.retention.ensure(byte_count, self.node_id)
 
     def propose(self, group_id: int, payload: bytes, value: Any) -> Waiter[int]:
-        """Queue an entry for this turn's flush; the waiter gives its index once it is applied.
+        """Queue an entry for the next flush; the waiter gives its index once it is applied.
 
         ``value`` is what ``payload`` encodes. The waiter fails as the module says. Raises
         ConfigurationLimitExceeded (53400) for what does not fit into one entry of the log.
@@ -262,7 +263,7 @@ class Replicator:
         return waiter
 
     def propose_batched(self, group_id: int, payload: bytes, value: Any) -> Waiter[int]:
-        """Do as ``propose`` for a flush a few turns later, which others are about to share."""
+        """Propose an entry, but delay the flush by a few iterations so that others can share it."""
         self.check_size(payload)
         waiter: Waiter[int] = Waiter()
         self._pending.append(Proposal(group_id, payload, value, waiter))
@@ -286,7 +287,7 @@ class Replicator:
     def check_size(self, payload: bytes) -> None:
         """Raise ConfigurationLimitExceeded (53400) for what does not fit into one entry.
 
-        And DiskFull (53100) for what there is no room to apply.
+        Raise DiskFull (53100) if there is no disk space to apply it.
         """
         limit = REPLICATED_ENTRY_BYTES_MAX if self._has_peers else ENTRY_BYTES_MAX
         if len(payload) > limit:
@@ -295,16 +296,16 @@ class Replicator:
             self.retention.check_entry(payload)
 
     def in_flight(self, group_id: int) -> list[Any]:
-        """Return what is proposed and not yet in effect, in order, without what is amid slices."""
+        """Return the unapplied proposals in order, except one being applied in slices."""
         replica = self.replicas[group_id]
         values = [proposed.value for proposed in replica.proposed]
         values += [p.value for p in self._pending if p.group_id == group_id]
         return values
 
-    # Peers. Nothing of this is called on a node by itself.
+    # Peers. Nothing of this is called on a standalone node.
 
     def receive(self, messages: list[Message]) -> None:
-        """Take a peer's messages; their effects are flushed at the end of this turn."""
+        """Process a peer's messages. What they append is flushed in the next cycle."""
         if self._stopped:
             return
         now = self.now()
@@ -319,7 +320,7 @@ class Replicator:
             self._run_cycle()
 
     def receive_beat(self, beat: Beat) -> None:
-        """Take a peer's sign of life."""
+        """Process a peer's beat."""
         if self._stopped:
             return
         self.raft.on_beat(beat, self.now())
@@ -418,7 +419,7 @@ class Replicator:
         A log that holds the snapshot's last entry stays: what is behind it may have been
         acknowledged while the snapshot was on its way (Raft paper, figure 13, step 6). Any other is
         reset, and what this node had proposed to the group and not seen applied has an unknown
-        fate.
+        outcome.
         """
         replica = self.replicas[group_id]
         replica.is_installing = False
@@ -451,7 +452,7 @@ class Replicator:
             self._is_cycle_due = True
             self._timers.soon(self.flush)
 
-    # A turn
+    # The replication cycle
 
     def _flush_batch(self) -> None:
         self._close_entries()
@@ -463,11 +464,11 @@ class Replicator:
             try:
                 self._closers.pop()()
             except Exception as error:  # noqa: BLE001  the end of the node
-                self._stop_for(error, "the entries of a turn could not be made")
+                self._stop_for(error, "the entries of a replication cycle could not be built")
 
     def flush(self) -> None:
-        """Make everything appended durable, send, apply in order, and wake those who wait."""
-        # A turn that only applies goes first: what follows from that shares the next flush.
+        """Make everything appended durable, send, apply in order, and wake the proposers."""
+        # A cycle that only applies goes first: what follows from that shares the next flush.
         if self._closers and (self._pending or self._wal.needs_flush):
             self._close_entries()
         self._is_cycle_due = False
@@ -537,7 +538,7 @@ class Replicator:
         self._run_cycle()
 
     def _append(self, proposals: list[Proposal]) -> list[Waiter[int]]:
-        """Put proposals into the log; returns who proposed to a group that takes none here."""
+        """Append proposals to the log; returns the waiters of those that their group refused."""
         refused: list[Waiter[int]] = []
         if self._bundles:
             bundles, self._bundles = self._bundles, []
@@ -565,9 +566,9 @@ class Replicator:
         return refused
 
     def _take_back(self, proposals: list[Proposal], error: StorageFull) -> None:
-        """Refuse proposals that the disk has no room for; nothing of them is in the log.
+        """Refuse proposals that the disk has no space for; nothing of them is in the log.
 
-        What peers' messages appended stays pending, unanswered, until there is room.
+        What peers' messages appended stays pending, unanswered, until there is space.
         """
         refused = {id(proposal.waiter) for proposal in proposals}
         for replica in self.replicas.values():
@@ -590,7 +591,7 @@ class Replicator:
         self._run_cycle()
 
     def _finish_cycle(self) -> None:
-        """Carry out what the cores make of a turn whose log is durable."""
+        """Finish a cycle whose log is durable: send messages, confirm reads and apply entries."""
         replicas, applier = self.replicas, self.applier
         try:
             output = self.raft.after_flush(self.now())
@@ -636,7 +637,7 @@ class Replicator:
 
     @property
     def engine_commits(self) -> EngineCommits:
-        """What else is known of that."""
+        """Further statistics of the engine's commits."""
         return self.applier.commits
 
     @property
@@ -649,11 +650,11 @@ class Replicator:
         self.applier.note_local_change(byte_count)
 
     def commit(self) -> None:
-        """Commit the engine with each group's applied index, then let go of log nobody needs."""
+        """Commit the engine with each group's applied index, then release the obsolete log."""
         self.applier.commit()
 
     def save(self) -> None:
-        """Put the machines' small state beside their rows; the engine calls it before a commit."""
+        """Save the state machines' counters. The engine calls this before each commit."""
         self.applier.save()
 
     # The end
