@@ -1,4 +1,4 @@
-"""The fast path's reads of a partitioned table: each run turns to the partition of its row."""
+"""The fast path's reads of a partitioned table: each run is aimed at the partition of its row."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 def turn_to_partition(read: Any, parameters: tuple[Datum, ...]) -> bool:
-    """Make a read one of the row's partition, and lock the named table; False declines."""
+    """Aim a read at its row's partition and lock the named table; False means fall back."""
     route = read.plan.plan.route
     try:
         table_id = route.find(parameters)
@@ -37,7 +37,7 @@ def turn_to_partition(read: Any, parameters: tuple[Datum, ...]) -> bool:
 
 
 class FastPartitionRead(FastRead):
-    """SELECT of one row that is at hand."""
+    """SELECT of one local row of a partitioned table."""
 
     __slots__ = ()
 

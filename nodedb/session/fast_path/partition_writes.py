@@ -1,4 +1,4 @@
-"""The fast path's writes of a partitioned table: each run is that of the row's partition."""
+"""The fast path's writes to a partitioned table: each run goes to the partition of its row."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ class PartitionWrite(FastStatement):
             self.columns = None
 
     def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
-        """Write the row; the named table is locked as well, or free for a statement by itself."""
+        """Write the row. A block also locks the named table; otherwise that must be free."""
         try:
             table_id = self._route.find(parameters)
             running = self._by_partition.get(table_id) or self._statement_for(table_id)

@@ -1,8 +1,8 @@
-"""Inherited methods that the interpreter can specialize for each subclass.
+"""Copies inherited methods, so that the interpreter can specialize them for each subclass.
 
-CPython remembers one class at each place where code reads an attribute (PEP 659). A method that
-objects of several classes run in turn, as the statements of a transaction do, misses there each
-time, and looks every attribute up by its name.
+CPython caches one class at each place where code reads an attribute (PEP 659). If objects of
+several classes run the same method in turn, as the statements of a transaction do, that cache
+misses every time, and each attribute is looked up by name.
 """
 
 from types import FunctionType
@@ -11,7 +11,7 @@ from types import FunctionType
 class OwnMethods:
     """Gives each subclass its own copy of the code of the methods that it inherits.
 
-    So a method that is replaced in a class later on is not replaced for its subclasses.
+    As a result, patching a method of a class later on does not affect its subclasses.
     """
 
     __slots__ = ()

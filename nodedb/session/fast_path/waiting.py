@@ -1,8 +1,9 @@
-"""Point statements that may have to wait, without a portal.
+"""Point statements that may have to wait, run in a coroutine but without a portal.
 
-A client that executes a prepared statement sends Bind, Describe, Execute and Sync in one packet.
-What ``nodedb.session.fast_path.choice`` declines, for a lock is taken or a timeout must be armed,
-comes here: the same work in a coroutine. Everything else returns None and takes the ordinary path.
+A client that executes a prepared statement sends Bind, Describe, Execute and Sync in one packet. If
+the fast path falls back, for example because a lock is taken or a timeout must be armed, the
+statement comes here. For any other kind of statement ``execute`` returns None, and the general path
+runs it.
 """
 
 from __future__ import annotations

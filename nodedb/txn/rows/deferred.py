@@ -1,11 +1,13 @@
 """Deferrable unique constraints: keys that several rows may share until they are checked.
 
-The entries of such a constraint's index are told apart by their rows' clustering keys, so that a
-transaction may write a second row of a key before it moves or deletes the first. Whoever writes an
-entry locks its key, the part that must be unique, until its transaction ends: no other transaction
-changes the key's entries between a check and the commit. A key that had another row when a row of
-it was written waits in ``Transaction.unchecked`` for the end of the statement, and while the
-constraint is deferred in ``Transaction.deferred`` for SET CONSTRAINTS IMMEDIATE or COMMIT.
+The index entries of such a constraint include their rows' clustering keys, so a transaction may
+write a second row with a key before it moves or deletes the first. The writer of an entry locks the
+part that must be unique until its transaction ends. No other transaction can therefore change that
+key's entries between the check and the commit.
+
+A key that already had a row when another was written waits in ``Transaction.unchecked`` for the end
+of the statement. If the constraint is deferred, the key then waits in ``Transaction.deferred`` for
+SET CONSTRAINTS IMMEDIATE or COMMIT.
 
 Source: PostgreSQL docs, "CREATE TABLE" (DEFERRABLE), "SET CONSTRAINTS".
 """
@@ -28,7 +30,7 @@ if TYPE_CHECKING:
 def count_holders(group: DataGroup, transaction: Transaction, key: bytes, enough: int) -> int:
     """Count the rows that share a unique key now, up to ``enough``.
 
-    Committed ones and what this transaction has written.
+    Both committed rows and this transaction's own count.
     """
     scan = BufferedScan(
         group,
@@ -46,7 +48,7 @@ def count_holders(group: DataGroup, transaction: Transaction, key: bytes, enough
 
 
 def defer_keys(transaction: Transaction) -> None:
-    """At the end of a statement: put aside the keys of constraints that are deferred just now."""
+    """At the end of a statement, set aside the keys of constraints that are deferred."""
     defers, unchecked = transaction.defers, transaction.unchecked
     for key in [key for key, check in unchecked.items() if defers(check.constraint)]:
         transaction.deferred[key] = unchecked.pop(key)
@@ -55,7 +57,7 @@ def defer_keys(transaction: Transaction) -> None:
 def keys_to_check(
     transaction: Transaction, chosen: Callable[[UniqueCheck], bool] | None = None
 ) -> list[bytes]:
-    """Return the keys that wait, of all constraints or of the chosen ones."""
+    """Return the keys that await a check, for all constraints or for the chosen ones."""
     return [
         key
         for waiting in (transaction.deferred, transaction.unchecked)
@@ -65,5 +67,5 @@ def keys_to_check(
 
 
 def waiting_check(transaction: Transaction, key: bytes) -> UniqueCheck | None:
-    """Return the check that waits for a key."""
+    """Return the pending check of a key."""
     return transaction.unchecked.get(key) or transaction.deferred.get(key)

@@ -1,10 +1,11 @@
-"""How a transaction locks rows where every process coordinates: at their leaders and nowhere else.
+"""Row locks under distributed coordination, where only the leaders of the rows' groups hold them.
 
-A leader in this process is called, others are sent requests (``nodedb.kv.leader.lock_grants``).
-Many keys are tried at all their groups at once, but only one is waited for at a time, and nothing
-that comes after it is kept meanwhile: transactions that lock in one order do not deadlock.
+A leader in this process is called directly, and the others get requests (``nodedb.kv.leader``). A
+batch of keys is tried at all its groups at once. But a transaction waits for only one key at a
+time, and meanwhile releases the keys that come after it in the batch. Transactions that lock in the
+same order therefore do not deadlock.
 
-Whatever ends a request early, a timeout, a cancel or a deadlock, takes it back at the leader.
+If a timeout, a cancellation or a deadlock ends a request early, it is withdrawn at the leader.
 """
 
 from __future__ import annotations
@@ -37,11 +38,11 @@ if TYPE_CHECKING:
     from nodedb.txn.transaction import Transaction
 
 POLL_MS: Final = 1000
-"""How long one request waits in line: asking again also tells the leader that the asker lives."""
+"""How long one request waits in the queue. Repeating it shows that the requester is alive."""
 
 
 class LeaderLocks:
-    """One transaction's way to its row locks; what it holds is noted in its part."""
+    """Takes one transaction's row locks, and records them in its ``Participants``."""
 
     __slots__ = ("_participants", "_pause", "_router", "_transaction", "_unserved_until")
 
@@ -54,7 +55,7 @@ class LeaderLocks:
         self._pause = self._unserved_until = 0.0
 
     def try_plainly(self, key: bytes, vshard: int, mode: int) -> bool:
-        """Lock a key whose leader is here, if nothing stands in the way."""
+        """Lock a key by a synchronous call, if its leader is local and the key is free."""
         group_id, vshards = self._route(key, vshard)
         leader = self._router.local.leaders.get(group_id)
         if leader is None or not leader.is_leading:
@@ -70,7 +71,7 @@ class LeaderLocks:
     async def try_all(
         self, places: Mapping[bytes, int], mode: int, *, in_order: bool, present_at: int = 0
     ) -> None:
-        """Lock those of some keys that are free; ``in_order``: up to the first that is not."""
+        """Lock those keys that are free; with ``in_order``, only up to the first that is not."""
         participants = self._participants
         granted: list[tuple[int, list[bytes], Granted]] = []
         asked: list[tuple[int, list[bytes]]] = []
@@ -108,7 +109,7 @@ class LeaderLocks:
                 group_id, found, at = taken[key]
                 self._hold(group_id, key, vshard, mode, found, at)
             elif in_order:
-                # Also what was refused: a request may be carried out once more.
+                # This includes refused keys, because a request may be executed twice.
                 later = {each for each in places if participants.modes.get(each, 0) < mode} - {key}
                 participants.take_back(
                     (g, each) for g, some in asked for each in some if each in later
@@ -118,7 +119,10 @@ class LeaderLocks:
     def ask_for(
         self, key: bytes, vshard: int, mode: int, purpose: str, present_at: int = 0
     ) -> RowWait | None:
-        """Ask for a key; None: it is locked. Else ``take_if_free`` or ``wait_for`` must follow."""
+        """Request a key's lock; return None if it was granted at once.
+
+        Otherwise the caller must go on with ``take_if_free`` or ``wait_for``.
+        """
         participants, transaction = self._participants, self._transaction
         group_id, vshards = self._route(key, vshard)
         is_timed = transaction.lock_timeout_ms or transaction.log_waits_ms
@@ -137,7 +141,7 @@ class LeaderLocks:
         return participants.wait
 
     def take_if_free(self, wait: RowWait) -> bool:
-        """Have the lock if the first answer grants a row that has stayed under its key."""
+        """Record the lock if the first answer grants it and the row still has its key."""
         answer, request = wait.call.value, wait.request
         if not isinstance(answer, Granted) or not answer.lock_lease or answer.left:
             return False
@@ -149,9 +153,9 @@ class LeaderLocks:
         return True
 
     async def wait_for(self, wait: RowWait) -> Granted:
-        """Stay in a key's line until it is granted, or ``TakeLocks.present_at`` says not to.
+        """Wait in a key's queue until it is granted, or ``TakeLocks.present_at`` ends the wait.
 
-        Raises what cancels the statement, DeadlockDetected (40P01), LockNotAvailable (55P03).
+        Raises DeadlockDetected (40P01), LockNotAvailable (55P03), or what cancels the statement.
         """
         participants, transaction, (key,) = self._participants, self._transaction, wait.request.keys
         self._begin_tries(self._ms(wait) / 1000)
@@ -173,7 +177,7 @@ class LeaderLocks:
                 wait.call = participants.send(wait.group_id, again)
         except SqlError as error:
             participants.take_back([(wait.group_id, key)])
-            # Who inserts has looked at the key before waiting for it.
+            # An INSERT has inspected the key before waiting for it.
             is_there = participants.seen.get(key, (0, b""))[1] is not None
             waits = self._router.running.lock_waits
             error.where = error.where or waits.row_context(key, wait.purpose, is_there=is_there)
@@ -215,7 +219,7 @@ class LeaderLocks:
         return lockers
 
     def _route(self, key: bytes, vshard: int) -> tuple[int, list[int]]:
-        """Return a key's group, and what that has to have: the system's rows never move."""
+        """Return a key's group and the vshards that it must own. System rows never move."""
         if key < FIRST_TABLE_STORAGE_ID:
             return FIRST_DATA_GROUP, []
         return self._router.routing.group_at(vshard), [vshard]
@@ -257,7 +261,7 @@ class LeaderLocks:
     def _hold(
         self, group_id: int, key: bytes, vshard: int, mode: int, granted: Granted, at: int = 0
     ) -> None:
-        """Note the lock of the key at a position of an answer."""
+        """Record the lock on the key at position ``at`` of an answer."""
         participants, transaction, version = (
             self._participants,
             self._transaction,
@@ -289,7 +293,7 @@ class LeaderLocks:
         mode: int,
         granted: list[tuple[int, list[bytes], Granted]],
     ) -> bool:
-        """Do the same for all keys of answers; False, and for none, unless all are ordinary."""
+        """Like ``_hold`` for all keys of the answers; False, for none, if any is unusual."""
         participants, transaction, keys = self._participants, self._transaction, list(places)
         if sum(len(some) for _, some, answer in granted if all(answer.versions)) < len(keys):
             return False
@@ -313,12 +317,12 @@ class LeaderLocks:
         return True
 
     def _begin_tries(self, seconds_ago: float = 0.0) -> None:
-        """Count the time for which no leader serves from when the first request has left."""
+        """Start the time limit for finding a leader, counted from the first request."""
         self._pause = 0.0
         self._unserved_until = self._router.coordinator.now() - seconds_ago + REQUEST_SECONDS
 
     async def _before_next_try(self, group_id: int, answer: r.Answer | None) -> None:
-        """Pause after a request that was not served; raises where another try is of no use."""
+        """Pause after a request that was not served; raise if a retry is pointless."""
         assert answer is None or isinstance(answer, r.Refused)
         coordinator = self._router.coordinator
         if answer is not None and answer.reason not in (r.NOT_SERVED, r.MOVED):
@@ -338,7 +342,7 @@ class LeaderLocks:
         return (self._router.running.lock_waits.clock.monotonic() - wait.since) * 1000
 
     def _poll_ms(self, waited_ms: float, *, is_logged: bool) -> int:
-        """Return how long the leader may keep a request: until something is due here."""
+        """Return how long the leader may hold a request: until a timeout or log line is due."""
         transaction = self._transaction
         limits = transaction.lock_timeout_ms, 0 if is_logged else transaction.log_waits_ms
         due = [math.ceil(limit - waited_ms) for limit in limits if limit]

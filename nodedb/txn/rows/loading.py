@@ -1,8 +1,8 @@
-"""Rows that are known to be good, put into a table that nobody else uses.
+"""Bulk loading of rows that are known to be valid into a table that nothing else uses.
 
-What INSERT makes sure of is taken for granted: the rows come from a table with the same columns,
-keys and constraints, as of one timestamp. So nothing is looked up and nothing is checked, and the
-same rows may be put again: they replace themselves.
+The rows come from one snapshot of a table with the same columns, keys and constraints, as in a
+restore. So none of INSERT's lookups and checks are made. Loading the same rows again is harmless,
+because they replace themselves.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 async def put_long(
     store: StatementStore, transaction: Transaction, access: TableAccess, stored: bytes
 ) -> None:
-    """Do as ``put_stored`` for a long row, whose long values go outside it."""
+    """Like ``put_stored``, for one row whose long values are stored outside it."""
     codec = codec_of(access.table)
     row, values = codec.decode(stored), decode_stored(stored)
     # The row stays as short as it is: backups are compared by their bytes.
@@ -42,7 +42,7 @@ async def put_long(
 
 
 async def _name_of(key: bytes, position: int) -> bytes:
-    """Name a value after its place, so that its chunks replace themselves too."""
+    """Name a value after its row and column, so that its chunks replace themselves too."""
     return blake2b(key + position.to_bytes(2, "big"), digest_size=NAME_BYTES).digest()
 
 

@@ -1,6 +1,6 @@
-"""Long values (``nodedb.storage.long_values``) are fetched, a megabyte or so in each turn.
+"""Fetches long values (``nodedb.storage.long_values``), about a megabyte per loop iteration.
 
-They are read in the view in which their rows were: chunks have versions as rows do.
+Chunks have versions as rows do, so they are read through the same view as their rows.
 """
 
 from __future__ import annotations
@@ -25,27 +25,27 @@ if TYPE_CHECKING:
     from sql.types.base import Datum, Row
 
 BATCH_BYTES: Final = 1 << 20
-"""A batch of rows ends when so much was fetched for it."""
+"""A batch of rows ends when this many bytes have been fetched for it."""
 
 
 class ChunkScan(Protocol):
-    """Some chunks, in order."""
+    """A scan of chunks in key order."""
 
     async def next_batch(self) -> list[Item]:
-        """Return the next ones with their keys, [] at the end."""
+        """Return the next chunks with their keys, or [] at the end."""
 
 
 class ChunkSource(Protocol):
-    """A statement's view of rows."""
+    """What fetching needs of a statement's view."""
 
     def scan_chunks(self, keys: tuple[bytes, bytes], vshard: int) -> ChunkScan:
         """Scan a range of the chunks of one value."""
 
     async def let_others_run(self) -> None:
-        """Pause amid a long value. Raises what ends the statement."""
+        """Yield to the event loop. Raises if the statement was interrupted."""
 
     def ensure_memory(self, byte_count: int) -> None:
-        """Raise OutOfMemory (53200) unless the node has room for a value."""
+        """Raise OutOfMemory (53200) unless the node has that much memory available."""
 
 
 class LongRows:
@@ -67,7 +67,7 @@ class LongRows:
         return bool(self._rows)
 
     async def next_batch(self) -> list[Row]:
-        """Return some of the rows, whole. Raises OutOfMemory (53200), and as a scan does."""
+        """Return some rows with their values. Raises 53200, and whatever a scan raises."""
         batch: list[Row] = []
         self._byte_count = 0
         while self._rows and self._byte_count < BATCH_BYTES:
@@ -78,7 +78,7 @@ class LongRows:
         return batch
 
     async def all(self) -> list[Row]:
-        """Return all that are left."""
+        """Return all remaining rows."""
         rows = await self.next_batch()
         while self._rows:
             await self._store.let_others_run()
@@ -100,7 +100,7 @@ class LongRows:
         return await fetch(self._store, self._table, reference)
 
     async def _members(self, reference: ValueReference, keys: set[str]) -> Datum:
-        """Return a ``jsonb`` object that has these keys as the stored one has them."""
+        """Return a ``jsonb`` object that agrees with the stored one in these keys."""
         store, table, first = self._store, self._table, reference.chunk_count
         chunks = _chunks(store, table, reference, first, first + reference.directory_count)
         directory = b"".join([part async for part in chunks])

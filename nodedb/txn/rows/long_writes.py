@@ -1,11 +1,12 @@
-"""Long values (``nodedb.storage.long_values``) are written and deleted with their rows.
+"""Writes and deletes long values (``nodedb.storage.long_values``) together with their rows.
 
-New chunks are buffered before the row, and those that it no longer refers to are deleted after it.
-They need no locks: only who has locked the row knows of them. A value that stays as it was keeps
-its chunks, unless the row goes to another vshard.
+New chunks are buffered before the row, and chunks that it no longer refers to are deleted after it.
+Chunks need no locks, because a writer reaches them only through the row that it has locked. An
+unchanged value keeps its chunks, unless the row moves to another vshard.
 
-Any row may keep a long value inside, and those of the fast path do. No row with a reference gets
-there, or to any other writer but ``StatementStore.update`` and ``delete``: decoding it is refused.
+Any row may keep a long value inline, and rows written by the fast path do. A row with a reference
+reaches only ``row_writes.update`` and ``row_writes.delete``. Other writers, such as the fast path,
+get HasLongValues when they decode it.
 """
 
 from __future__ import annotations
@@ -45,14 +46,14 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 STEP_LENGTH: Final = 1 << 20
-"""Characters, or bytes, that are cut into chunks in one turn."""
+"""This many characters or bytes are cut into chunks in one event-loop iteration."""
 STEP_CHUNKS: Final = 4096
-"""Deleted in one turn."""
+"""This many chunks are deleted in one event-loop iteration."""
 _UNREAD: Final = (UnreadText, UnreadBytes)
 
 
 def has_long_values(codec: TableCodec, rows: Sequence[Row]) -> bool:
-    """Tell whether any of some rows has a value that should lie outside."""
+    """Tell whether any of the rows has a value that should be stored outside it."""
     for position in codec.long_positions:
         if len(rows) == 1:
             value = rows[0][position]
@@ -74,7 +75,7 @@ def has_references(store: RowView, codec: TableCodec, rows: Sequence[Row]) -> bo
 
 
 def references_in(payload: bytes | None) -> dict[int, ValueReference]:
-    """Return those of a stored row by position, of dropped columns too."""
+    """Return a stored row's references by column position, those of dropped columns too."""
     if payload is None or MARK not in payload:
         return {}
     stored = enumerate(decode_stored(payload))
@@ -82,7 +83,7 @@ def references_in(payload: bytes | None) -> dict[int, ValueReference]:
 
 
 class ChunkWrites:
-    """What some rows of one table need besides being written, which ``codec`` is for."""
+    """The chunk writes for some rows of one table. Encode the rows with its ``codec``."""
 
     def __init__(
         self,
@@ -91,22 +92,22 @@ class ChunkWrites:
         codec: TableCodec,
         name_of: Callable[[bytes, int], Awaitable[bytes]] | None,
     ) -> None:
-        """``name_of`` names the value at a position of a key's row; None: values stay inside."""
+        """Take ``name_of(key, position)`` to name new values; with None they stay inline."""
         self._store = store
         self._transaction = transaction
         self._undo = len(transaction.undo)
         self._name_of = name_of
         self._dead: list[ValueReference] = []
         self._stored: dict[int, Row] = {}
-        """Rows with references in them, by the identity of those with values."""
+        """The rows with references, by the ``id`` of the corresponding rows with values."""
         self.codec = copy(codec)
-        # Indexes and errors need the values, so it is rows with those that are handed on.
+        # Indexes and error messages need the values, so references replace them only on encoding.
         self.codec.encode = lambda row: codec.encode(self._stored.get(id(row), row))
 
     async def come(self, row: Row, old: Row | None = None) -> Row:
-        """Buffer the chunks of a row that is about to be written, in place of a locked one.
+        """Buffer the chunks of a row that is about to be written, replacing the locked ``old``.
 
-        Returns the row with its references.
+        Return the row with references in place of its long values.
         """
         codec = self.codec
         key = codec.key_of(row)
@@ -134,11 +135,11 @@ class ChunkWrites:
         return self._stored[id(row)]
 
     async def write(self, rows: Awaitable[None]) -> None:
-        """Have the rows written, and delete the chunks that they no longer refer to."""
+        """Await the writing of the rows, then delete the chunks that they no longer refer to."""
         try:
             await rows
         except (TakesLong, NotLocal):
-            # The statement begins anew in another way, and takes it that nothing was written.
+            # The statement restarts on another path, which assumes that nothing was written.
             self._transaction.undo_to(self._transaction.mark()._replace(undo=self._undo))
             raise
         await self._delete_dead()

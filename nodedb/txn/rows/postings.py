@@ -1,6 +1,6 @@
-"""Postings: the pointers (``nodedb.txn.token_entries``) under a token, or in stretches of tokens.
+"""Postings: the pointers (``nodedb.txn.token_entries``) under a token or a range of tokens.
 
-They are read a part at a time, so that a search can leave long ones unfinished.
+They are read incrementally, so that a search can leave long ones unfinished.
 """
 
 from __future__ import annotations
@@ -21,10 +21,10 @@ if TYPE_CHECKING:
 
 FIRST_POINTERS: Final = 32
 _SIFTING_COST: Final = 8
-"""Asking a class about an entry takes as long as reading so many."""
+"""Asking the operator class about one entry takes as long as reading this many."""
 _WITHOUT_HEADER: Final = itemgetter(slice(HEADER_BYTES, None))
 _RANGES_ASKED_MAX: Final = 4
-"""More ranges of other processes are first looked over for those that are empty."""
+"""With more routed ranges than this, the empty ones are first ruled out."""
 
 
 class KeyReader(Protocol):
@@ -40,23 +40,23 @@ class KeyReader(Protocol):
         """Scan ranges of keys."""
 
     def cached_token(self, start: bytes, end: bytes) -> CachedToken | None:
-        """Return what earlier searches have kept of a token's range."""
+        """Return the postings that earlier searches have cached for a token."""
 
     def keep_pointers(
         self, token: CachedToken, pointers: list[bytes], following: bytes | None
     ) -> None:
-        """Add to that."""
+        """Add pointers to a token's cached postings."""
 
 
 class Postings:
-    """What has been read of some ranges of entries. One token's come in the order of the rows."""
+    """The pointers read so far from some ranges. Those of one token come in row order."""
 
     __slots__ = ("_ranges", "_reader", "_scan", "is_done", "members", "pointers", "read_count")
 
     def __init__(self, reader: KeyReader, ranges: list[tuple[bytes, bytes]]) -> None:
         self.pointers: list[bytes] = []
         self.members: set[bytes] | None = None
-        """All pointers, once somebody has made the set."""
+        """The set of all pointers, once a search has built it."""
         self.read_count = 0
         self.is_done = False
         self._reader = reader
@@ -64,7 +64,7 @@ class Postings:
         self._scan: BufferedScan | None = None
 
     async def read_some(self) -> int:
-        """Read on; returns the work done, in entries."""
+        """Read more pointers; return the work done, in entries."""
         scan = self._scan
         if scan is None:
             ranges = self._ranges
@@ -83,7 +83,7 @@ class Postings:
 
     @property
     def is_kept(self) -> bool:
-        """Tell whether later searches get what is read next."""
+        """Tell whether the next pointers read will be cached for later searches."""
         return False
 
     def take_members(self, members: set[bytes]) -> None:
@@ -91,7 +91,7 @@ class Postings:
         self.members = members
 
     async def _inhabited(self, ranges: list[tuple[bytes, bytes]]) -> list[tuple[bytes, bytes]]:
-        """Leave out ranges without entries: the first key from one on passes over many."""
+        """Drop the empty ranges. One probe for the next key can rule out many of them."""
         found, following = [], b""
         for start, end in ranges:
             if following < start:
@@ -105,7 +105,7 @@ class Postings:
 
 
 class SharedPostings(Postings):
-    """Those of one token, beginning with what earlier searches have kept, and adding to it."""
+    """One token's postings, which start from the posting cache and extend it."""
 
     __slots__ = ("_cached",)
 
@@ -118,12 +118,12 @@ class SharedPostings(Postings):
 
     @property
     def is_kept(self) -> bool:
-        """Tell whether later searches get what is read next: not if another one is ahead."""
+        """Tell whether the next pointers will be cached: not if another search is ahead."""
         cached = self._cached
         return cached.is_open and cached.following == self._ranges[0][0]
 
     async def read_some(self) -> int:
-        """Read on, and keep it."""
+        """Read more pointers, and add them to the cache."""
         before = len(self.pointers)
         work = await super().read_some()
         assert self._scan is not None
@@ -149,7 +149,10 @@ def token_postings(reader: KeyReader, start: bytes, end: bytes) -> Postings:
 
 
 class SiftedPostings(Postings):
-    """Those of the tokens that a class accepts; it tells where the next of them may be."""
+    """The postings of the tokens that an operator class accepts.
+
+    The class also says where the next such token may be, so the scan can skip ahead.
+    """
 
     __slots__ = ("_query", "_storage")
 
@@ -160,7 +163,7 @@ class SiftedPostings(Postings):
         self._query = query
 
     async def read_some(self) -> int:
-        """Read on; a skip begins with a small batch again."""
+        """Read more pointers. After a skip the batches start small again."""
         scan = self._scan or self._reader.scan_keys(self._ranges, limit=FIRST_POINTERS)
         items = await scan.next_batch()
         tokens = [token_in(key) for key, _ in items]

@@ -1,6 +1,6 @@
-"""Ranges of keys in several data groups: each is asked, and the answers are merged in order.
+"""Scans over several data groups: each group is asked, and the answers are merged in key order.
 
-Filters, first rows and aggregates are left to the groups where they can be
+Where possible the groups' leaders apply filters, limits and aggregates
 (``nodedb.kv.leader.pushdown``).
 """
 
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 
 def only_key(codec: TableCodec, spans: Sequence[KeySpan] | None) -> Values | None:
-    """Return the clustering key of the only row that spans can have."""
+    """Return the clustering key if the spans can match only one row, else None."""
     if spans is None or len(spans) != 1:
         return None
     start, end, *inclusive = spans[0]
@@ -54,7 +54,7 @@ def vshards_of(codec: TableCodec, spans: Sequence[KeySpan] | None) -> frozenset[
 
 
 class RoutedAggregate:
-    """Groups of rows, made by the data groups that have them."""
+    """A cursor over the partial aggregates that the data groups compute."""
 
     def __init__(
         self,
@@ -66,11 +66,11 @@ class RoutedAggregate:
         self._keys = keys
         self._form = form
         self._vshards = vshards
-        """Those that the rows can be in, if it is known: other groups are not asked."""
+        """The vshards that can hold the rows, if known. Other groups are not asked."""
         self._ranges = list(in_order(ranges))
         self._left: list[tuple[int, bytes]] = []
         self._end = b""
-        """Of the range that is begun: from where on in which data group, and up to where."""
+        """The end of the current range. ``_left`` says where each data group continues."""
 
     async def _ask(self) -> list[r.Groups]:
         keys = self._keys
@@ -82,7 +82,7 @@ class RoutedAggregate:
         return answers
 
     async def _begin_range(self) -> list[r.Groups]:
-        """Ask for the next range; its groups are certain once they have answered."""
+        """Ask for the next range, and ask again if its vshards have moved meanwhile."""
         start, self._end = self._ranges.pop()
         groups_of, timestamp = self._keys.router.routing.groups_of, self._keys.timestamp
         while True:
@@ -108,9 +108,9 @@ class RoutedAggregate:
 
 
 class RoutedScan(BufferedScan):
-    """Batches of rows of all groups in the order of their keys, own writes merged in.
+    """Yields the rows of all groups in key order, with the transaction's writes merged in.
 
-    With a ``pushdown`` rows that it drops are not there.
+    Rows that the ``pushdown`` filters out are left out.
     """
 
     __slots__ = ("_keys", "pushdown", "vshards")
@@ -136,10 +136,10 @@ class RoutedScan(BufferedScan):
         self._keys = keys
         self.pushdown: PushdownMessage | None = None
         self.vshards: frozenset[int] = frozenset()
-        """Those that the rows can be in, if it is known: other groups are not asked."""
+        """The vshards that can hold the rows, if known. Other groups are not asked."""
 
     def next_values(self) -> None:
-        """Return None: only ``next_batch`` can tell."""
+        """Return None, because a routed scan has to be read with ``next_batch``."""
 
     async def next_batch(self) -> list[Item]:
         """Return the next rows, at most ``BATCH_ROWS``; [] at the end."""
@@ -166,7 +166,7 @@ class RoutedScan(BufferedScan):
         return []
 
     async def _fetch(self, start: bytes, end: bytes, limit: int) -> tuple[list[Item], bytes | None]:
-        """Ask all groups for the first rows of a range; what all have answered for is certain."""
+        """Ask all groups for the start of a range; return the part that all answers cover."""
         routing, version = self._keys.router.routing, -1
         answers: list[r.Items] = []
         while version != routing.version:
@@ -199,7 +199,7 @@ class RoutedScan(BufferedScan):
 
 
 class LockedScan:
-    """One row that is about to be changed: found and locked by one request, if nothing is amiss."""
+    """A cursor over one row that is about to be changed. Usually one request reads and locks it."""
 
     __slots__ = ("_clustering", "_codec", "_keys", "_mode", "_rows")
 

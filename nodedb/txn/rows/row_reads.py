@@ -1,6 +1,7 @@
-"""One statement's view of rows: single ones by key, scans, and the few that a sub-query wants.
+"""Scans and index lookups: choose a cursor for a statement's view, or read a few rows at once.
 
-The reading half of ``nodedb.txn.rows.store.StatementStore``.
+The cursors are in ``scan`` and ``routed_scan``. With one data group, repeated scans of a whole
+table or index are served from the row cache.
 """
 
 from __future__ import annotations
@@ -57,7 +58,7 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 ROWS_AT_ONCE: Final = 2048
-"""Of keys that have many: others run after so many."""
+"""A lookup that finds many rows yields to the event loop after this many."""
 
 
 def scan(
@@ -91,7 +92,7 @@ def scan(
     source = store.scan_keys(codec.rows.ranges(spans), reverse=reverse, limit=limit)
     cursor = RowScan(source, codec, columns, store.fetching)
     if spans is None and limit is None and not reverse and not store.may_meet_chunks(codec):
-        # Whoever only counts rows keeps less of them than others would.
+        # A scan that only counts rows caches a smaller form of them.
         is_counting = columns is not None and not columns
         cached = _cached(store, codec.rows.prefix, (codec, is_counting))
         if cached is not None:
@@ -101,7 +102,7 @@ def scan(
 
 
 def _cached(store: RowView, prefix: bytes, form: object) -> CachedScan | None:
-    """Return what earlier scans of a whole range have kept for another one."""
+    """Return the row cache's entry for scans of a whole table or index, if there is one."""
     if store.routed is not None:
         return None
     return store.group.row_cache.open(prefix, form, store.manager.memory)
@@ -110,7 +111,7 @@ def _cached(store: RowView, prefix: bytes, form: object) -> CachedScan | None:
 def cached_fetches(
     store: RowView, codec: TableCodec, columns: frozenset[int] | None
 ) -> CachedScan | None:
-    """Return the rows that earlier searches have fetched, unless more has to be looked at."""
+    """Return the rows that earlier index searches have cached, if this view can use them."""
     is_plain = store.routed is None and not store.transaction.writes and store.reads is None
     if not is_plain or store.may_meet_chunks(codec):
         return None
@@ -123,7 +124,7 @@ def cached_fetches(
 
 
 def cached_token(store: RowView, start: bytes, end: bytes) -> CachedToken | None:
-    """Return what earlier searches have kept of a token's range, which now counts as read."""
+    """Return a token's cached postings; their range then counts as read."""
     transaction, group, memory = store.transaction, store.group, store.manager.memory
     if store.routed is not None or (
         transaction.writes
@@ -145,7 +146,7 @@ def cached_token(store: RowView, start: bytes, end: bytes) -> CachedToken | None
 def aggregate(
     store: RowView, table: Table, spans: Sequence[KeySpan] | None, pushdown: Pushdown
 ) -> GroupCursor | None:
-    """Have each of several groups aggregate its rows; None leaves it to the executor."""
+    """Have each data group aggregate its rows; None leaves it to the executor."""
     if store.routed is None or (spans is not None and not spans):
         return None
     codec = codec_of(table)
@@ -208,7 +209,7 @@ async def get_by_index(
     keys: Sequence[Values],
     columns: frozenset[int] | None = None,
 ) -> list[list[Row]]:
-    """For each full or prefix key, return the matching rows."""
+    """Return the matching rows for each full or prefix key. The view must not be routed."""
     codec = codec_of(access.table)
     index = None if index_id == PRIMARY_INDEX_ID else codec.index_by_id[index_id]
     space = codec.rows if index is None else index.entries
@@ -258,7 +259,7 @@ def first_rows(
     reverse: bool = False,
     columns: frozenset[int] | None = None,
 ) -> list[Row] | None:
-    """Return the first rows that a scan of some spans finds, in one plain call; or None."""
+    """Return the first rows of some spans, or None if that would have to wait."""
     if store.routed is not None:
         return None
     codec = codec_of(table)
@@ -280,9 +281,9 @@ def _first_items(
     *,
     reverse: bool = False,
 ) -> tuple[list[Item], BufferedScan | None]:
-    """Return the first so many keys of some ranges, None: all, with what they hold.
+    """Return the first ``count`` keys of some ranges (all for None), with their payloads.
 
-    Where that takes long, some of them and the scan of the rest.
+    If that takes long, return some of them and a scan of the rest.
     """
     found: list[Item] = []
     if len(ranges) == 1 and not store.transaction.writes and store.reads is None:
@@ -310,7 +311,7 @@ def _rows_of(
     entries: list[Item],
     columns: frozenset[int] | None,
 ) -> list[Row]:
-    """Return the rows of an index's entries, None: of clustered rows."""
+    """Return the rows for the entries of an index; without an index the entries are rows."""
     decode = codec.batch_decoder(columns)
     payloads = [payload for _, payload in entries]
     if index is None:

@@ -1,9 +1,8 @@
-"""What the system columns of a row say, for one statement (ADR 0076).
+"""The values of system columns such as ``xmin`` and ``ctid``, for one statement (ADR 0076).
 
-A part of ``nodedb.txn.rows.store.StatementStore``. Implements
-``sql.functions.system_columns.RowFacts``. Guarantee: an ``xmin`` that a transaction is shown of its
-own row is the one that others see once it has committed, because its rows of that table are then
-stamped (``stamp_rows``).
+The ``xmin`` that a transaction sees for its own row is the one that others see after it has
+committed. To ensure that, ``stamp_rows`` stores the xid in its rows of that table before the
+commit.
 """
 
 from __future__ import annotations
@@ -35,11 +34,11 @@ _XID_MASK: Final = 0xFFFFFFFF
 _STAMPED_AT_ONCE: Final = 1024
 _AHEAD_MAX: Final = 8192
 _NO_KEY: Final = (ArithmeticError, AttributeError, LookupError, TypeError, ValueError, struct.error)
-"""What codecs raise for values of other types than theirs: anybody can make up a tid."""
+"""What codecs raise for values of the wrong type. A client can make up any tid."""
 
 
 def stamp_rows(transaction: Transaction) -> Iterator[None]:
-    """Stamp the rows of the tables in ``stamped``, before the commit; yields to let others run."""
+    """Store the xid in the rows of the tables in ``stamped``; yields so that others can run."""
     prefixes, transaction.stamped = transaction.stamped, frozenset()
     xid = transaction.id & _XID_MASK
     for at, key in enumerate(list(transaction.writes)):
@@ -52,7 +51,7 @@ def stamp_rows(transaction: Transaction) -> Iterator[None]:
 
 
 class RowVersions:
-    """Tells of rows that the statement has read or written."""
+    """Implements ``sql.functions.system_columns.RowFacts`` over a statement's view."""
 
     __slots__ = ("_store",)
 
@@ -78,7 +77,7 @@ class RowVersions:
     async def xmin(
         self, table: Table, clustering: Values, *, is_newest: bool = False
     ) -> int | None:
-        """Return that of a row as it was read; as it is now if that has been locked and shown."""
+        """Return the ``xmin`` of the version read, or of the newer one that a lock returned."""
         codec = codec_of(table)
         key = codec.rows.key(clustering)
         renewed = self._store.renewed.get(key) if self._store.renewed else None
@@ -99,7 +98,7 @@ class RowVersions:
         return self._store.xmins[key]
 
     async def read_xmins(self, table: Table, clusterings: Sequence[Values]) -> None:
-        """Ask each group once for what ``xmin`` is about to be called with."""
+        """Fetch ahead for calls of ``xmin`` on these rows, with one request for each group."""
         routed = self._store.routed
         if routed is None:
             return
@@ -137,7 +136,7 @@ class RowVersions:
         return codec_of(table).encode_clustering(clustering)
 
     def unpacked_key(self, table: Table, data: bytes) -> Values | None:
-        """Return the clustering key of such bytes; None if they are none of this table."""
+        """Decode the result of ``packed_key``; None if the bytes are no key of this table."""
         codec = codec_of(table)
         try:
             clustering = codec.decode_clustering(data)

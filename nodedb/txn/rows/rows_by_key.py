@@ -1,4 +1,4 @@
-"""Rows looked for by many keys in one scan, given back key by key."""
+"""Looks up many keys with one scan, and groups the rows by key."""
 
 from __future__ import annotations
 

@@ -1,10 +1,7 @@
-"""Scans of one statement.
+"""Cursors over the versions committed at a timestamp, merged with the transaction's own writes.
 
-Committed versions at a timestamp, with the transaction's earlier writes merged in.
-
-No engine cursor outlives a batch: each batch re-seeks by key. Batches grow from
-the limit's size to ``BATCH_ROWS``, so ``LIMIT 1`` reads little and a full scan reads much at a
-time.
+No LMDB cursor outlives a batch: each batch seeks again by key. Batches grow from the size of the
+limit to ``BATCH_ROWS``, so ``LIMIT 1`` reads little and a full scan reads much at a time.
 """
 
 from __future__ import annotations
@@ -39,17 +36,17 @@ BATCH_BYTES: Final = 1 << 20
 """A batch of wide rows ends soon after so many bytes."""
 FIRST_BATCH_ROWS: Final = 64
 _FEW_BYTES: Final = 1 << 16
-"""Ranges are read together up to so much: each batch has its own cost above."""
+"""Several ranges share a batch up to this size, because each batch has a fixed cost."""
 _RUN_ROWS_MIN: Final = 32
 """Fewer rows are found one by one."""
 EMPTY_READS_MAX: Final = 4
-"""After so many reads in a row that find no row and are not the last, a scan lets others run."""
+"""A scan yields to the event loop after this many consecutive reads that find no row."""
 
 
 class BufferedScan:
-    """Yields (key, payload) batches of several ranges in key order, or descending.
+    """Yields batches of (key, payload) from several ranges, in ascending or descending order.
 
-    The ranges may come in any.
+    The ranges may be given in any order.
     """
 
     __slots__ = (
@@ -77,9 +74,9 @@ class BufferedScan:
         reads: ReadSet | None = None,
         give_way: Callable[[], Awaitable[None]] | None = None,
     ) -> None:
-        """Start before the first range; ``reads`` takes down what the batches cover.
+        """Start before the first range, and record what the batches cover in ``reads``.
 
-        ``give_way`` lets others run while ``next_batch`` finds no row for long.
+        ``next_batch`` calls ``give_way`` while it goes on for long without finding a row.
         """
         self._give_way = give_way
         self._reads = reads
@@ -99,7 +96,7 @@ class BufferedScan:
         return not self._ranges
 
     async def next_batch(self) -> list[Item]:
-        """Do as ``next_items``, and let others run; where groups are asked this is the only way."""
+        """Like ``next_items``, but yield to the event loop. Routed scans support only this."""
         while not (items := self.some_items()) and self._ranges:
             await self._pause()
         return items
@@ -116,7 +113,7 @@ class BufferedScan:
         return items
 
     def some_items(self) -> list[Item]:
-        """Do as ``next_items`` for a few milliseconds at most: [] need not be the end."""
+        """Like ``next_items``, but stop after a few milliseconds, so [] need not be the end."""
         found: list[Item] = []
         limit, byte_count, empty_count = self._limit, 0, 0
         while self._ranges and empty_count < EMPTY_READS_MAX:
@@ -147,7 +144,7 @@ class BufferedScan:
         return found
 
     def _sort_some(self) -> bool:
-        """Sort some of very many own writes that the next range needs; False: there are few."""
+        """Sort part of a large write buffer for the next range; False if none is needed."""
         start, transaction = self._ranges[-1][0], self._transaction
         if not transaction.is_unsorted(start, self._before_command):
             return False
@@ -164,8 +161,8 @@ class BufferedScan:
     def next_values(self) -> list[bytes] | None:
         """Return the values of the next batch, headers included; [] at the end.
 
-        None when only ``next_batch`` or ``next_items`` can tell: descending, over the transaction's
-        own writes, or where no row was found for long.
+        Return None if the caller has to use ``next_batch`` or ``next_items``: the scan is
+        descending, meets the transaction's own writes, or has found no row for long.
         """
         if self._reverse:
             return None
@@ -201,7 +198,7 @@ class BufferedScan:
         return found
 
     def place(self) -> tuple[bytes, bytes] | None:
-        """Return what is still to be read, forward and of committed rows alone; else None."""
+        """Return the remaining range, if the scan is ascending and meets no buffered writes."""
         if self._reverse or len(self._ranges) != 1:
             return None
         start, end = self._ranges[0]
@@ -211,7 +208,7 @@ class BufferedScan:
         return start, end
 
     def pass_over(self, batch: CachedBatch) -> bool:
-        """Go on behind a batch that was kept, if its rows are what this scan would find."""
+        """Skip a cached batch, if its rows are the ones that this scan would find."""
         if self._timestamp < batch.newest:
             return False
         start, end = self._ranges.pop()
@@ -224,13 +221,13 @@ class BufferedScan:
         return True
 
     def as_batch(self, start: bytes, end: bytes, rows: Sequence[Row]) -> CachedBatch | None:
-        """Return the rows just read, from ``start`` on, as a batch that others may read too."""
+        """Return the rows just read from ``start`` on as a batch for the row cache."""
         following = self._ranges[0][0] if self._ranges else None
         newest = self._group.newest_in(start, following or end, len(rows), self._timestamp)
         return CachedBatch(tuple(rows), following, newest) if newest else None
 
     def _take_down(self, start: bytes, end: bytes, bound: bytes | None) -> None:
-        """Add to what was read: all of [start, end) up to ``bound``."""
+        """Add [start, end), as far as ``bound``, to the read set."""
         assert self._reads is not None
         if bound is None:
             self._reads.add_range(start, end)
@@ -303,7 +300,7 @@ def in_order(ranges: list[tuple[bytes, bytes]]) -> list[tuple[bytes, bytes]]:
 
 
 class _DecodingScan:
-    """Makes rows of what is stored. A batch with long values comes some of its rows at a time."""
+    """Decodes stored rows. A batch with long values is returned a few rows at a time."""
 
     __slots__ = ("_codec", "_columns", "_decode", "_fetching", "_long")
 
@@ -322,7 +319,7 @@ class _DecodingScan:
 
 
 class RowScan(_DecodingScan):
-    """Clustered rows."""
+    """A cursor over a table's rows in the order of their clustering keys."""
 
     __slots__ = ("_source",)
 
@@ -350,7 +347,7 @@ class RowScan(_DecodingScan):
 
 
 class KeyScan(_DecodingScan):
-    """Rows of whole clustering keys: each is looked up."""
+    """A cursor that looks up a list of complete clustering keys."""
 
     __slots__ = ("_at", "_keys", "_limit", "_read")
 
@@ -364,7 +361,7 @@ class KeyScan(_DecodingScan):
         *,
         limit: int | None = None,
     ) -> None:
-        """``read`` returns what many keys hold, and how many bytes to skip in each."""
+        """Take ``read``, which returns many keys' payloads and the bytes to skip in each."""
         super().__init__(codec, columns, fetching)
         self._keys = keys
         self._at = 0
@@ -392,14 +389,14 @@ class KeyScan(_DecodingScan):
 
 
 class CachingRowScan:
-    """Rows of which some have been kept by an earlier scan; this one keeps others."""
+    """A cursor that takes batches from the row cache, and adds those that are missing."""
 
     __slots__ = ("_cached", "_cursor", "_source", "_whole")
 
     def __init__(
         self, source: BufferedScan, cached: CachedScan, cursor: LocalCursor, whole: LocalCursor
     ) -> None:
-        """``whole`` makes rows of the form that is kept, ``cursor`` those that suffice here."""
+        """Take two cursors: ``whole`` decodes for the cache, ``cursor`` for this scan only."""
         self._source = source
         self._cached = cached
         self._cursor = cursor
@@ -425,12 +422,12 @@ class CachingRowScan:
 
 
 class StoredScan:
-    """Clustered rows as they are stored, but with all their values inside."""
+    """A cursor over rows in their stored form, but with all long values inline."""
 
     __slots__ = ("_inline", "_source", "_waiting")
 
     def __init__(self, source: BufferedScan, inline: Callable[[bytes], Awaitable[bytes]]) -> None:
-        """``inline`` returns a row with the long values inside that lie outside it."""
+        """Take ``inline``, which replaces a row's references by their values."""
         self._source = source
         self._inline = inline
         self._waiting: deque[bytes] = deque()
@@ -457,7 +454,7 @@ class StoredScan:
 
 
 class IndexOnlyScan:
-    """Rows of which the entries of a secondary index have all that is wanted."""
+    """A cursor over a secondary index whose entries hold all the columns needed."""
 
     __slots__ = ("_reader", "_source")
 
@@ -479,7 +476,7 @@ LocalCursor = RowScan | IndexOnlyScan
 
 
 class IndexScan(_DecodingScan):
-    """Rows through the entries of a secondary index."""
+    """A cursor that reads a secondary index and fetches the rows of its entries."""
 
     __slots__ = ("_read", "_read_run", "_source")
 
@@ -525,11 +522,12 @@ class IndexScan(_DecodingScan):
             return await self._begin_long(long.rows)
 
     def _neighbours(self, numbers: list[int]) -> list[bytes] | None:
-        """Return the values of rows that lie together: times often grow with the rows' numbers.
+        """Read rows with nearby integer keys as one range; None if they are too far apart.
 
-        If there are as many rows as numbers from the first to the last, each has its place.
+        This pays for an index on a time column, which often grows with the key. If the range has no
+        gaps, a row's position in it follows from its key.
         """
-        ordered = sorted(numbers)  # One pass where they are, and then nothing is put in order.
+        ordered = sorted(numbers)  # This takes one pass if they are in order already.
         first, last = ordered[0], ordered[-1]
         count = last - first + 1
         if count > 2 * len(numbers):

@@ -1,7 +1,7 @@
-"""A table's keys and values, copied as they are into a storage that nobody else uses.
+"""Copies a table's keys and values unchanged into a storage id that nothing else uses.
 
-No row is decoded and no user's program runs. A key keeps its vshard, which does not depend on the
-storage; scans do not tell it, so it is worked out again (``nodedb.txn.table_codec``).
+No row is decoded and no user code runs. A key keeps its vshard, which does not depend on the
+storage id. Scans do not return vshards, so they are computed again (``nodedb.txn.table_codec``).
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _STORAGE_BYTES: Final = len(storage_prefix(0))
 
 
 class StorageCopy:
-    """Of one table, as a statement sees it, into that statement's transaction."""
+    """Copies one table, as a statement sees it, into that statement's transaction."""
 
     def __init__(
         self,
@@ -98,14 +98,14 @@ class StorageCopy:
         return codec.vshard(key, codec.clustering_of(codec.decode_unfetched(payload)))
 
     def _may_be_shared(self, index: IndexCodec) -> bool:
-        """Tell whether a unique index may have entries with a NULL, which lie with their rows."""
+        """Tell whether a unique index may have entries with NULL, stored with their rows."""
         columns = self._table.columns
         return index.nulls_distinct and not all(
             key.position >= 0 and columns[key.position].not_null for key in index.index.keys
         )
 
     def _tells_vshards(self, index: IndexCodec) -> bool:
-        """Tell whether an entry alone says where it belongs."""
+        """Tell whether an entry's vshard can be computed from the entry alone."""
         if index.is_unique and self._may_be_shared(index):
             return all(is_decodable(column.type) for column in index.own_columns)
         return not index.is_deferrable

@@ -1,4 +1,4 @@
-"""A table's rows with their commit timestamps, for whoever keeps a copy that statements share."""
+"""A table's rows with their commit timestamps, for maintaining copies that statements share."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ if TYPE_CHECKING:
 
 
 class TableVersions:
-    """One table as one statement reads it, where this process has the only data group.
+    """One table as one statement reads it, when this process has the only data group.
 
-    ``groups`` have its rows, for as long as ``last_cutover`` stays.
+    ``groups`` stays valid for as long as ``last_cutover`` does not change.
     """
 
     def __init__(
@@ -34,7 +34,7 @@ class TableVersions:
         before_command: int,
         reads: ReadSet | None = None,
     ) -> None:
-        """``keys`` is the range of its rows; all of it counts as read with its changes."""
+        """Take the range of the table's keys. Reading its changes adds it all to ``reads``."""
         self._reads = reads
         self._group = group
         self._transaction = transaction
@@ -49,11 +49,11 @@ class TableVersions:
 
     @property
     def last_cutover(self) -> int:
-        """When vshards have moved last."""
+        """The timestamp at which vshards last moved."""
         return 0
 
     async def changes(self, group_id: int, place: r.ChangesPlace | None) -> r.ChangedKeys:
-        """Return the next keys that were written; those up to the timestamp are all there."""
+        """Return the next changed keys. No change up to the timestamp is left out."""
         del group_id
         if self._reads is not None:
             self._reads.add_range(self.start, self._end)
@@ -89,7 +89,7 @@ class TableVersions:
 
 
 class RoutedVersions(TableVersions):
-    """The same where the groups' leaders are asked."""
+    """The same for several data groups, whose leaders are asked."""
 
     def __init__(self, routed: RoutedKeys, keys: tuple[bytes, bytes]) -> None:
         group = routed.router.running.group
@@ -103,11 +103,11 @@ class RoutedVersions(TableVersions):
 
     @property
     def last_cutover(self) -> int:
-        """When vshards have moved last."""
+        """The timestamp at which vshards last moved."""
         return self._routed.router.routing.last_cutover
 
     async def changes(self, group_id: int, place: r.ChangesPlace | None) -> r.ChangedKeys:
-        """Return the next keys that were written; those up to the timestamp are all there."""
+        """Return the next changed keys. No change up to the timestamp is left out."""
         answer = await self._ask(
             group_id, r.ReadChanges(self.start, self._end, self.timestamp, place)
         )

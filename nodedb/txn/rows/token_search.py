@@ -1,8 +1,9 @@
 """Answers token queries (``sql.catalog.tokens``) with sets of pointers, and fetches their rows.
 
-Nothing is known beforehand of how common a token is. The parts of a conjunction are read side by
-side, most of the one that has come farthest among the rows, until one ends. The others only thin
-out its rows: by reading on where those are many, else by looking each one up.
+There are no statistics on how common a token is. So the parts of a conjunction are read side by
+side until one ends. The part that has advanced farthest in row order is probably the rarest, and
+gets most of the reading. The other parts then only filter its rows: by reading on if the rows are
+many, and otherwise by looking each one up.
 """
 
 from __future__ import annotations
@@ -48,18 +49,18 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 POINTERS_PER_ITERATION: Final = 16_384
-"""Others run after so many were read or counted."""
+"""A search yields to the event loop after reading or counting this many pointers."""
 _POINTER_BYTES: Final = 120
-"""What one takes in a list and a set."""
+"""The memory that one pointer takes in a list and a set."""
 _LOOKUP_COST: Final = 6
-"""Looking one entry up takes as long as reading so many."""
+"""Looking up one entry takes as long as reading this many."""
 _FETCH_COST: Final = 16
-"""And so does testing a row."""
+"""Fetching and testing one row takes as long as reading this many entries."""
 _BISECTION_COST: Final = 16
 _USELESS_MAX: Final = 2
-"""After so many parts in a row that removed hardly a row, the test of the rows is left to do it."""
+"""After this many consecutive parts that removed few rows, the recheck does the rest."""
 _Ranking = tuple[list[bytes], Counter[bytes]]
-"""Pointers by how many parts find them, and these counts."""
+"""Pointers sorted by how many parts find them, and those counts."""
 
 
 def _among(rows: set[bytes], ordered: list[bytes]) -> set[bytes]:
@@ -75,7 +76,7 @@ class SearchedRows(KeyReader, Protocol):
     async def read_at(
         self, keys: list[bytes], vshards: list[int] | None
     ) -> tuple[list[bytes | None], int]:
-        """Return what keys hold, and how many bytes to skip in each."""
+        """Return the payloads of keys, and how many header bytes to skip in each."""
 
     def cached_fetches(
         self, codec: TableCodec, columns: frozenset[int] | None
@@ -85,13 +86,13 @@ class SearchedRows(KeyReader, Protocol):
     def fetching(
         self, table: Table, rows: Sequence[Row], columns: frozenset[int] | None = None
     ) -> LongRows:
-        """Return what completes rows whose long values are missing."""
+        """Return an object that fetches the missing long values of these rows."""
 
     async def let_others_run(self) -> None:
-        """Pause."""
+        """Yield to the event loop."""
 
     def ensure_memory(self, byte_count: int) -> None:
-        """Raise OutOfMemory (53200) unless the node has room."""
+        """Raise OutOfMemory (53200) unless the node has that much memory available."""
 
 
 class TokenSearch:
@@ -112,17 +113,17 @@ class TokenSearch:
     async def find(
         self, query: TokenQuery, *, most: float = inf, is_exact: bool = True
     ) -> set[bytes] | None:
-        """Return the pointers of a query's rows; without ``is_exact`` maybe others too.
+        """Return the pointers of a query's rows; without ``is_exact`` possibly others too.
 
-        None where that needs all rows, or reading more than ``most`` entries of some postings.
-        Nobody may change the set.
+        Return None if that needs all rows, or more than ``most`` entries of some postings. The
+        caller must not change the set.
         """
         if not is_bounded(query):
             return None
         return await self._find(query, most, is_exact=is_exact)
 
     async def extent(self, query: TokenRange) -> tuple[bytes, bytes]:
-        """Return the least and the greatest token of a stretch that has some."""
+        """Return the least and the greatest token of a range that is not empty."""
         first, last = [
             await self._store.scan_keys([self._range(query)], reverse=reverse, limit=1).next_batch()
             for reverse in (False, True)
@@ -161,7 +162,7 @@ class TokenSearch:
     async def _find_among(
         self, query: AtLeast, most: float, *, is_exact: bool
     ) -> set[bytes] | None:
-        """Find all rows of so many parts that each row of the answer is in one of them."""
+        """Read enough parts in full that every matching row is in one of them, then filter."""
         parts, needed = query.parts, len(query.parts) - query.count + 1
         waiting = [number for number, part in enumerate(parts) if is_bounded(part)]
         waiting.sort(key=lambda number: self._known_size(parts[number]))
@@ -198,7 +199,7 @@ class TokenSearch:
         return 0 if postings is None else len(postings.pointers)
 
     def _progress(self, query: TokenQuery) -> bytes:
-        """Return how far among the rows a part has come: the farther, the rarer it is."""
+        """Return the last pointer read of a part. The farther it is, the rarer the token."""
         postings = self._postings.get(query) if isinstance(query, bytes) else None
         if postings is None or not postings.pointers:
             return b""
@@ -285,7 +286,7 @@ class TokenSearch:
         return rows & await self._members(postings)
 
     async def _read_ahead(self, postings: Postings, spent: int) -> None:
-        """Read as much for later searches as this one has spent: at last they look nothing up."""
+        """Extend the cache by as much work as the lookups took, so later searches need none."""
         enough = postings.read_count + spent
         while postings.is_kept and not postings.is_done and postings.read_count < enough:
             await self._work(await postings.read_some())
@@ -299,7 +300,7 @@ class TokenSearch:
         return found
 
     async def _read(self, head: bytes, pointers: list[bytes]) -> tuple[list[bytes | None], int]:
-        """Read the keys that rows have behind ``head``."""
+        """Read the keys that consist of ``head`` and each pointer."""
         vshards = None
         if self._has_vshard:
             vshards = [int.from_bytes(pointer[-2:]) for pointer in pointers]
@@ -356,7 +357,7 @@ class TokenSearch:
         return found
 
     def _as_stored(self, pointers: set[bytes]) -> set[bytes] | list[bytes]:
-        """Return the list of all pointers of one token: it is in order, in memory too."""
+        """Return a token's own list in place of its set, since the list is sorted and local."""
         for query, postings in self._postings.items() if len(pointers) > BATCH_ROWS else ():
             if postings.members is pointers and isinstance(query, bytes):
                 return postings.pointers
@@ -400,7 +401,7 @@ class TokenSearch:
                 yield batch
 
     def _cached_fetches(self, columns: frozenset[int] | None) -> CachedScan | None:
-        """Ask once: a search for the nearest rows fetches many times, and is one use."""
+        """Ask the cache once only: a nearest-neighbour search fetches often but is one use."""
         if columns not in self._fetches:
             self._fetches[columns] = self._store.cached_fetches(self._codec, columns)
         return self._fetches[columns]
