@@ -1,7 +1,7 @@
 """Errors, notices, notifications and changed parameters, in the client's encoding (None: UTF-8).
 
-They may quote text that the client's encoding lacks. An error then says that instead, as in
-PostgreSQL; what nobody asked for has "?" there.
+They may quote characters that the client's encoding lacks. An error is then replaced by one that
+says so, as in PostgreSQL. The other messages show "?" for those characters.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """SCRAM-SHA-256 and SCRAM-SHA-256-PLUS, the server's side, without I/O.
 
 ``ScramServer`` answers one exchange; its owner supplies the nonce. For an unknown role, or one
-without a secret, the exchange runs on a salt derived from the name and keys nobody knows, so it
+without a secret, the exchange runs on a salt derived from the name and unknown keys, so it
 takes the same steps and time, and ends in the same 28P01. The slow PBKDF2 runs only in
 ``make_scram_secret``.
 
@@ -76,7 +76,7 @@ def parse_scram_secret(text: str) -> ScramSecret | None:
 
 
 def mock_secret(secret: bytes) -> bytes:
-    """Return what the salts of unknown roles are made of, from something clients do not know."""
+    """Derive the seed for the salts of unknown roles from a secret that clients do not know."""
     return _hmac(secret, b"nodedb salts of unknown roles")
 
 
@@ -191,7 +191,7 @@ class ScramServer:
                 raise _malformed("Unexpected channel-binding type or flag.")
             return header + self._binding
         if flag == "y" and self._binding:
-            # The client could bind but was told that we cannot: somebody edited our offer.
+            # The client could bind but was told that we cannot: our offer was tampered with.
             raise FatalError(
                 InvalidPassword(
                     "SCRAM channel binding negotiation error",
@@ -233,7 +233,7 @@ class ScramServer:
 
 
 def password_failed(role: str) -> InvalidPassword:
-    """Return the one error for every way not to know the password."""
+    """Return the error for a failed login, which is the same whatever the cause."""
     return InvalidPassword(f'password authentication failed for user "{role}"')
 
 

@@ -1,11 +1,11 @@
-"""What all clients of a node together may have it hold: answers unread, messages yet incomplete.
+"""A limit on the memory that all clients of a node occupy with unread answers and partial messages.
 
-Rows that fit into pieces never need much: a client that reads slowly holds back the execution. This
-is about what cannot be cut, a value of many megabytes. Who would exceed the limit gets 53200 for
-that statement, and the others keep what they have.
+Ordinary rows never need much, because a client that reads slowly holds back the execution. The
+limit is for what cannot be divided, such as a value of many megabytes. The statement that would
+exceed it gets 53200, and the others keep what they have.
 
-Each connection may have ``SMALL_BYTES`` of either without asking, so that short statements cost
-nothing here.
+Each connection may use ``SMALL_BYTES`` for input and for output without asking, so short statements
+cost nothing here.
 """
 
 from collections.abc import Callable
@@ -24,7 +24,7 @@ def _always(_byte_count: int) -> None:
 class ClientBuffers:
     """One account for all connections.
 
-    ``ensure`` raises OutOfMemory when the node itself has no room for so many more bytes.
+    ``ensure`` raises OutOfMemory if the node itself lacks the memory for that many more bytes.
     """
 
     def __init__(
@@ -50,7 +50,7 @@ class ClientBuffers:
 
 
 class Share:
-    """What one connection has of it. Forgotten with ``release``, which may be repeated."""
+    """One connection's part of the account. ``release`` returns it, and may be repeated."""
 
     __slots__ = ("_buffers", "held_bytes")
 

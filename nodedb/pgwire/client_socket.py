@@ -1,7 +1,7 @@
-"""The options of a client's socket, and whether anybody is at its other end.
+"""Sets the options of a client's socket, and detects that the client has gone.
 
-Linux tells that the client has closed its end (``POLLRDHUP``) even while nobody reads: a statement
-runs, and what the client has sent waits.
+Linux reports that the client has closed its end (``POLLRDHUP``) even while the node does not read
+the socket, as when a statement is running and further input waits.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ class ClientSocket:
             self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
 
     def set_options(self, options: dict[str, int]) -> None:
-        """Set TCP options; 0 is what the system had. What it does not accept stays as it was."""
+        """Set TCP options; 0 means the system's default. A rejected option stays unchanged."""
         if self._socket is None:
             return
         for name, value in options.items():
@@ -53,10 +53,10 @@ class ClientSocket:
         return None
 
     def stop_sending(self) -> None:
-        """Tell the client that nothing more comes.
+        """Tell the client that nothing more will come.
 
-        Closing with input unread resets the connection. A client that was told before finds the
-        end behind our last words, not an error.
+        Closing a socket with unread input resets the connection. If the client was told first, it
+        sees the end of the stream after the last message instead of an error.
         """
         if self._socket is None or self._socket.fileno() < 0:
             return

@@ -1,8 +1,8 @@
-"""The end of a connection: what was written still leaves, but not for ever.
+"""Closes a connection, allowing a limited time for the remaining output to be sent.
 
-A client that reads has ``CLOSING_SECONDS_MAX`` for it; one that has taken nothing for
-``PAUSE_SECONDS`` is cut off. Over TLS nobody waits for the client's goodbye either, which many
-never say: the socket closes as soon as ours has left.
+A client that reads gets ``CLOSING_SECONDS_MAX``. One that has taken nothing for ``PAUSE_SECONDS``
+is cut off. Over TLS the node does not wait for the client's close_notify, which many never send:
+the socket closes as soon as the node's own has been sent.
 """
 
 from collections.abc import Callable
@@ -50,7 +50,7 @@ class Closing:
         self._timer: ClosingTimer | None = None
 
     def start(self) -> None:
-        """Say goodbye."""
+        """Begin to close the connection."""
         self._transport.close()
         self._unsent_bytes = self._count_unsent()
         self._timer = self._later(PAUSE_SECONDS, self._look)

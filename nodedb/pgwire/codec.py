@@ -7,7 +7,7 @@ behind it; ``last_tag`` tells which message it was. Before the startup message t
 see ``startup``.
 
 Of a client whose encoding is not UTF-8 the strings of a message are converted, and then the message
-is decoded as everybody's; only the parameters of a Bind stay as they are, see ``m.EncodedBind``.
+is decoded like any other; only the parameters of a Bind stay as they are, see ``m.EncodedBind``.
 
 Source: PostgreSQL docs, "Message Formats".
 """
@@ -293,15 +293,16 @@ def _decode_encoded(
     return message
 
 
-# Only these carry data of the user. All others are short, so that a mad length is found at once.
+# Only these carry data of the user. All others are short, so that an absurd length is found at
+# once.
 _LONG_TAGS: Final = frozenset(b"BPQdF")
 _COPY_DATA_TAG: Final = ord("d")
 _QUERY_TAG: Final = ord("Q")
 _SYNC_TAG: Final = ord("S")
 _BATCH_ENDS: Final = frozenset(b"QFSHX")
-"""Where whoever collects a batch has to decide: behind these the client may wait for an answer."""
+"""The messages after which a client may wait for an answer, so collecting a batch stops."""
 KEPT_BYTES_MAX: Final = 1 << 20
-"""Of a batch that may have to be sent again to another node."""
+"""The most that is kept of a batch that may have to be sent again to another node."""
 
 
 class FrontendDecoder:
@@ -343,7 +344,7 @@ class FrontendDecoder:
         self._refusal: SqlError | None = None
 
     def use(self, encoding: Encoding | None) -> None:
-        """Take the text of the messages that come next for this encoding's; None means UTF-8."""
+        """Decode the text of the following messages in this encoding; None means UTF-8."""
         self._decoders = _DECODERS if encoding is None else _decoders_from(encoding)
 
     def feed(self, data: bytes) -> None:
@@ -372,7 +373,7 @@ class FrontendDecoder:
 
     @property
     def next_tag(self) -> bytes:
-        """That of the next message, whole or not; empty if nothing of it is there."""
+        """The tag of the next message, complete or not; empty if none of it has arrived."""
         if self._coming is not None:
             return bytes(self._coming.getbuffer()[:1])
         return self._data[self._offset : self._offset + 1]
@@ -392,7 +393,7 @@ class FrontendDecoder:
         return self._refusal is not None
 
     def refuse(self, error: SqlError) -> None:
-        """Forget the message that is coming, and what else of it comes; it ends in the error."""
+        """Discard the message that is arriving, and the rest of it; it will raise the error."""
         assert self._coming is not None, "no message is coming"
         assert self._refusal is None
         self._refusal = error
@@ -406,7 +407,7 @@ class FrontendDecoder:
         error, self._refusal = self._refusal, None
         return error
 
-    # Batches, for who has to send them on.
+    # Whole batches, for the forwarder.
 
     def mark(self) -> None:
         """Remember where the next message begins: ``since_mark`` gives back what came since."""
@@ -460,10 +461,10 @@ class FrontendDecoder:
         return data
 
     def peek(self) -> tuple[list[m.FrontendMessage], bool]:
-        """Decode what comes next up to the end of a batch (Query, Sync), and take nothing.
+        """Decode the messages up to the end of a batch (Query, Sync) without consuming them.
 
-        The flag tells whether that end was reached. A malformed message stands for an end: that
-        nobody can go on behind it is found when it is taken. So does one that ends in no batch.
+        The flag tells whether that end was reached. A malformed message counts as an end, and
+        raises its error only when it is consumed. So does a message that belongs to no batch.
         """
         data, start = self._data, self._offset
         messages: list[m.FrontendMessage] = []

@@ -30,5 +30,5 @@ class PgWireSettings:
     # Results are handed to the socket in pieces of about this size.
     output_bytes_flush: int = 64 * 1024
     mock_secret: bytes = b""
-    # The same for all who answer clients of this node, be they connected here or elsewhere.
+    # Shared by all connections of this node, forwarded ones included.
     buffers: ClientBuffers = dataclasses.field(default_factory=ClientBuffers)

@@ -1,12 +1,14 @@
-"""One connection as a coroutine over waiters: messages in, session calls, results into a buffer.
+"""One client connection: it decodes messages, calls the session, and buffers the answers.
 
-What a client in a steady state sends, one short statement in one packet, is answered in ``receive``
-itself (``direct``) while the coroutine goes on waiting for input.
+The driver passes bytes to ``receive``, and the connection asks its ``ConnectionIo`` to write or
+close; there is no asyncio here. One coroutine lives as long as the connection. It awaits only
+``Waiter``s: for input, for space in the socket, for TLS, and whatever the session waits for. A
+message therefore costs no Task, and messages are processed strictly in order. Input that arrives
+while a statement waits is only buffered.
 
-The driver feeds bytes by ``receive`` and does what its ``ConnectionIo`` is asked for; no asyncio
-here. One coroutine lives as long as the connection and awaits only ``Waiter``s: for input, for room
-in the socket, for TLS, and whatever the session waits for. So a message costs no Task, and messages
-are processed strictly in order: what arrives while a statement waits is only buffered.
+A client in a steady state sends one known statement in one packet. ``receive`` answers that
+directly by the fast path, while the coroutine goes on waiting for input. Anything unexpected is
+left to the coroutine, which tries the fast path once more on the decoded messages.
 
 States of the coroutine::
 
@@ -15,10 +17,8 @@ States of the coroutine::
                    v
                  close (FATAL error, Terminate, client gone, drain)
 
-Output leaves when input runs dry, at ``output_bytes_flush``, and when the coroutine
-waits after a ReadyForQuery: the client may be waiting for exactly that.
-
-Not done here: the meaning of anything (session), timers and sockets (driver).
+Output is sent when the input is used up, when it reaches ``output_bytes_flush``, and when the
+coroutine waits after a ReadyForQuery, because the client may be waiting for exactly that.
 
 Source: PostgreSQL docs, "Message Flow".
 """
@@ -85,10 +85,10 @@ if TYPE_CHECKING:
 _LOGGER: Final = logging.getLogger("nodedb.pgwire")
 _SYNC_TAG: Final = ord("S")
 _READ_TAG: Final = "SELECT"
-"""Other statements may be committed when they are answered: it is too late to refuse that."""
+"""Only a read's answer can be refused for its size. A write may be committed by then."""
 _TEMPLATES_MAX: Final = 256
 _TICKS_MAX: Final = 1
-"""For so long messages are worked off without a break; the first tick may come at any time."""
+"""Messages are processed without a break for this many ticks; the first may come at once."""
 _WORK: Final = (m.Parse, m.Bind, m.EncodedBind, m.Execute, m.Query, m.FunctionCallMessage)
 
 
@@ -124,7 +124,7 @@ class Connection:
         self.encoding: Encoding | None = None
         """The client's encoding, or None for UTF-8."""
         self.run_command: Callable[[str], Awaitable[Result | None]] | None = None
-        """Of a replication connection; it returns None for a text that is SQL."""
+        """Runs a command of a replication connection; returns None if the text is SQL."""
         self.session: FrontEndSession | None = None
         self.steps = 0
         self._handshake = handshake
@@ -164,7 +164,7 @@ class Connection:
         self._runner.step()
 
     def receive(self, data: bytes) -> None:
-        """Take bytes from the socket and work as far as they reach."""
+        """Take bytes from the socket, and process as many messages as they complete."""
         if self.may_answer_directly and self._answer_directly(data):
             return
         self.may_answer_directly = False  # Until the coroutine has taken all of it.
@@ -192,16 +192,16 @@ class Connection:
                 self._gate.wake()
 
     def eof(self) -> None:
-        """Note that no more input comes; what is there is still worked off and answered."""
+        """Note that no more input will come. What has arrived is still processed and answered."""
         self.is_eof = True
         if not self._wake_input(ConnectionLost("end of input")) and self._gate is not None:
             self._gate.wake()
 
     def lost(self, *, has_left: bool = False) -> None:
-        """Note that the socket is gone. A statement is cancelled, a commit under way is not.
+        """Note that the socket is gone. That cancels a statement, but not a commit under way.
 
-        ``has_left``: the client has closed it in order, after its last question. That is answered,
-        if only to nobody.
+        ``has_left`` says that the client closed it in order after its last request. That request is
+        still executed, although no client reads the answer.
         """
         self.is_eof = True
         self.is_lost = True
@@ -214,17 +214,17 @@ class Connection:
             self._room.set_result(None)
 
     def release_held(self) -> None:
-        """Hold nothing for the client any more."""
+        """Release this connection's share of the node's client buffers."""
         self._long_input.release()
         self._held_output.release()
 
     def write_paused(self, unsent_bytes: int = 0) -> None:
-        """Note that the socket takes no more for now, and has so much to send."""
+        """Note that the socket takes no more for now, and has ``unsent_bytes`` to send."""
         self.is_write_paused = True
         self._held_output.note(unsent_bytes)
 
     def write_resumed(self) -> None:
-        """Note that the socket has room again."""
+        """Note that the socket takes output again."""
         self.is_write_paused = False
         self._held_output.release()
         if self._room is not None:
@@ -240,8 +240,8 @@ class Connection:
             self._runner.interrupt(error)
             return
         # The session decides where the statement may stop: never while its commit is being made
-        # durable, for nobody else may see the locks gone before the rows are there. At the latest
-        # we leave after it.
+        # durable, for no other transaction may see the locks gone before the rows are there. At the
+        # latest we leave after it.
         self._farewell = error if isinstance(error, FatalError) else None
         self.session.interrupt(error)
         if self._room is not None:
@@ -256,23 +256,23 @@ class Connection:
 
     @property
     def is_idle(self) -> bool:
-        """True while the client has the turn and no transaction is open."""
+        """True while the connection waits for the client and no transaction is open."""
         return self._input is not None and self.session is not None and self._may_leave()
 
     @property
     def is_busy(self) -> bool:
-        """True while something is done for the client that it has asked for."""
+        """True while the connection works on a request of the client."""
         return self._input is None
 
     @property
     def client_wait(self) -> str:
-        """What it waits for of its client, as pg_stat_activity calls it; "" for nothing."""
+        """The wait event for pg_stat_activity if it waits for its client, else ""."""
         if self._room is not None or self.is_write_paused:
             return "ClientWrite"
         return "" if self._input is None else "ClientRead"
 
     def deliver_asynchronous(self) -> None:
-        """Send what the session has pending now if the client has the turn, and reads."""
+        """Send the session's pending messages now, if the client is idle and reads."""
         if self._input is None or self.is_copying or self.is_write_paused:
             return
         if self.session is not None and self.session.has_asynchronous():
@@ -286,7 +286,7 @@ class Connection:
             self.flush()
 
     def ended(self, error: BaseException | None) -> None:
-        """Take the end of the coroutine."""
+        """Clean up after the coroutine has ended."""
         if error is not None:
             _LOGGER.error("connection failed while closing", exc_info=error)
             self.io.close()
@@ -317,10 +317,10 @@ class Connection:
             self.out.clear()
 
     async def wait_input(self) -> None:
-        """Send the output and wait for more input, or only for room in the socket."""
+        """Send the output and wait for more input; if the socket is full, only until it drains."""
         self.flush()
         if self.is_write_paused:
-            # A client that does not read its answers gets no more of its questions processed.
+            # A client that does not read its answers gets no more requests processed.
             await self._wait_room()
             return
         if self.is_eof:
@@ -342,9 +342,10 @@ class Connection:
     # What a gate does on the connection's behalf.
 
     async def has_much_of_batch(self, bytes_max: int) -> bool:
-        """Tell whether more of a batch has come than that; then its last message is there whole.
+        """Tell whether more than ``bytes_max`` of a batch has come; if so, complete its message.
 
-        No part of one is sent on, and as long as nothing is, it can be refused (53200).
+        No part of a message is forwarded before all of it is here, so it can still be refused
+        (53200).
         """
         if self.decoder.buffered_bytes <= bytes_max:
             return False
@@ -354,7 +355,7 @@ class Connection:
         return True
 
     def resume_input(self, *, is_needed: bool = False) -> None:
-        """Read from the socket again, when what it gave has been used, or is of no use alone."""
+        """Read from the socket again, once the input is used up or more of it is needed."""
         if self._is_input_paused and (is_needed or not self._has_much_input()):
             self._is_input_paused = False
             self.io.resume_input()
@@ -364,14 +365,14 @@ class Connection:
         self._batch_start = len(self.out)
 
     def take_back_batch(self) -> bool:
-        """Forget what was answered to the batch; False when some of it has left already."""
+        """Discard the batch's answer so far; return False if some of it was already sent."""
         if self._batch_start < 0:
             return False
         del self.out[self._batch_start :]
         return True
 
     def end_batch(self, session: FrontEndSession, status: bytes) -> None:
-        """Tell the client that it has the turn, with a transaction of this status."""
+        """Send ReadyForQuery with this transaction status."""
         self._is_amid_batch = False
         self._has_fallen_back = False
         if session.has_asynchronous():
@@ -385,7 +386,7 @@ class Connection:
         self._is_amid_batch = self._has_fallen_back = False
 
     def append_ready(self, status: bytes) -> None:
-        """Write ReadyForQuery for what came behind the end of a batch."""
+        """Write ReadyForQuery for a message that followed the end of a batch."""
         self.out += backend.READY_FOR_QUERY[status]
 
     def flush_if_idle(self) -> None:
@@ -412,8 +413,8 @@ class Connection:
     def use_encoding(self, name: str) -> None:
         """Read and write text in the encoding of this name from now on.
 
-        What recognises packets and encodes rows is made for one encoding: it is made anew, and a
-        packet is answered directly only where no text has to be converted.
+        Templates and row encoders are made for one encoding, so they are discarded. A packet is
+        answered directly only if no text has to be converted.
         """
         encoding = converted_encoding(name)
         if encoding is self.encoding:
@@ -470,10 +471,10 @@ class Connection:
         if self.is_write_paused:
             await self._wait_room()
 
-    # The life of the connection.
+    # The coroutine.
 
     async def run(self) -> None:
-        """Live from the first byte to the last."""
+        """Serve the client from its first byte until the connection closes."""
         try:
             self.session = await self._handshake(self)
             self.session.follow_encoding(self.use_encoding)
@@ -631,9 +632,9 @@ class Connection:
     # Answers by the fast path.
 
     def _answer_directly(self, data: bytes) -> bool:
-        """Answer a packet that is one known statement; False when nothing has been done.
+        """Answer a packet that is one known statement; return False if nothing was done.
 
-        No other input may wait.
+        The caller makes sure that no other input is waiting.
         """
         session = self.session
         if (
@@ -755,7 +756,7 @@ class Connection:
         )
 
     def _go_on(self) -> None:
-        """Go on after the commit, or with the row, that the fast path has waited for."""
+        """Continue a fast-path statement after the commit or the row that it waited for."""
         assert self._unfinished is not None
         assert self.session is not None
         (fast_path, template, waiter, data), self._unfinished = self._unfinished, None
@@ -779,7 +780,7 @@ class Connection:
         outcome.on_done(self._go_on)
 
     def _take_what_came(self, waiter: Waiter[None]) -> None:
-        """Leave to the coroutine what came while the fast path waited."""
+        """Wake the coroutine if anything arrived while the fast path waited."""
         if self.is_eof or self._farewell is not None or not self.decoder.is_empty():
             self._input = None
             waiter.set_result(None)
@@ -816,7 +817,7 @@ class Connection:
         out.clear()
 
     def _is_refused(self, fast_path: FastPath) -> bool:
-        """Tell whether a long answer was one too much for what clients may have us hold."""
+        """Fail a read whose long answer exceeds the client buffers; tell whether it did."""
         if fast_path.tag.startswith(_READ_TAG):
             try:
                 check_size(self, 0)
@@ -887,7 +888,7 @@ def _ended(head: bytes, tag: str, status: bytes) -> bytes:
 
 
 async def _complete(fast_path: FastPath, outcome: FastPathOutcome) -> bool:
-    """Wait for what a fast path's run has begun; False when it declined."""
+    """Wait until a fast-path statement has finished; return False if it fell back."""
     while isinstance(outcome, Waiter):
         failure: BaseException | None = None
         try:

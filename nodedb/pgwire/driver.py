@@ -1,12 +1,12 @@
 """The asyncio side of the front end: listening socket, TLS upgrade, timers, drain.
 
-It decides nothing about the protocol; see ``connection`` and ``handshake``. Bytes of one
-``data_received`` are processed at once on the loop's stack, and their answers leave in one write,
-by way of ``nodedb.pgwire.outbox``.
+It decides nothing about the protocol; see ``connection`` and ``handshake``. The bytes of one
+``data_received`` are processed at once on the loop's stack, and their answers are sent in one write
+through ``nodedb.pgwire.outbox``.
 
-Places are bounded, for each takes a file descriptor: ``max_connections`` for sessions, and
-``handshakes_max`` for connections that are none. Who connects when the latter are taken gets the
-place of the one that has had it longest, for a client needs milliseconds to introduce itself.
+Each connection takes a file descriptor, so their number is limited: ``max_connections`` for
+sessions, and ``handshakes_max`` for connections without one. If the latter limit is reached, a new
+connection replaces the oldest, because a real client needs only milliseconds for its startup.
 
 Source: PostgreSQL docs, "Message Flow" (Termination, SSL Session Encryption).
 """
@@ -107,7 +107,7 @@ class PgWireServer:
         await loop.connect_accepted_socket(lambda: _ClientProtocol(self, loop), connection)
 
     def listen_locally(self, listener: socket.socket) -> None:
-        """Let in whoever can open this Unix socket, as any role (``storage.local_socket``)."""
+        """Admit clients that can open this Unix socket, as any role (``storage.local_socket``)."""
         self._acceptor.serve(listener)
 
     @property
@@ -127,7 +127,7 @@ class PgWireServer:
         return len(self.protocols)
 
     def enter(self, protocol: "_ClientProtocol") -> None:
-        """Take a connection that is no session yet."""
+        """Register a connection that has no session yet."""
         if len(self._entering) >= self.settings.handshakes_max:
             oldest = next(iter(self._entering))
             del self._entering[oldest]
@@ -135,7 +135,7 @@ class PgWireServer:
         self.protocols[protocol] = self._entering[protocol] = None
 
     def admit(self, protocol: "_ClientProtocol") -> None:
-        """Give a connection the place of a session. TooManyConnections or CannotConnectNow."""
+        """Count a connection as a session. Raises TooManyConnections or CannotConnectNow."""
         if self._is_draining:
             raise CannotConnectNow("the database system is shutting down")
         if self._admitted >= self.settings.max_connections:
@@ -144,7 +144,7 @@ class PgWireServer:
         self._entering.pop(protocol, None)
 
     def forget(self, protocol: "_ClientProtocol", *, was_admitted: bool) -> None:
-        """Take the end of a connection."""
+        """Remove a connection that has ended."""
         self._admitted -= was_admitted
         self.protocols.pop(protocol, None)
         self._entering.pop(protocol, None)
@@ -220,7 +220,7 @@ class PgWireServer:
             self.end_sessions_now()
 
     def stop_listening(self) -> None:
-        """Take no new clients; who has connected but not introduced itself yet gets 57P03."""
+        """Accept no new clients. Those that have not sent their startup message get 57P03."""
         self._stop_listening()
         self._is_draining = True
 
@@ -385,7 +385,7 @@ class _ClientProtocol(asyncio.Protocol):
     # ConnectionIo
 
     def _write_to(self, transport: asyncio.Transport | None) -> None:
-        """Have ``write`` lead there, or nowhere, without a call of its own."""
+        """Bind ``write`` to this transport, or discard writes, without an extra call."""
         self._open = transport
         self.write = _drop if transport is None else partial(self._outbox.write, transport)
 
@@ -421,7 +421,7 @@ class _ClientProtocol(asyncio.Protocol):
         return None if transport is None else transport.get_extra_info("ssl_object")
 
     def _give_way(self) -> None:
-        """Read no more in this turn of the loop."""
+        """Stop reading for the rest of this event-loop iteration."""
         if self._open is not None and not self._is_input_paused:
             self._open.pause_reading()
             self._loop.call_soon(self._read_on)
@@ -493,7 +493,7 @@ class _ClientProtocol(asyncio.Protocol):
             self._server.login_failures.note("tls", message, peer=f"{peer[0]}:{peer[1]}")
         if transport is None or self._socket is None or self._socket.is_closing():
             waiter.set_error(ConnectionLost("no TLS handshake"))
-            # Of a connection that ends before TLS is there nobody is told.
+            # The protocol is not told if the connection ends before TLS is established.
             self.abort()
             self.connection_lost(None)
             return
@@ -521,7 +521,7 @@ class _ClientProtocol(asyncio.Protocol):
             error = QueryCanceled("canceling authentication due to timeout")
             self.connection.terminate(FatalError(error))
         else:
-            # Who has not said a word of the protocol is not spoken to in it.
+            # A peer that has sent nothing of the protocol gets no error message in it.
             self.connection.terminate(ConnectionLost("no startup message in time"))
 
     def _on_end(self) -> None:

@@ -41,7 +41,7 @@ class ConnectionLost(Exception):
 
 
 def ending_of(error: Exception) -> SessionEnding:
-    """Return as what the end of a session by an error is counted."""
+    """Return how the statistics count a session that ends with this error."""
     if isinstance(error, ConnectionLost):
         return "orderly" if str(error) == "terminated" else "abandoned"
     is_killed = isinstance(error, FatalError) and isinstance(error.error, sql_errors.AdminShutdown)
@@ -130,7 +130,7 @@ def _fields(severity: str, code: str, message: str) -> list[tuple[bytes, str]]:
 
 
 def log_unless_expected(error: Exception) -> None:
-    """Log what a client is told without its being the client's fault."""
+    """Log an error that a client gets, unless the client has caused it."""
     if isinstance(error, StorageError):
         _LOGGER.error("statement failed: %s", error)
     elif isinstance(error, MemoryError):

@@ -18,13 +18,13 @@ if TYPE_CHECKING:
     from sql.types.encoding import Encoding
 
 _BEFORE_VALUE: Final = 7
-"""Of a DataRow: tag, length and the number of columns."""
+"""The bytes of a DataRow before its first value: tag, length and number of columns."""
 
 
 async def answer_call(
     session: FrontEndSession, call: m.FunctionCallMessage, shapes: Shapes, encoding: Encoding | None
 ) -> bytes:
-    """Run the function, and return the response. Its value is written as a row's only one is."""
+    """Run the function and return the response, encoding its value like a one-column row."""
     statement = session.prepare_call(call.oid, len(call.arguments))
     if call.result_format not in FORMAT_CODES:
         raise InvalidParameterValue(f"unsupported format code: {call.result_format}")

@@ -1,4 +1,4 @@
-"""The seam between a connection and what decides where its batches run."""
+"""The interface between a connection and the object that decides where its batches run."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ class Gate(Protocol):
 
     @property
     def is_home(self) -> bool:
-        """Tell whether the next batch may well be run here, so that trying is worth while."""
+        """Tell whether the next batch will probably run here, so the fast path is worth trying."""
 
     async def admit(self) -> None:
-        """Return once the messages that come next are for the connection itself, or run out.
+        """Return once the next messages are for the connection itself, or the input is used up.
 
-        What is not for it has been answered by then.
+        Batches for other nodes have been answered by then.
         """
 
     async def recover(self, error: Exception) -> bool:
@@ -38,7 +38,7 @@ class Gate(Protocol):
 
 
 class Gated(Protocol):
-    """What a gate does on its connection's behalf."""
+    """What a gate needs of its connection."""
 
     settings: PgWireSettings
     decoder: FrontendDecoder
@@ -47,31 +47,31 @@ class Gated(Protocol):
     is_lost: bool
     is_write_paused: bool
     may_answer_directly: bool
-    """The next packet need not pass the gate."""
+    """True if the next packet need not pass the gate."""
 
     async def wait_input(self) -> None:
-        """Send the output and wait for more input, or only for room in the socket."""
+        """Send the output and wait for more input; if the socket is full, only until it drains."""
 
     async def has_much_of_batch(self, bytes_max: int) -> bool:
-        """Tell whether more of a batch has come than that; then its last message is there whole."""
+        """Tell whether more than ``bytes_max`` of a batch has come; if so, complete its message."""
 
     def resume_input(self, *, is_needed: bool = False) -> None:
-        """Read from the socket again, when what it gave has been used, or is of no use alone."""
+        """Read from the socket again, once the input is used up or more of it is needed."""
 
     def start_batch(self) -> None:
         """Note that the next message begins a batch, which may have to be taken back."""
 
     def take_back_batch(self) -> bool:
-        """Forget what was answered to the batch; False when some of it has left already."""
+        """Discard the batch's answer so far; return False if some of it was already sent."""
 
     def begin_again(self, messages: bytes) -> None:
         """Take messages of an unanswered batch back into the input, to begin it again."""
 
     def end_batch(self, session: FrontEndSession, status: bytes) -> None:
-        """Tell the client that it has the turn, with a transaction of this status."""
+        """Send ReadyForQuery with this transaction status."""
 
     def append_ready(self, status: bytes) -> None:
-        """Write ReadyForQuery for what came behind the end of a batch."""
+        """Write ReadyForQuery for a message that followed the end of a batch."""
 
     def flush(self) -> None:
         """Hand the output buffer to the socket."""

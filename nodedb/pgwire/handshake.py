@@ -1,6 +1,6 @@
 """From the first byte to a session: TLS request, startup message, authentication.
 
-Order of checks, as a client sees it: TLS, startup message, room for one more, the rule for this
+Order of checks, as a client sees it: TLS, startup message, the connection limit, the rule for this
 client (``nodedb.runtime.config.hba``), its certificate, its password, may the role log in, does the
 database exist. So nothing about roles and databases leaks to those without the password.
 
@@ -28,7 +28,7 @@ from nodedb.runtime.waiter import Waiter
 from nodedb.session.context.api import Credential, FrontEndSession, SessionFactory
 from sql.errors import InvalidAuthorizationSpecification, ProtocolViolation, SqlError
 
-# Before the password is checked nobody may make us buffer much.
+# A client must not make the node buffer much before its password is checked.
 _AUTHENTICATION_BYTES_MAX = 10_000
 
 
@@ -58,7 +58,10 @@ class Door:
     _log_detail: str = ""
 
     async def open(self, connection: Connection) -> FrontEndSession:
-        """Lead the client in. Raises FatalError, or ConnectionLost where nothing is to be said."""
+        """Authenticate the client and open its session.
+
+        Raises FatalError, or ConnectionLost if the client is to get no message.
+        """
         startup = None
         try:
             startup = await self._startup_message(connection)
@@ -213,7 +216,7 @@ class Door:
         backend.authentication_sasl_final(connection.out, scram.finish(answer))
 
     def _explain(self, sentence: str) -> None:
-        """Add to what the log says, and not the client."""
+        """Add a detail that is logged but not sent to the client."""
         self._log_detail = f"{sentence} {self._log_detail}"
 
     async def _sasl_body(self, connection: Connection) -> bytes:

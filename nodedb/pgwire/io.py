@@ -1,4 +1,4 @@
-"""The seam between a connection and the driver that owns its socket."""
+"""The interface between a connection and the driver that owns its socket."""
 
 from typing import Protocol
 

@@ -56,7 +56,7 @@ class LoginFailures:
 
 
 def _printable(text: str) -> str:
-    """Keep what a client calls itself from making lines of its own."""
+    """Escape a name that the client has chosen, so that it cannot forge log lines."""
     return "".join(
         each if each.isprintable() else each.encode("unicode_escape").decode() for each in text
     )

@@ -1,4 +1,4 @@
-"""A message of which more than one packet has come: what is held of it, or why it is refused."""
+"""Accounts for a message that arrives in several packets, and refuses it if it is too large."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 class LongInput:
-    """One connection's. The decoder has the bytes; here they are counted."""
+    """Counts the bytes of one connection's incomplete message. The decoder holds them."""
 
     __slots__ = ("_held", "is_coming")
 

@@ -22,7 +22,7 @@ class EncodedBind(Bind, gc=False):
 
 
 class LongBind(Bind, gc=False):
-    """A Bind of many megabytes: those in ``long`` stand for None in ``parameters``, uncopied."""
+    """A Bind of many megabytes. Parameters in ``long`` are uncopied, and None in ``parameters``."""
 
     long: dict[int, memoryview] = msgspec.field(default_factory=dict)
 

@@ -1,10 +1,10 @@
-"""Short answers to several clients leave one after the other, not each between two statements.
+"""Batches short answers to several clients, instead of sending each between two statements.
 
-A write to a socket runs through the kernel's network stack and wakes the client, and the next
-statement finds the processor's caches cold. Gathered, both take a quarter less.
+A write to a socket runs through the kernel's network stack and wakes the client, so the next
+statement finds the processor's caches cold. With batching, both take a quarter less time.
 
-No timer is involved. Answers leave when the loop has read what its sockets had, before any other
-work of that turn; a client that is served alone gets each at once.
+No timer is involved. Answers are sent when the loop has read its sockets, before any other work of
+that iteration. A client that is served alone gets each answer at once.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 SHORT_BYTES_MAX: Final = 2048
-"""A longer write is not kept, for its writer has to learn at once that the socket is full."""
+"""A longer write is not delayed, because its writer must learn at once of a full socket."""
 WAIT_SECONDS_MAX: Final = 0.0005
 """No further statement is begun while an answer has waited for longer."""
 
@@ -31,7 +31,7 @@ class Addressee(Protocol):
 
 
 class ClientOutbox:
-    """One server's. ``first(callback)`` calls back before whatever else is due in this turn."""
+    """One server's outbox. ``first(callback)`` runs a callback first in this loop iteration."""
 
     __slots__ = ("_first", "_last", "_monotonic", "_until", "waiting")
 

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from sql.types.encoding import Encoding
 
 AT_ONCE_BYTES_MAX: Final = 32 * 1024
-"""Of parameters on the fast path: so much of JSON or of an array takes some milliseconds."""
+"""The limit for parameters on the fast path. This much JSON takes some milliseconds."""
 _TEXT_ONLY: Final = ((), (TEXT_FORMAT,))
 _BINARY_ONLY: Final = (BINARY_FORMAT,)
 

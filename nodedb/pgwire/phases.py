@@ -1,4 +1,4 @@
-"""Where a client is in its batch: what the last message that was taken of it settles.
+"""Where a client is in its batch, as determined by the last message processed.
 
     last message                       may be left    an error discards    Sync's work is
                                        by the node    all up to a Sync     still to be done

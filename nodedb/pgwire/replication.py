@@ -50,7 +50,7 @@ _STATUS: Final = struct.Struct("!cQQQq?")
 
 
 class ReplicationCommands:
-    """Those of one connection."""
+    """The replication commands of one connection."""
 
     def __init__(self, connection: Connection, session: FrontEndSession) -> None:
         self._connection = connection
@@ -133,7 +133,7 @@ class _Sender:
                 self._watch.cancel()
 
     async def _wait(self, seconds: float) -> None:
-        """Wait for the subscriber to say something, at most so long; or for room in the socket."""
+        """Wait a limited time for a message of the subscriber, or until the socket drains."""
         timer = self._session.node.timers.later(seconds, self._connection.stop_waiting)
         try:
             await self._connection.wait_input()
@@ -146,7 +146,7 @@ class _Sender:
             if not messages:
                 continue
             # A transaction has too few LSNs to give each change its own. Neighbours never share
-            # one: who resumes amid it, behind the LSN that it has seen last, must miss nothing.
+            # one: a subscriber that resumes after the last LSN that it saw must miss nothing.
             lsn = begin.end_lsn if is_commit else begin.first_lsn + self._change_count % 2
             self._change_count = 0 if is_commit else self._change_count + 1
             for message in messages:
@@ -196,9 +196,9 @@ class _Sender:
             self._send_keepalive()
 
     def _check_client_alive(self) -> None:
-        """Ask a silent subscriber for a word, and give it up after wal_sender_timeout.
+        """Ask a silent subscriber to reply, and disconnect it after wal_sender_timeout.
 
-        By a timer, for the coroutine may be waiting for a leader, or for room in the socket.
+        A timer calls this, because the coroutine may be waiting for a leader or for the socket.
         """
         connection, now = self._connection, self._now()
         if connection.decoder.buffered_bytes != self._unread_bytes:

@@ -1,7 +1,7 @@
-"""What an executed statement answers: rows in pieces, COPY in both directions, the command tag.
+"""Writes a statement's result to a connection: rows, COPY in both directions, the command tag.
 
-The part of a connection that writes results. Rows leave in pieces near ``output_bytes_flush``, and
-a client that does not read them holds back the execution, not the memory.
+Rows are sent in portions of about ``output_bytes_flush``. A client that does not read them holds
+back the execution instead of filling memory.
 
 Source: PostgreSQL docs, "Message Flow" (COPY Operations).
 """
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 _ROWS_FIRST: Final = 32
 _ROWS_MAX: Final = 1024
 _COPY_STEP_BYTES: Final = 48 * 1024
-"""Data of a COPY taken in one step: some five milliseconds of work."""
+"""COPY data is processed in steps of this size, which take about five milliseconds."""
 
 
 class ResultSink(Protocol):
@@ -56,7 +56,7 @@ class ResultSink(Protocol):
 
 
 def check_size(connection: ResultSink, start: int) -> None:
-    """Take back what was written since ``start`` if clients have us hold too much (53200)."""
+    """Discard the output since ``start`` and raise 53200 if the client buffers are full."""
     if len(connection.out) > SMALL_BYTES:
         try:
             connection.settings.buffers.check(len(connection.out))
@@ -68,7 +68,7 @@ def check_size(connection: ResultSink, start: int) -> None:
 def write_simple_result(
     connection: ResultSink, session: FrontEndSession, result: Result
 ) -> Awaitable[None]:
-    """Write what a statement of a simple query answers."""
+    """Write the result of one statement of a simple query, with its RowDescription."""
     if result.earlier_sets:
         return _write_result_sets(connection, session, result)
     formats: tuple[int, ...] = ()
@@ -102,7 +102,7 @@ async def _write_result_sets(
 async def write_result(
     connection: ResultSink, session: FrontEndSession, result: Result, formats: Sequence[int]
 ) -> None:
-    """Write what an executed statement answers, RowDescription excepted."""
+    """Write the result of an executed statement, except for its RowDescription."""
     out = connection.out
     columns = result.columns
     if result.copy_in is not None:
@@ -138,7 +138,7 @@ async def write_result(
 
 
 async def _stream(connection: ResultSink, result: Result, encode: RowEncoder) -> None:
-    """Write rows batch by batch, in pieces that keep the buffer near its flush size."""
+    """Write rows batch by batch, keeping the buffer near its flush size."""
     try:
         rows = result.rows
         while True:
@@ -187,7 +187,7 @@ async def _copy_in(connection: ResultSink, copy: CopyIn) -> str:
             bodies = connection.decoder.take_copy_data()
             if bodies:
                 data = bodies[0] if len(bodies) == 1 else b"".join(bodies)
-                # Others get their turn between the steps.
+                # Other sessions run between the steps.
                 for start in range(0, len(data), _COPY_STEP_BYTES):
                     await copy.data(data[start : start + _COPY_STEP_BYTES])
                 continue
@@ -215,7 +215,7 @@ async def _copy_in(connection: ResultSink, copy: CopyIn) -> str:
 
 
 def _out_of_step(connection: ResultSink) -> FatalError:
-    """Report a message that may not come amid COPY data; who sends it is lost, as are we."""
+    """Report a message that is not allowed during COPY, and return the fatal error."""
     text = f"unexpected message type 0x{connection.decoder.last_tag:02X} during COPY from stdin"
     backend.error_response(connection.out, error_fields(ProtocolViolation(text)))
     return framing_lost("terminating connection because protocol synchronization was lost")

@@ -16,7 +16,7 @@ For one column the generated code reads::
 and a row ends in ``parts += (b"D", length of message, column count, b0, d0, b1, d1, ...)``.
 
 For a client whose encoding is not UTF-8 every text goes through a function that converts it, so
-that nobody else pays for the question.
+that other clients do not pay for the check.
 
 Source: PostgreSQL docs, "Message Formats", DataRow.
 """

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 BIND_TAG: Final = ord("B")
 _QUERY_TAG: Final = ord("Q")
 NAME_OFFSET: Final = 6
-"""Of the statement's name in a Bind for the unnamed portal: tag, length, an empty name."""
+"""Where the statement's name begins in a Bind: after tag, length and an empty portal name."""
 _BODY_OFFSET: Final = 5
 _LENGTH_BYTES: Final = 4
 _COUNT_BYTES: Final = 2

@@ -1,7 +1,8 @@
-"""A batch on its way to another node: its messages, where they may run, and whether they may again.
+"""A batch on its way to another node: its messages, where it may run, and whether it may be resent.
 
-A batch is a simple Query, or everything up to a Sync. One that is known to its end before it is
-sent can be placed (``nodedb.session.plans.execution_site``); of any other the worst is assumed.
+A batch is a simple Query, or everything up to a Sync. If all of it is known before it is sent, its
+execution site can be worked out (``nodedb.session.plans.execution_site``). For any other batch the
+worst is assumed.
 """
 
 from __future__ import annotations
@@ -70,12 +71,12 @@ class ClientBatch:
     def __init__(
         self, text: str, site: ExecutionSite, statements: Sequence[Statement | None] | None
     ) -> None:
-        """Describe a batch; ``statements`` are those it executes, None where nobody knows."""
+        """Describe a batch. ``statements`` are those that it executes, or None if unknown."""
         self.text = text
         self.site = site
         self.statements = statements
         self.relations: tuple[int, ...] = ()
-        """What its queries read, where it was placed."""
+        """The relations that its queries read, if its execution site was worked out."""
         self.may_be_gateway = False
         """It is one statement that writes one row, by itself."""
         self.may_be_stale = False
@@ -84,7 +85,7 @@ class ClientBatch:
         self.parsed: ParsedTexts = {}
         """What its Parse messages brought."""
         self.parsed_names: dict[str, str] = {}
-        """The text of the last one of each name."""
+        """The text of the last Parse message for each statement name."""
         self.named: dict[str, tuple[str, tuple[int, ...]]] = {}
         """The same, with the OIDs of its parameters."""
         self.is_request = False
@@ -100,7 +101,7 @@ class ClientBatch:
         """Its end has been taken: what follows is another batch, or COPY data."""
         self.is_copying = False
         self.is_ended = False
-        """The client sends no more, and the executor knows."""
+        """The client sends no more, and the forwarded session knows that."""
         self.is_streaming = False
         """It has been sent before its end was there: what comes now is not kept for ever."""
         self.has_relayed = False
@@ -144,7 +145,7 @@ class ClientBatch:
                 self._note_parse(message)
 
     def query_text(self) -> str:
-        """Return the text of a simple query that was never placed."""
+        """Return the text of a simple query whose execution site was never worked out."""
         if self.is_simple and self.kept and self.kept[0][0] == _QUERY:
             return self.kept[0][_QUERY_OFFSET:-1].decode(errors="replace")
         return ""
@@ -164,7 +165,7 @@ class ClientBatch:
         return self._ends_in_flush and not self._unanswered_flushes and not self.is_closed
 
     def skip_to_sync(self) -> None:
-        """Note that the executor skips all messages up to a Sync: a Query does not end it now."""
+        """Note that the remote side skips to the next Sync, so a Query does not end the batch."""
         self._is_skipping = True
         if self.is_simple:
             self.is_closed = self.is_simple = False
@@ -233,7 +234,7 @@ class _SiteFinder:
         self.may_notify = False
 
     def add(self, message: m.FrontendMessage) -> None:
-        """Place one message."""
+        """Take one message into account."""
         match message:
             case m.Parse(statement, text, parameter_oids):
                 self.text = self.text or text
@@ -289,7 +290,7 @@ class _SiteFinder:
 def place_batch(
     session: Session, messages: Sequence[m.FrontendMessage], *, is_whole: bool
 ) -> ClientBatch:
-    """Place the messages of a batch, which begin with those given, and end there if it is whole.
+    """Work out the execution site of a batch from its first messages, or all if it is whole.
 
     ``session`` is outside a block, or in one that has touched nothing.
     """
@@ -409,7 +410,7 @@ def statements_of(session: Session, text: str) -> list[Statement | None] | None:
 
 
 def statements_in(session: Session, batch: ClientBatch) -> list[Statement | None] | None:
-    """Return what a batch has executed that was never placed, None where nobody knows."""
+    """Return the statements of a batch that was never analysed, or None if unknown."""
     if not batch.is_kept:
         return None
     context = session.context

@@ -1,7 +1,7 @@
-"""A stream's two directions as callbacks, for who cannot stand waiting in either.
+"""Presents both directions of a stream as callbacks, for an owner that cannot wait on either.
 
 The transport's coroutines are driven over waiters (``nodedb.runtime.waiter.Runner``), as statements
-are: no task is made, and a chunk is handled in the turn in which it arrives.
+are. No task is created, and a chunk is handled in the loop iteration in which it arrives.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ QUEUE_BYTES_LOW: Final = 128 * 1024
 
 
 class ChannelOwner(Protocol):
-    """Whose channel it is."""
+    """The receiver of a channel's callbacks."""
 
     def on_chunk(self, chunk: bytes) -> None:
         """Take a chunk."""
@@ -37,13 +37,14 @@ class ChannelOwner(Protocol):
         """Learn that the stream broke, or could not be opened: nothing more goes either way."""
 
     def on_room(self) -> None:
-        """Learn that the queue, which was full, has room again."""
+        """Learn that the queue is no longer full."""
 
 
 class Channel:
-    """One end of a stream. After ``finish`` or ``abort`` its owner is told nothing any more.
+    """One end of a stream.
 
-    After ``on_broken`` neither; after ``on_finished`` only that the stream broke.
+    Its owner gets no callbacks after ``finish``, ``abort`` or ``on_broken``. After ``on_finished``
+    it can only get ``on_broken``.
     """
 
     def __init__(self, owner: ChannelOwner, opening: Awaitable[Stream]) -> None:

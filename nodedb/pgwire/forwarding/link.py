@@ -1,10 +1,11 @@
-"""The gateway's end of a stream to an executor: frames in, and whether anybody is there.
+"""The gateway's end of the stream to a forwarded session: it receives frames and detects silence.
 
-While an answer is awaited the executor is asked now and then whether it still is there; one that
-says nothing for ``SILENCE_SECONDS_MAX`` counts as lost, whatever the network says, and one that
-another node has deposed meanwhile much sooner. Time in which this node itself stood still does not
-count. Before a batch leaves on a stream that has been silent, the gateway asks first: what is never
-sent surely was not executed.
+While it awaits an answer, the gateway pings the other node now and then. A node that is silent for
+``SILENCE_SECONDS_MAX`` counts as lost, whatever the network says. A node that has been deposed
+counts as lost much sooner. Time in which the gateway itself was stalled does not count.
+
+The gateway also pings before it sends a batch on a stream that has been silent, because a batch
+that was never sent surely was not executed.
 """
 
 from __future__ import annotations
@@ -28,9 +29,9 @@ if TYPE_CHECKING:
 PING_SECONDS: Final = 0.5
 SILENCE_SECONDS_MAX: Final = 4.0
 SILENCE_DEPOSED_SECONDS_MAX: Final = 1.0
-"""Of an executor whose node does not lead any more: alive, it would have said so."""
+"""The limit for a node that no longer leads. If it were alive, it would have said so."""
 TRUST_SECONDS: Final = 0.5
-"""So long after its last word an executor is believed to be there without being asked."""
+"""For this long after its last frame, the other node is trusted without a ping."""
 
 
 class Frame(NamedTuple):
@@ -42,14 +43,14 @@ class Frame(NamedTuple):
 
 
 class LinkOwner(Protocol):
-    """Who awaits the frames."""
+    """The receiver of a link's frames."""
 
     def on_link(self, link: ForwardingLink) -> None:
-        """Learn that a frame came, that there is room, or that the link is over."""
+        """Learn that a frame has come, that sending may go on, or that the link is over."""
 
 
 class ForwardingLink:
-    """One session's stream to its executor. Its owner looks at ``inbox`` when told to."""
+    """The stream to one forwarded session. Its owner reads ``inbox`` when it is notified."""
 
     def __init__(
         self,
@@ -63,12 +64,12 @@ class ForwardingLink:
         self.sync = StateSync(session)
         self.inbox: deque[Frame] = deque()
         self.is_finished = False
-        """The executor has finished in order: the session is over."""
+        """The forwarded session has ended in order, so the client's session is over."""
         self.broken_by = ""
         """Why the stream broke, once it did."""
         self.pong_count = 0
         self.batch_number = 0
-        """Of the last batch that was sent."""
+        """The number of the last batch that was sent."""
         self.is_on_hold = False
         self.heard_at = float("-inf")
         self._owner: LinkOwner | None = owner
@@ -146,7 +147,7 @@ class ForwardingLink:
         self._is_watched = False
 
     def close(self) -> None:
-        """Let go of the executor, which rolls back what is open."""
+        """Close the stream. The forwarded session then rolls back what is open."""
         self._owner = None
         self._held.release()
         if self._timer is not None:
@@ -158,7 +159,7 @@ class ForwardingLink:
         self._timer = None
         if self.is_over or not self._is_watched:
             return
-        # Where nobody listens nothing is heard.
+        # While reading is paused, silence means nothing.
         is_silent = not self._has_heard and not self._is_paused
         self._silent_count = self._silent_count + 1 if is_silent else 0
         limit = SILENCE_DEPOSED_SECONDS_MAX if self._is_deposed else SILENCE_SECONDS_MAX
@@ -209,7 +210,7 @@ class ForwardingLink:
         self._tell()
 
     def _hold(self, part: bytes) -> None:
-        """Keep the beginning of an answer, or refuse the statement in the executor's place."""
+        """Buffer the start of an answer, or fail the statement here if the answer is too long."""
         try:
             self._held.take(len(part))
         except SqlError as error:
@@ -225,12 +226,12 @@ class ForwardingLink:
         self._parts.append(part)
 
     def on_finished(self) -> None:
-        """Take the executor's end."""
+        """Note that the forwarded session has ended."""
         self.is_finished = True
         self._tell()
 
     def on_broken(self, reason: str) -> None:
-        """Take the loss of the executor."""
+        """Note that the forwarded session is lost."""
         if self.is_finished:
             return
         self.broken_by = reason or "the connection is lost"

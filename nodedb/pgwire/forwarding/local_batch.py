@@ -1,8 +1,8 @@
-"""The batch that a gateway runs itself, which another node may have to run after all.
+"""A batch that the gateway runs itself, but that another node may have to run after all.
 
-This node may lose the lead while the batch runs, or find that a replica does not do. As long as the
-client has got none of the answer, and nothing of the batch lasts, all of it is taken back and begun
-again, wherever it then belongs.
+This node may lose its leadership while the batch runs, or find that its replica is not enough. If
+the client has received none of the answer and none of the batch's effects last, the batch is taken
+back and started again wherever it then belongs.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ _LEADER_KNOWS_BETTER: Final = CannotConnectNow, ObjectNotInPrerequisiteState, Sn
 
 
 class LocalBatch:
-    """What has to be known of it to take it back."""
+    """The state needed to take the current batch back."""
 
     def __init__(self, connection: Gated, session: Session, timers: Timers) -> None:
         self._connection = connection
@@ -39,7 +39,7 @@ class LocalBatch:
         self.has_entered = False
         """It runs here though another node coordinates."""
         self.was_refused = False
-        """It was to run so, and could not: it is for the coordinator."""
+        """It failed to run here in that way, so it has to go to the coordinator."""
 
     def begin(self) -> None:
         """Note that this node runs the messages that come next."""
@@ -79,7 +79,8 @@ class LocalBatch:
             session.prepared.pop(name, None)
         session.forget_program_notices()
         await self._session.on_error(error)
-        # A turn of the loop: who leads now is learned between them, and nobody else is kept out.
+        # Yield to the event loop, so that this node learns of the new leader and other sessions
+        # run.
         turn: Waiter[None] = Waiter()
         self._timers.later(0.0, lambda: _wake(turn))
         await turn

@@ -1,4 +1,4 @@
-"""Which batches a node that does not lead answers by itself, and as of when."""
+"""Decides which batches a node that does not lead answers itself, and at which timestamp."""
 
 from __future__ import annotations
 
@@ -22,11 +22,11 @@ if TYPE_CHECKING:
 _STRONG: Final = Strong()
 _QUERIES: Final = (Select, SetOperation, Values)
 BEHIND_MAX: Final = 8
-"""After so many reads in a row that went to the leader one waits for this node's replicas."""
+"""After this many consecutive reads went to the leader, one waits for the local replicas."""
 
 
 class StaleBatches:
-    """Those of one session."""
+    """Admits one session's batches to follower reads."""
 
     def __init__(self, session: Session) -> None:
         self._session = session

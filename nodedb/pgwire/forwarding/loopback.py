@@ -25,7 +25,7 @@ _PEER: Final = Peer(1, "loopback", ADDRESS, 1, 1)
 
 
 class ForwardingLeadership:
-    """Of a node whose leader is, for its clients, always another one: itself."""
+    """Leadership that makes a node treat itself as a remote leader."""
 
     may_serve: Final = False
     has_lease: Final = False

@@ -1,4 +1,4 @@
-"""Bytes between a client and the executor of its batch: neither side gets ahead of the other."""
+"""Relays bytes between a client and its forwarded session, with backpressure in both directions."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from nodedb.pgwire.gate import Gated
 
 SEND_BYTES: Final = 64 * 1024
-"""Messages are put together up to this, for a frame each would be dear."""
+"""Messages are combined up to this size, because a frame for each would be costly."""
 
 
 async def give_way(connection: Gated, link: ForwardingLink) -> None:
