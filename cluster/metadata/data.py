@@ -304,6 +304,19 @@ class ClusterData:
             and len(self.groups) > _GROUPS_WITHOUT_CHOICE
         )
 
+    @property
+    def places_replicas(self) -> bool:
+        """Tell whether a placement plan chooses each data group's replicas and its leader.
+
+        Otherwise every process has a replica of every group.
+        """
+        return self.is_distributed
+
+    @property
+    def moves_by_copy(self) -> bool:
+        """Tell whether vshards are copied ahead of their cutover, and not in one transaction."""
+        return self.is_distributed
+
     def has_ended(self, epoch: int) -> bool:
         """Tell whether an epoch has ended; False for one that this replica has yet to hear of.
 

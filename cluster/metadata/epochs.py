@@ -11,6 +11,12 @@ if TYPE_CHECKING:
     from cluster.metadata.command import BeginEpoch, EndEpoch
 
 
+def note_switch(data: ClusterData, index: int) -> None:
+    """Record the entry from which on the cluster uses epochs, if it is the one just applied."""
+    if not data.epochs_version and data.is_distributed:
+        data.epochs_version = index
+
+
 def begin(data: ClusterData, command: BeginEpoch, index: int) -> Outcome:
     """Give a process an epoch, unless this run of it, or a later one, has one."""
     node_id = command.node_id

@@ -74,8 +74,7 @@ class ClusterState(ClusterData):
             return APPLIED
         outcome = self._apply_together(command, index)
         self.applied_index = index
-        if not self.epochs_version and self.is_distributed:
-            self.epochs_version = index
+        epochs.note_switch(self, index)
         return outcome
 
     def _apply_together(self, command: Command, index: int) -> Outcome:

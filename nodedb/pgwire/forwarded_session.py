@@ -180,7 +180,11 @@ class ForwardedSession:
             return
         node = self._node
         is_closing = node.forwarding is not None and node.forwarding.is_closing
-        is_closed = node.is_draining or is_closing or node.transactions.is_distributed
+        is_closed = (
+            node.is_draining
+            or is_closing
+            or not node.transactions.coordination.runs_sessions_at_leader
+        )
         if block.state == "idle" and (is_closed or not session.leadership.may_serve):
             self._refuse("it does not lead the group")
             self.connection.lost()

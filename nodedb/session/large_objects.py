@@ -89,7 +89,7 @@ class SessionLargeObjects:
     async def _add_anywhere(self, tables: ObjectStore, rows: ObjectRows) -> int:
         session, sequences = self._session, self._session.node.sequences
         while True:
-            if session.node.transactions.is_distributed and sequences.is_shared(tables.oids):
+            if sequences.is_shared(tables.oids):
                 draw = session.sequence_values.draw
                 oid = await draw(tables.oids, sequences.home, session.interrupts)
             else:

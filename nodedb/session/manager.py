@@ -23,7 +23,7 @@ from nodedb.session.statements.views.lock_rows import SessionLockNames
 from nodedb.session.variables.client_socket import SocketVariables
 from nodedb.session.variables.newer_variables import known_here
 from nodedb.session.variables.settings import node_setting_text
-from nodedb.txn.running import young_snapshot
+from nodedb.txn.manager import young_snapshot
 from sql.access import acl
 from sql.catalog.descriptor import SUPERUSER_ID, Database
 from sql.errors import (

@@ -121,7 +121,7 @@ class Services:
         sequence = await open_sequence(self._session, sequence)
         session, sequences = self._session, self._session.node.sequences
         session.block.note_other_effects()
-        if session.node.transactions.is_distributed and sequences.is_shared(sequence):
+        if sequences.is_shared(sequence):
             value = await session.sequence_values.draw(sequence, sequences.home, session.interrupts)
         else:
             value = await sequences.next_value(sequence)
@@ -307,7 +307,7 @@ class Services:
             return None
         # Leaders of an earlier cluster version have no change logs, and stale reads need no leader.
         if context.store.is_routed and (
-            session.is_stale_read or not session.node.transactions.is_distributed
+            session.is_stale_read or not session.node.transactions.coordination.has_change_logs
         ):
             return None
         return GraphSearch(graphs, source, context, session.interrupts)

@@ -536,7 +536,7 @@ class Session:
             lasted_us = session.now() - session.client.connected_at
             session.block.statistics.end_session(lasted_us, ending)
         session.node.forget(session)
-        if session.node.transactions.is_distributed:
+        if not session.node.transactions.coordination.runs_sessions_at_leader:
             await try_to_drop_temporary(session)
         elif session.leadership.may_serve:
             # What it made elsewhere is dropped by its forwarded session there.

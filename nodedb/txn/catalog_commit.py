@@ -1,16 +1,16 @@
-"""COMMIT of rows together with catalog changes in a cluster: two groups, one decision.
+"""The commit of rows together with DDL under single-group coordination: two logs, one decision.
 
-The rows are prepared first (``prepared_rows``): kept aside, durable and invisible.
-Then one entry of the metadata group changes the catalog and is the decision for both (PROTOCOL rule
-55); after it the rows are given a timestamp and made visible by a last entry of the data group. The
-client is answered then. From the decision to that last entry nothing begins on the leader
-(``RunningTransactions.finishing_count``), so nobody sees the one half without the other.
-For readers of the past the metadata group is then told the rows' timestamp (``tell_appeared``).
+The rows are prepared first (``prepared_rows``), which makes them durable but invisible. Then one
+entry of the metadata group changes the catalog and is the decision for both (PROTOCOL rule 55). A
+last entry of the data group gives the rows a timestamp and makes them visible, and the client is
+answered. Between the decision and that entry no statement begins on the leader
+(``TransactionManager.finishing_count``), so none sees one half without the other. For reads of the
+past, the metadata group is then told the rows' timestamp (``tell_appeared``).
 
-A decision carries the term of the data group's leader, its *fence*. A new leader writes its own
-term into the metadata group before anything else; what an older one proposes after that is refused.
-So the new leader, having applied its fence, knows every decision there will ever be about what it
-finds prepared: decided transactions are finished, the others dropped (``finish_orphans``).
+A decision carries the term of the data group's leader, its *fence*. A new leader first writes its
+own term into the metadata group, which then refuses what an older leader proposes. So once its
+fence is applied, the new leader knows every decision there will ever be about the transactions that
+it finds prepared. It finishes the decided ones and drops the others (``finish_orphans``).
 """
 
 from __future__ import annotations
@@ -33,14 +33,14 @@ if TYPE_CHECKING:
     from nodedb.txn.transaction import Transaction
 
 
-async def commit_with_catalog(
+async def commit_single_group_ddl(
     manager: RunningTransactions,
     transaction: Transaction,
     catalog_change: Callable[[], bytes | None],
 ) -> int:
     """Commit rows and a catalog change; returns the metadata index, 0 when nothing changed there.
 
-    Raises 40001 and 53100 when surely nothing is committed, 40003 when nobody knows.
+    After 40001 or 53100 nothing has committed. After 40003 the outcome is unknown.
     """
     manager.validate(transaction)
     leader_term = manager.leader_term
@@ -51,7 +51,7 @@ async def commit_with_catalog(
     try:
         change = _change_now(manager, transaction, transaction_id, catalog_change)
         if change is not None:
-            command = CatalogCommand(change, manager.fence, transaction_id)
+            command = CatalogCommand(change, manager.coordination.catalog_fence, transaction_id)
             index = await _decide(manager, command)
         await _finish(manager, transaction_id, leader_term, is_decided=index > 0)
     except (DiskFull, SerializationFailure):
@@ -72,7 +72,7 @@ def _change_now(
     transaction_id: int,
     catalog_change: Callable[[], bytes | None],
 ) -> bytes | None:
-    """Validate once more, in the turn in which the decision is proposed; returns the change."""
+    """Validate again, in the iteration that proposes the decision. Returns the change."""
     try:
         manager.check_epoch(transaction)
         manager.validate(transaction)
@@ -96,11 +96,11 @@ async def _decide(manager: RunningTransactions, command: CatalogCommand) -> int:
 async def _finish(
     manager: RunningTransactions, transaction_id: int, leader_term: int, *, is_decided: bool
 ) -> None:
-    """Make the rows visible; decided ones however long the disk is full, or a transfer under way.
+    """Make the rows visible. After a decision, retry through a full disk or a leadership transfer.
 
-    The timestamp is a new one each time: others may have committed since. Where this node loses the
-    lead on the way, a decided transaction has committed all the same: the next leader finishes it
-    before it serves anybody. Without a decision this entry is the commit, and fails like one.
+    Each try takes a new timestamp, because others may have committed since. If this node loses the
+    leadership meanwhile, a decided transaction has still committed: the next leader finishes it
+    before it serves clients. Without a decision this entry is the commit, and fails like one.
     """
     while True:
         outcome = FinishPrepared(transaction_id, manager.allocate_timestamp())
@@ -121,7 +121,7 @@ async def _finish(
 async def tell_appeared(manager: RunningTransactions, transaction_id: int, timestamp: int) -> None:
     """Have a transaction's definitions count from a timestamp at which its rows are visible.
 
-    What is lost here, the next leader tells.
+    If this entry is lost, the next leader proposes it.
     """
     command = Setting(0, ROWS_APPEARED, f"{transaction_id} {timestamp}")
     with suppress(DiskFull, SerializationFailure, StatementCompletionUnknown):
@@ -131,7 +131,7 @@ async def tell_appeared(manager: RunningTransactions, transaction_id: int, times
 async def finish_orphans(manager: RunningTransactions, decided: Callable[[int], bool]) -> list[int]:
     """Finish or drop what earlier leaders left prepared; returns the ids that were decided.
 
-    Called by a new leader whose fence is applied, before it serves anybody.
+    A new leader calls this after its fence is applied and before it serves clients.
     """
     committed = []
     group = manager.group

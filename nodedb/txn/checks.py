@@ -1,8 +1,7 @@
-"""The checks that the isolation levels rest on, each with its switch.
+"""The checks that the isolation levels rest on, each with a switch.
 
-All are on in a node that serves anybody. The tests that look for anomalies turn one off, in a node
-started with ``--fault-injection``, and must then find some: a check whose loss nobody notices is
-not tested.
+All are on in production. The tests that look for anomalies turn one off, in a node started with
+``--fault-injection``, and must then find an anomaly. That proves that they test the check.
 """
 
 from __future__ import annotations
@@ -16,14 +15,14 @@ VARIABLE: Final = "NODEDB_FAULT_CHECKS_OFF"
 
 
 class Checks(NamedTuple):
-    """What is checked."""
+    """Which checks are on."""
 
     looks_again: bool = True
-    """READ COMMITTED: whoever has waited for a row goes on with its newest version."""
+    """READ COMMITTED: a statement that has waited for a row goes on with its newest version."""
     first_committer_wins: bool = True
     """REPEATABLE READ: a row that has changed since the snapshot is not changed again."""
     validates_reads: bool = True
-    """SERIALIZABLE: what was read is still so at the commit timestamp."""
+    """SERIALIZABLE: what was read is still unchanged at the commit timestamp."""
 
 
 ALL_CHECKS: Final = Checks()

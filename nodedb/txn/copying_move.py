@@ -1,13 +1,14 @@
-"""One step of moving vshards while every process coordinates (PROTOCOL rule 76).
+"""One step of moving vshards under distributed coordination (PROTOCOL rule 76).
 
-The mover knows no writer and needs no replica; it holds one batch of rows at a time.
+The mover does not know the writers and needs no replica. It holds one batch of rows at a time.
 
-* *copy*: the rows go to the new group, where they are hidden; then those that were written since;
-* *fence*: the old group lets nobody else lock there, and waits briefly for those who have. The
-  vshards that are free by then are fenced in both logs, the others are tried again;
-* *cut*: the last written rows follow. A transaction without writes is prepared in both groups; its
-  decision is the entry that changes the routing, and its outcome shows the rows in the one group
-  and hides them in the other. So clients wait no longer for a large vshard than for a small one.
+* *Copy*: the rows go to the new group, where they are hidden. The rows written since then follow.
+* *Fence*: the old group grants no new locks in the vshards, and waits briefly for the holders. The
+  vshards that are free by then get a vshard fence in both logs; the others are tried again.
+* *Cutover*: the last written rows follow. A transaction without writes is prepared in both groups.
+  Its decision is the entry that changes the routing table, and its outcome shows the rows in the
+  new group and hides them in the old one. So clients wait no longer for a large vshard than for a
+  small one.
 """
 
 from __future__ import annotations
@@ -18,8 +19,8 @@ from nodedb.kv import move_requests as m
 from nodedb.kv import request as r
 from nodedb.kv.journal_requests import JournalPage, ReadJournal
 from nodedb.kv.vshard_fences import TABLE_KEYS
-from nodedb.txn.distributed import REQUEST_SECONDS, Level
-from nodedb.txn.participants import Participants
+from nodedb.txn.coordinator import REQUEST_SECONDS
+from nodedb.txn.participants import Level, Participants
 from nodedb.txn.relocation import IN_USE
 from sql.errors import SerializationFailure, SqlError
 
@@ -29,15 +30,15 @@ if TYPE_CHECKING:
     from nodedb.txn.router import Router
 
 RETRY_SECONDS: Final = 0.5
-"""Between two tries to fence, in which clients are left alone."""
+"""The pause between two tries to fence, during which clients work undisturbed."""
 PATIENCE: Final = 4
-"""A copy is kept for vshards in use until the step has taken so many times as long as it."""
+"""A step gives up on busy vshards after this many times the duration of their copy."""
 CATCH_UP_SECONDS: Final = 1.0
 """The fence is lifted if the last rows take longer."""
 
 
 class CopyingMove:
-    """Is run once, by the metadata leader."""
+    """One step, which the metadata leader runs once."""
 
     def __init__(self, router: Router, step: VshardMove) -> None:
         self._router = router
@@ -47,9 +48,9 @@ class CopyingMove:
         self._step = step
         self._copy_id = 0
         self._term = 0
-        """In which the old group's leader began its notes."""
+        """The term in which the old group's leader began to record writes."""
         self._noted = 0
-        """The last of them whose row is copied."""
+        """The number of the last recorded write that has been copied."""
         self._timestamp = 0
         self._row_count = 0
 
@@ -80,7 +81,7 @@ class CopyingMove:
             await self._coordinator.pause(RETRY_SECONDS)
 
     def _wanted(self) -> tuple[int, ...]:
-        """Return those that have not moved, and are not called off."""
+        """Return the step's vshards that have not moved yet and are still to be moved."""
         wanted, step = self._router.routing.wanted, self._step
         return tuple(vshard for vshard in step.vshards if wanted.get(vshard) == step.target)
 
@@ -95,7 +96,7 @@ class CopyingMove:
 
     async def _copy(self) -> None:
         vshards, source, target = self._step
-        # First: it also proves that they are the old group's, so the new one hides none of its own.
+        # This also proves that the old group owns them, so the new one hides none of its own rows.
         noting = await self._ask(source, r.NoteWrites(self._copy_id, vshards))
         assert isinstance(noting, r.Locked)
         self._term = noting.lock_lease
@@ -109,7 +110,7 @@ class CopyingMove:
             bound = answer.bound
 
     async def _await_journal(self) -> None:
-        """Wait until the new group, which may just have been founded, keeps what slots need."""
+        """Wait until the new group, which may be brand new, journals what slots need."""
         while version := self._router.routing.slots_version:
             page = await self._ask(self._step.target, ReadJournal())
             assert isinstance(page, JournalPage)
@@ -129,8 +130,8 @@ class CopyingMove:
 
     async def _write(self, rows: list[Write]) -> None:
         if rows:
-            # No older than the versions they stand for: who locks a row tells by that whether it
-            # has changed since he read it.
+            # No older than the versions they stand for: a transaction that locks a row tells by
+            # the timestamp whether the row has changed since it was read.
             timestamp = await self._next_timestamp()
             await self._ask(self._step.target, m.WriteCopy(self._copy_id, timestamp, rows))
             self._row_count += len(rows)
@@ -159,7 +160,7 @@ class CopyingMove:
         self._row_count = 0
 
     async def _fence(self, participants: Participants) -> VshardMove:
-        """Return what is behind the fences."""
+        """Set the vshard fences in both groups, and return the vshards that they cover."""
         step, vshards = self._step, self._wanted()
         self._relocation.phase = "fence"
         for group_id, term in (step.source, self._term), (step.target, 0):

@@ -1,7 +1,8 @@
-"""What is counted of tables, indexes and functions: the keys of a transaction's ``counts``.
+"""The statistics counters of tables, indexes and functions: keys of a transaction's ``counts``.
 
-A key is ``(OID, kind, version)``. Only written rows have a version other than 0: it changes with
-ANALYZE and TRUNCATE, so what was written since then is known without anybody being told of either.
+A key is ``(OID, kind, version)``. Only counters of written rows have a version other than 0.
+ANALYZE and TRUNCATE change it, so each process can count the writes since then without being
+notified.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ INSERTED: Final = 5
 UPDATED: Final = 6
 DELETED: Final = 7
 UNDONE: Final = 3
-"""Added to one of these three: the rows were written, and rolled back."""
+"""Added to ``INSERTED``, ``UPDATED`` or ``DELETED`` for rows that were rolled back."""
 REWRITTEN: Final = 11
 """Rows that ALTER TABLE has moved to a new storage."""
 CALLS: Final = 12
@@ -38,7 +39,7 @@ AUTOMATIC_ANALYSES: Final = 17
 # Not counted, but worked out for a report.
 GROWTH: Final = 18
 CHANGES: Final = 19
-"""These two since the table was analysed."""
+"""``GROWTH`` and ``CHANGES`` count from the table's last ANALYZE."""
 DEAD_ROWS: Final = 20
 EVER_INSERTED: Final = 21
 RESET: Final = 22

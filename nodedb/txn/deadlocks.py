@@ -1,12 +1,13 @@
-"""Deadlocks between processes, over rows, tables and the book (PROTOCOL rule 79).
+"""Deadlock detection across processes, over row, table and global locks (PROTOCOL rule 79).
 
-A process in one of whose tables a wait lasts asks the metadata leader for a search. That one has
-all report (``nodedb.txn.wait_graph``), and once more if there is a cycle. The youngest of one that
-is confirmed gets 40P01 from its own process, if it is in the same wait still. A cycle that stands
-only by the order of a queue costs nobody: one of its sessions asks again, from the front.
+A process that sees a lasting wait in one of its lock tables asks the metadata leader for a search.
+The leader has all processes report their waits (``nodedb.txn.wait_graph``). If it finds a cycle, it
+confirms it by a second round. The youngest transaction of a confirmed cycle gets 40P01 from its own
+process, if it is still in the same wait. A cycle that exists only because of the order of a queue
+needs no victim: one of its sessions asks again, from the front of the queue.
 
 Nothing is remembered between searches, so a lost message or leader only delays the next one.
-Searches that find nothing become rarer, and one who does not answer is left out.
+Searches that find nothing become rarer, and a process that does not answer is left out.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from typing import TYPE_CHECKING, Final, Protocol, assert_never
 import msgspec
 
 from nodedb.kv.locks.waits import deadlock_error
-from nodedb.txn.distributed import gather
+from nodedb.txn.concurrent import gather
 from nodedb.txn.liveness.calls import in_background
 from nodedb.txn.wait_graph import ReportedTransaction, WaitGraph, WaitReport, reported_line
 from nodedb.txn.waiting import QueueDeadlock
@@ -32,11 +33,11 @@ if TYPE_CHECKING:
 
 PAUSE_SECONDS_MIN: Final = 0.01
 PAUSE_SECONDS_MAX: Final = 0.4
-"""Between two looks at a process's tables; a wait that both have seen is worth a search."""
+"""The longest pause between two checks. A wait that both checks see triggers a search."""
 
 
 class SearchCycles(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=1):
-    """To the leader; the answer is how many victims it has named in all."""
+    """Asks the metadata leader to search. It answers with its total number of victims."""
 
 
 class ReportWaits(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=2):
@@ -59,7 +60,7 @@ class FailWait(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=3):
 
 
 class AskUnwritten(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=4):
-    """Of (key, transaction's name); the answer is the keys that they have only locked."""
+    """Asks which keys of some (key, transaction name) pairs are locked but not written."""
 
     locks: list[tuple[bytes, int]]
 
@@ -74,17 +75,17 @@ class WaitPeers(Protocol):
     """The way to the processes, this one included."""
 
     def live_epochs(self) -> dict[int, int]:
-        """Return the lives by node."""
+        """Return the live epochs by node."""
 
     def leader_id(self) -> int:
-        """Return who is taken to lead the metadata group, 0 for nobody."""
+        """Return the presumed metadata leader, or 0 if none is known."""
 
     async def call(self, node_id: int, payload: bytes) -> bytes | None:
         """Ask once; None if no answer comes soon."""
 
 
 class Deadlocks:
-    """One process's part. Implements ``nodedb.txn.waiting.ClusterWaits``."""
+    """One process's deadlock detector. Implements ``nodedb.txn.waiting.ClusterWaits``."""
 
     def __init__(
         self,
@@ -103,13 +104,13 @@ class Deadlocks:
         self._victim_count = 0
         self._told_count = b""
         self._numbers: dict[object, int] = {}
-        """Of the waits in the last report."""
+        """The numbers of the waits in the last report."""
         self._wait_count = 0
 
-    # Where somebody waits
+    # Watching the waits in this process
 
     def note_wait(self) -> None:
-        """Watch this process's tables until nobody waits in them."""
+        """Watch this process's lock tables until no transaction waits in them."""
         if not self._is_watching:
             self._is_watching = True
             self._waits.timers.later(self._pause, self._look)
@@ -140,7 +141,7 @@ class Deadlocks:
     # Asking
 
     async def graph(self) -> WaitGraph:
-        """Have all who live report."""
+        """Have all live processes report, and return the wait graph."""
         return await self._round(self._peers.live_epochs())
 
     async def _round(self, node_ids: Iterable[int]) -> WaitGraph:
@@ -150,7 +151,7 @@ class Deadlocks:
         return WaitGraph(reports, self._waits.locks.names)
 
     async def written(self, lockers: list[tuple[bytes, int, int]]) -> set[bytes]:
-        """Return the keys of (key, life, transaction) that may be written, and not only locked."""
+        """Return the keys of (key, epoch, transaction) that may be written, and not only locked."""
         found = {key for key, _, _ in lockers}
         for node_id, epoch in self._peers.live_epochs().items():
             locks = [(key, name) for key, its_epoch, name in lockers if its_epoch == epoch]
@@ -175,7 +176,7 @@ class Deadlocks:
         await gather(failing)
 
     async def _confirmed(self, first: WaitGraph) -> tuple[WaitGraph, set[int]]:
-        """Return a second round, and who has waited throughout."""
+        """Return a second round of reports, and the sessions that have waited throughout."""
         second = await self._round(first.node_ids)
         return second, second.waiting_since(first)
 
@@ -216,7 +217,7 @@ class Deadlocks:
         return {process_id: now - wait.since for process_id, wait in waits if wait}
 
     def report(self) -> WaitReport:
-        """Return this process's transactions, and the lines in its tables."""
+        """Return this process's transactions, and the queues in its lock tables."""
         lines = [reported_line(lock) for table in self._own_tables() for lock in table.contended()]
         for leader in self._led():
             for lock in leader.locks.contended():

@@ -1,8 +1,8 @@
-"""What the coordinator decides for several data groups: timestamps, and commits with metadata.
+"""Two-phase commits whose decision the metadata leader writes into the metadata group's log.
 
-Rows commit together with definitions, or with their places: every group prepares, and the entry of
-the metadata group is the decision for all (PROTOCOL rule 55). A participant that is not told asks
-here.
+Rows commit together with a catalog change (under central coordination) or with a change of the
+routing table. Every participant prepares, and the entry of the metadata group is the decision for
+all (PROTOCOL rule 55). A participant that is not told the outcome asks here.
 """
 
 from __future__ import annotations
@@ -21,14 +21,17 @@ from sql.errors import StatementCompletionUnknown
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from nodedb.txn.distributed import Coordinator
+    from nodedb.txn.coordinator import Coordinator
     from nodedb.txn.ordered_changes import OrderedChanges
     from nodedb.txn.participants import Participants
     from nodedb.txn.running import RunningTransactions
 
 
 class Decisions:
-    """``fence_groups(leader_term)`` returns when all groups refuse earlier coordinators."""
+    """One process's decisions.
+
+    ``fence_groups(leader_term)`` returns once all groups refuse earlier coordinators.
+    """
 
     def __init__(
         self,
@@ -43,11 +46,11 @@ class Decisions:
         """Transactions whose decision is under way."""
         self._decision_count = 0
         self.ordered: OrderedChanges | None = None
-        """How catalog changes commit where every process coordinates."""
+        """Commits the catalog changes under distributed coordination."""
 
     @property
     def is_changing(self) -> bool:
-        """Tell whether rows may show that go with definitions, or places, still to come."""
+        """Tell whether rows may be visible whose catalog or routing change is not applied yet."""
         global_server = self._running.table_locks.global_server
         return self._decision_count > 0 or (
             global_server is not None and global_server.may_be_changing
@@ -60,11 +63,12 @@ class Decisions:
         )
 
     def fresh_timestamp(self) -> int:
-        """Return a timestamp above all that were given, within this very step.
+        """Return a timestamp above all that were handed out, by a synchronous call.
 
-        Where this node does not coordinate only statements without rows ask for one, and get the
-        newest that is known here, which is nobody's own: its oracle begins above the window of the
-        one that counts, and groups led here must not hear of such a timestamp.
+        On a node that does not coordinate, only statements without rows ask. They get the newest
+        known timestamp, which is not unique. This node's own oracle must not be used: it starts
+        above the window of the real one, and the groups that are led here must not learn such a
+        timestamp.
         """
         if not self._running.leader_term:
             return max(self._coordinator.newest.value, self._running.group.last_timestamp)
@@ -77,10 +81,10 @@ class Decisions:
     ) -> int:
         """Commit a command of the metadata group together with rows; returns its index.
 
-        ``decision`` makes it, in the turn in which it is proposed, of the timestamp at which the
-        rows commit (0: there are none).
+        ``decision`` makes the command from the rows' commit timestamp, which is 0 without rows. It
+        is called in the iteration in which the command is proposed.
         """
-        # Nobody may go on with the definitions of before, on behalf of an earlier coordinator.
+        # No request of an earlier coordinator may go on with the old definitions.
         await self._fence_groups(self._running.leader_term)
         self._decision_count += 1
         try:
@@ -93,7 +97,7 @@ class Decisions:
     ) -> int:
         name = 0 if participants is None else participants.id
         timestamp, outcome = 0, -1
-        # From the first prepare on: a group that asks must not hear that nothing comes of it.
+        # From the first prepare on, a group that asks must not be told that it has aborted.
         self._changing.add(name)
         try:
             if participants is not None:

@@ -10,7 +10,7 @@ if TYPE_CHECKING:
 
 
 class SnapshotFacts(NamedTuple):
-    """What an importer has to know, at whichever process it is."""
+    """What a transaction in any process needs to know to import a snapshot."""
 
     timestamp: int
     database_id: int
@@ -34,17 +34,17 @@ class ExportedSnapshot(NamedTuple):
 
 
 SnapshotKey = tuple[int, ...]
-"""The exporter's process id, its transaction's id, and which of that one's snapshots it is."""
+"""The exporter's process id, its transaction's id, and the snapshot's number within it."""
 
 
 class ExportedSnapshots:
-    """All of one process."""
+    """The exported snapshots of one process."""
 
     def __init__(self) -> None:
         self._by_key: dict[SnapshotKey, ExportedSnapshot] = {}
 
     def add(self, snapshot: ExportedSnapshot) -> SnapshotKey:
-        """Keep a snapshot, and return what finds it."""
+        """Keep a snapshot, and return its key."""
         self._forget_ended()
         holder = snapshot.holder
         count = sum(each.holder is holder for each in self._by_key.values())
@@ -53,13 +53,13 @@ class ExportedSnapshots:
         return key
 
     def find(self, key: SnapshotKey, epoch: int) -> ExportedSnapshot | None:
-        """Return a snapshot whose transaction still runs, in the life that the process has."""
+        """Return a snapshot whose transaction still runs, in the process's present epoch."""
         found = self._by_key.get(key)
         is_held = found is not None and found.holder.is_active and found.holder.epoch == epoch
         return found if is_held else None
 
     def timestamps(self, earliest: float) -> list[int]:
-        """Return what may be read at, of transactions that began since a monotonic time."""
+        """Return the exported timestamps of transactions that began since a monotonic time."""
         self._forget_ended()
         held = self._by_key.values()
         return [each.facts.timestamp for each in held if each.holder.began >= earliest]

@@ -1,9 +1,9 @@
-"""When this process last changed keys of each table's rows, for who cannot learn it from a leader.
+"""For each table, when this process last updated a primary key.
 
-A leader knows where rows have gone only since its term began or their vshard came
-(``nodedb.kv.left_keys``). A statement from before that which finds a row changed cannot tell an
-update or a deletion from a change of its key. It goes on if all processes say that they have
-changed no key of the table since, and no life has ended that might have; else it gets 40001.
+A leader knows the new keys of rows only since its term began or their vshard arrived
+(``nodedb.kv.left_keys``). If an older statement finds a row changed, it cannot tell an update or a
+deletion from a change of the key. It then asks all processes. It goes on if none has changed a key
+of the table since its snapshot, and no epoch has ended that might have. Otherwise it gets 40001.
 """
 
 from __future__ import annotations
@@ -14,17 +14,17 @@ from typing import TYPE_CHECKING, Final
 if TYPE_CHECKING:
     from collections.abc import Collection
 
-    from nodedb.txn.leader_requests import LeaderRequests
+    from nodedb.txn.coordinator import Coordinator
 
 TABLES_MAX: Final = 1024
-"""Changes of tables beyond so many count for all."""
+"""Beyond this many tables, the oldest change counts as a change of every table."""
 ANY_TABLE: Final = b""
 
 
 class KeyChanges:
-    """One process's. Tables are named by the prefix of their rows."""
+    """The key changes of one process. A table is named by the prefix of its rows."""
 
-    def __init__(self, leaders: LeaderRequests) -> None:
+    def __init__(self, leaders: Coordinator) -> None:
         self._leaders = leaders
         self._committing: Counter[bytes] = Counter()
         self._last: OrderedDict[bytes, int] = OrderedDict()
@@ -35,7 +35,7 @@ class KeyChanges:
         self._committing.update(tables)
 
     def end(self, tables: Collection[bytes]) -> None:
-        """Note that it has no timestamp above the newest known here, and will get none."""
+        """Note that the commit has no timestamp above the newest known here, and will get none."""
         self._committing -= Counter(tables)
         for table in tables:
             self._last[table] = self._leaders.newest.value
@@ -44,7 +44,7 @@ class KeyChanges:
             _, self._last_of_any = self._last.popitem(last=False)
 
     def note_unknown(self, until: int = 0) -> None:
-        """Note commits that nobody can be asked about: up to now, or to a later timestamp."""
+        """Note commits of unknown outcome, which may have timestamps up to now or ``until``."""
 
         async def doubt() -> None:
             self.begin([ANY_TABLE])

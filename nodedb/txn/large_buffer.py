@@ -1,8 +1,8 @@
 """The write buffer of a transaction with many keys: no step takes longer as it grows.
 
-One dictionary stops the loop whenever it doubles, and costs a tuple and a miss of the processor's
-cache for each key. So a batch of ascending keys stays as it came, a *run*, found by bisection: that
-is what loads and scans write. All other writes are in a ``RangedDict``.
+A single dictionary blocks the event loop whenever it doubles, and costs a tuple and a miss of the
+processor's cache for each key. So a batch of ascending keys stays as it came, a *run*, found by
+bisection: that is what loads and scans write. All other writes are in a ``RangedDict``.
 
 Invariants: the ranges of runs do not overlap. A key that is both in a run and among the others was
 written again since, and the chain of that write ends in the run's.
@@ -32,7 +32,7 @@ RUN_KEYS_MIN: Final = 64
 
 
 class KeyBatch(NamedTuple):
-    """Different keys, and what they get."""
+    """Distinct keys with their payloads and vshards."""
 
     keys: Sequence[bytes]
     payloads: Sequence[bytes]
@@ -68,7 +68,7 @@ class _Run:
 class LargeBuffer:
     """Stands in for the dictionary from keys to their newest writes; it keeps no order.
 
-    Keys are removed in the reverse order of their coming.
+    Keys are removed in the reverse order of their insertion.
     """
 
     __slots__ = ("_count", "_firsts", "_others", "_runs", "run_key_count")
@@ -167,7 +167,7 @@ class LargeBuffer:
             )
 
     def take_run(self, last: bytes, count_max: int) -> KeyBatch:
-        """Remove the run that the newest write of all ends, if it is one and is no longer."""
+        """Remove the run that ends with key ``last``, unless it is rewritten or too long."""
         found = self._find(last)
         if found is None or (run := found[0]).rewritten_count or run.count > count_max:
             return NOTHING
@@ -176,8 +176,8 @@ class LargeBuffer:
     def in_order(self, *, takes_out: bool) -> Iterator[KeyBatch]:
         """Yield all newest writes in short steps, some of which yield nothing.
 
-        They come in the order of their keys, but for those that lie amid a run. Nothing may be
-        written, or taken back, meanwhile.
+        They come in the order of their keys, except for those that lie within a run's range.
+        Nothing may be written, or taken back, meanwhile.
         """
         for run in [run for run in self._runs if run.rewritten_count]:
             unchanged = dict(self._unchanged_items(run))
@@ -253,7 +253,7 @@ class LargeBuffer:
 
 
 def used_up(writes: dict[bytes, BufferedWrite] | LargeBuffer) -> Iterator[KeyBatch]:
-    """Take all out of a buffer of either kind, as ``LargeBuffer.in_order`` does."""
+    """Empty a buffer of either kind in key order, as ``LargeBuffer.in_order`` does."""
     if isinstance(writes, LargeBuffer):
         return writes.in_order(takes_out=True)
     return (_batch_of(keys, list(map(writes.pop, keys))) for keys in in_sorted_chunks(writes))

@@ -1,11 +1,12 @@
-"""The commit of a transaction that is not long, where every process coordinates.
+"""Last-agent commit, which distributed coordination uses for all but long transactions.
 
-All its groups but one prepare. The last, its primary, then commits as an only group does: it
-validates, takes the timestamp, which so is above all marks (PROTOCOL rule 72), and writes rows and
-decision in one entry. The client is answered, the others are told, and once they have confirmed it
-the decision is forgotten (rule 20).
+This is a two-phase commit in which one participant, the primary, does not prepare. All others
+prepare first. The primary then commits as if it were the only group: it validates, takes the commit
+timestamp, and logs its rows and the decision in one entry. So the timestamp is taken after all
+pending writes are registered (PROTOCOL rule 72). The client is answered and the other participants
+are told. Once they have confirmed the outcome, the primary may forget the decision (rule 20).
 
-Only a request that has to be repeated takes a coroutine.
+The normal case runs on callbacks. Only a request that has to be repeated needs a coroutine.
 
 Source: the "last agent" of Samaras, Britton, Citron, Mohan, "Two-Phase Commit Optimizations in a
 Commercial Distributed Environment" (1995).
@@ -20,7 +21,7 @@ from msgspec.structs import replace
 
 from nodedb.kv import request as r
 from nodedb.runtime.waiter import Waiter
-from nodedb.txn.leader_requests import COMMIT_SECONDS, LeaderRequests
+from nodedb.txn.coordinator import COMMIT_SECONDS, Coordinator
 from nodedb.txn.refusals import conflict, outcome_unknown, refusal_error
 from sql.errors import CannotConnectNow, SqlError, StatementCompletionUnknown
 
@@ -34,7 +35,7 @@ RENEWALS_MAX: Final = 10
 
 
 class CommittingTransaction(Protocol):
-    """What is needed of ``nodedb.txn.distributed.DistributedTransaction``."""
+    """What this commit needs of ``Participants``, or of an optimistic write's preconditions."""
 
     id: int
     epoch: int
@@ -43,13 +44,14 @@ class CommittingTransaction(Protocol):
     reads: dict[int, ReadSet]
     trace: TraceSpan | None
     open_until: int
-    """The last timestamp that it may get, once a request had to be repeated."""
+    """The highest commit timestamp that it may still get. Set when a request is repeated."""
 
 
 class LastAgentCommit(Waiter[int]):
-    """Gives the commit timestamp. 40003: nobody knows; any other error: surely not committed.
+    """A commit in flight, whose result is the commit timestamp.
 
-    After an error the caller frees the locks.
+    After 40003 the outcome is unknown. After any other error the transaction has certainly not
+    committed. In both cases the caller releases the locks.
     """
 
     __slots__ = (
@@ -66,19 +68,19 @@ class LastAgentCommit(Waiter[int]):
 
     def __init__(
         self,
-        leaders: LeaderRequests,
+        leaders: Coordinator,
         transaction: CommittingTransaction,
         writes: dict[int, list[Write]],
         preconditions: dict[int, r.ExpectedValues] | None = None,
         modifications: r.Modifications = (),
     ) -> None:
-        """Begin it, with what it writes and presumes in each group; it may have failed at once."""
+        """Begin to commit each group's writes and preconditions. It may fail at once."""
         Waiter.__init__(self)
         self._leaders = leaders
         self._transaction = transaction
         self._modifications = modifications
         self._issued = issued = leaders.newest.value
-        # The primary's locks are free first, and rows that many want tend to be locked last.
+        # The primary releases its locks first, and contended rows tend to be locked last.
         for primary in reversed(transaction.lock_leases):
             if primary in writes:
                 break
@@ -92,7 +94,7 @@ class LastAgentCommit(Waiter[int]):
         del groups[primary]
         self._others = tuple(groups)
         self._left = len(groups)
-        """So many of the others have still to answer."""
+        """How many of the other participants have yet to answer."""
         if not groups:
             self._decide()
         for group_id in groups:
@@ -166,14 +168,14 @@ class LastAgentCommit(Waiter[int]):
 
     def _on_finish(self, group_id: int, request: r.Finish, answer: r.Answer | None) -> None:
         if not isinstance(answer, r.Ended) or answer.outcome != request.commit_timestamp:
-            # The primary has it confirmed by itself, later.
+            # The primary will get the confirmation itself, later.
             self._leaders.later(self._leaders.tell(group_id, request))
             return
         self._left -= 1
         if not self._left:
             self._leaders.forget(self._primary, request.transaction_id)
 
-    # When the first answer is not the one hoped for
+    # Repeating requests that were refused or not answered
 
     async def _prepare_again(
         self, group_id: int, request: r.Prepare, first: r.Answer | None

@@ -1,7 +1,8 @@
-"""Who serves the rows: what the statement path asks before it reads or writes anything.
+"""Whether this process may serve a statement on rows, and if not, which process may.
 
-The node that leads the first data group under a lease coordinates the statements that touch rows or
-descriptors. The other nodes forward whole batches to it.
+Under single-group and central coordination, the node that leads the first data group under a lease
+runs the statements that touch rows or descriptors, and the other nodes forward whole batches to it.
+Under distributed coordination every process that has an epoch lease may serve.
 """
 
 from collections.abc import Callable
@@ -18,15 +19,15 @@ class Leadership(Protocol):
 
     @property
     def may_serve(self) -> bool:
-        """Tell whether this node may run a strong statement that begins in this very turn.
+        """Tell whether this node may run a strong statement that begins in this iteration.
 
-        Looks at a fresh clock each time (PROTOCOL rule 37), so it is asked after the request was
-        read and in the turn that reads the state.
+        It reads the clock each time (PROTOCOL rule 37). Ask it after the request was read, and in
+        the iteration that reads the state.
         """
 
     @property
     def has_lease(self) -> bool:
-        """Tell the same without asking for a lease that has run out: nobody is woken by it."""
+        """Tell the same, but without waking a group to renew a lease that has run out."""
 
     @property
     def leader_term(self) -> int:
@@ -48,14 +49,14 @@ class Leadership(Protocol):
 
     @property
     def awaited(self) -> str:
-        """Whom a node that may not serve has to reach, as the subject of an error's detail."""
+        """What a node that may not serve has to reach, as the subject of an error's detail."""
 
     def changed(self) -> Waiter[None]:
         """Return a waiter that is done as soon as one of these may have changed."""
 
 
 class AlwaysLeader:
-    """A node by itself."""
+    """The leadership of a standalone node."""
 
     may_serve: Final = True
     has_lease: Final = True
@@ -70,7 +71,7 @@ class AlwaysLeader:
 
 
 class WithReplica:
-    """Who may answer a read that a replica would do for: the leader, or this node once it can."""
+    """The leadership for a read that a replica may answer as well as the leader."""
 
     def __init__(self, leadership: Leadership, can_read: Callable[[], bool]) -> None:
         self._leadership = leadership
@@ -114,7 +115,7 @@ class WithReplica:
 class LeadershipWatch:
     """Tells any number of listeners whenever the leadership may have changed.
 
-    It asks for one waiter at a time, so whoever stops listening leaves nothing behind.
+    It asks for one waiter at a time, so a listener that unsubscribes leaves nothing behind.
     """
 
     def __init__(self, leadership: Leadership) -> None:

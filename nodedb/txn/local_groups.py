@@ -1,7 +1,8 @@
-"""The data groups as far as this process can answer for them by a plain call.
+"""The reads of data groups that this process can answer by a synchronous call.
 
-That is a group which it leads, where no commit is on its way to what is read; and a replica, at a
-timestamp that is closed there. Everything else takes a request to the group's leader.
+It can read a group that it leads, unless the read meets a pending write. It can also read any of
+its replicas at a timestamp that is closed there. Everything else takes a request to the group's
+leader.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
 
 
 class NotLocal(Exception):
-    """A plain call cannot tell: the group's leader has to be asked. Nothing has happened."""
+    """A synchronous call cannot answer, so a leader has to be asked. Nothing has happened."""
 
 
 def _nothing_closed(group_id: int) -> int:
@@ -30,20 +31,20 @@ def _nothing_closed(group_id: int) -> int:
 
 
 class LocalGroups:
-    """``closed(group)`` is up to which timestamp this node's replica of it serves, 0 for none."""
+    """The replicas here. ``closed(group)`` is a replica's usable closed timestamp, or 0."""
 
     def __init__(
         self, newest: NewestTimestamp, closed: Callable[[int], int] = _nothing_closed
     ) -> None:
         self.leaders: dict[int, LocalLeader] = {}
-        """Of every group that has a replica here, led or not."""
+        """One for each group that has a replica here, whether or not this process leads it."""
         self._newest = newest
         self._closed = closed
         self._routing: Routing | None = None
         self._known_cutover = 0
 
     def route_by(self, routing: Routing) -> None:
-        """Say by what groups are chosen: a replica that is ahead of it shows nothing."""
+        """Set the routing table. A replica that knows a newer cutover than it answers no reads."""
         self._routing = routing
 
     def _is_ahead(self, leader: LocalLeader) -> bool:
@@ -92,7 +93,7 @@ class LocalGroups:
         return None
 
     def _may_scan(self, leader: LocalLeader, request: r.Scan) -> bool:
-        # What a pushdown passes over may be much: others get their turn meanwhile.
+        # A pushdown may skip many rows, so it goes by a request, which lets other tasks run.
         if request.pushdown or not leader.is_serving():
             return False
         self._newest.observe(request.timestamp)

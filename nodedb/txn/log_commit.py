@@ -1,10 +1,13 @@
-"""Commits that one log orders: all rows are in the first data group, which this process leads.
+"""The commits of standalone and single-group coordination, which one log orders.
 
-Timestamps then grow along the log, so nothing is marked and no reader waits: a commit validates
-(``nodedb.kv.recent_writes``), takes a timestamp and is proposed in one step. With catalog changes
-there are two entries, rows and metadata. On a node by itself they are in one batch of the log, so a
-crash keeps both or neither; the timestamp's window, when it needs raising, stands before them. In a
-cluster the metadata entry decides for both (``nodedb.txn.catalog_commit``).
+All rows are in the first data group, which this process leads. Timestamps grow along its log, so
+there are no pending writes and no reader waits. A commit validates (``nodedb.kv.recent_writes``),
+takes a timestamp and is proposed in one step.
+
+A transaction with DDL has two entries, one for its rows and one for the metadata group. A
+standalone node puts both into one batch of its log, so a crash keeps both or neither. If the
+oracle's window has to be raised, that entry comes before them. In a cluster the metadata entry
+decides for both (``nodedb.txn.catalog_commit``).
 
 Every release can take over a group with these entries (PROTOCOL rule 83).
 """
@@ -36,12 +39,10 @@ from nodedb.kv.log_commands import (
     long_writes,
 )
 from nodedb.txn import staging
-from nodedb.txn.catalog_commit import commit_with_catalog
 from nodedb.txn.large_buffer import KeyBatch, used_up
 from nodedb.txn.prepared_rows import (
     CHUNK_BYTES,
     LONG_BYTES,
-    commit_in_chunks,
     is_long,
     send_chunks,
 )
@@ -58,11 +59,11 @@ if TYPE_CHECKING:
 LONG_ROWS: Final = 4 * APPLY_SLICE_ROWS
 """A transaction of more writes is encoded and applied in slices."""
 CHUNKS_FACTOR: Final = 6
-"""What a transaction in pieces takes of the disk, in its lengths: log, pieces, versions."""
+"""A transaction in chunks takes this many times its size on disk: log, chunks and versions."""
 
 
 def commit_rows(running: RunningTransactions, transaction: Transaction) -> Waiter[int]:
-    """Propose a short transaction of nothing but rows."""
+    """Propose a short transaction that has only rows, as one entry."""
     if transaction.reads is not None:
         running.validate(transaction)
     payload, command = _rows_entry(running, transaction)
@@ -73,21 +74,24 @@ def commit_rows(running: RunningTransactions, transaction: Transaction) -> Waite
     return running.replicator.propose(FIRST_DATA_GROUP, payload, command)
 
 
-async def commit(
+async def commit_standalone(
     running: RunningTransactions,
     transaction: Transaction,
     catalog_change: Callable[[], bytes | None] | None,
 ) -> int:
-    """Commit any transaction, as ``nodedb.txn.manager.TransactionManager.commit`` says."""
+    """Commit any transaction of a standalone node. Returns the index of its catalog change."""
+    if transaction.encoded and _comes_in_chunks(running, transaction):
+        return await _commit_standalone_in_chunks(running, transaction, catalog_change)
+    return await commit_in_one_batch(running, transaction, catalog_change)
+
+
+async def commit_in_one_batch(
+    running: RunningTransactions,
+    transaction: Transaction,
+    catalog_change: Callable[[], bytes | None] | None,
+) -> int:
+    """Propose all of a transaction's entries together. Returns the index of its catalog change."""
     has_rows = transaction.has_rows
-    if running.is_replicated:
-        if catalog_change is not None and (has_rows or transaction.completion is not None):
-            return await commit_with_catalog(running, transaction, catalog_change)
-        if is_long(transaction):
-            await commit_in_chunks(running, transaction)
-            return 0
-    elif transaction.encoded and _comes_in_chunks(running, transaction):
-        return await _commit_chunks(running, transaction, catalog_change)
     change = None if catalog_change is None else catalog_change()
     if not has_rows and change is None:
         return 0
@@ -95,7 +99,7 @@ async def commit(
 
 
 def _comes_in_chunks(running: RunningTransactions, transaction: Transaction) -> bool:
-    """Tell whether it is long and the disk has plenty: one entry takes less, or is refused."""
+    """Tell whether to commit in chunks. That takes more disk space than one entry does."""
     if not is_long(transaction) and not staging.is_to_be_staged(running, transaction):
         return False
     try:
@@ -105,12 +109,12 @@ def _comes_in_chunks(running: RunningTransactions, transaction: Transaction) -> 
     return True
 
 
-async def _commit_chunks(
+async def _commit_standalone_in_chunks(
     running: RunningTransactions,
     transaction: Transaction,
     catalog_change: Callable[[], bytes | None] | None,
 ) -> int:
-    """Commit a long transaction of a node by itself: no turn writes more than a piece of it."""
+    """Commit a long transaction so that no event-loop iteration writes more than one chunk."""
     running.validate(transaction)
     name = running.allocate_timestamp()  # No later start gives it again.
     try:
@@ -120,7 +124,7 @@ async def _commit_chunks(
         change = None if catalog_change is None else catalog_change()
         return await _decide(running, transaction, change, name)
     except GeneratorExit:
-        raise  # Torn down with the node, whose next start tidies up.
+        raise  # The node is stopping. Its next start drops the chunks.
     except BaseException:
         staging.abandon(running, name)
         raise
@@ -129,7 +133,7 @@ async def _commit_chunks(
 async def _decide(
     running: RunningTransactions, transaction: Transaction, change: bytes | None, name: int = 0
 ) -> int:
-    """Have the entries that commit a transaction applied; ``name`` is that of its pieces."""
+    """Propose the entries that commit a transaction, and wait. ``name`` identifies its chunks."""
     index = 0
     for waiter in _propose(running, transaction, change, name):
         index = await waiter
@@ -141,11 +145,11 @@ async def _decide(
 
 
 async def encode_long_writes(running: RunningTransactions, transaction: Transaction) -> None:
-    """Encode the writes of a long transaction for the log, a slice in each turn of the loop.
+    """Encode the writes of a long transaction for the log, one slice in each iteration.
 
-    The buffer is used up by it: after this the transaction can only commit or roll back.
-    Without it ``commit`` does all in one turn. Raises OutOfMemory (53200) where there is no
-    room for what it makes, and QueryCanceled (57014).
+    This consumes the write buffer, so the transaction can only commit or roll back afterwards.
+    Without this call the commit encodes everything in one iteration. Raises OutOfMemory (53200) and
+    QueryCanceled (57014).
     """
     if len(transaction.writes) <= LONG_ROWS and transaction.byte_count <= LONG_BYTES:
         return
@@ -186,7 +190,7 @@ def _propose(
 ) -> list[Waiter[int]]:
     """Propose all of a transaction's entries, or, when one of them is refused, none.
 
-    No other transaction comes between its validation and that.
+    No other transaction can commit between the validation and the proposal.
     """
     running.validate(transaction)
     entries: list[tuple[int, bytes, Any]] = []
@@ -209,9 +213,11 @@ def _propose(
         record = Completed(*transaction.completion, b"")
         entries.append((group_id, encode_log_command(record), record))
     if catalog_change is not None:
-        command = CatalogCommand(catalog_change, running.fence)
-        if rows_at:  # Only on a node by itself.
-            command = CatalogChangeWithRows(catalog_change, running.fence, 0, rows_at)
+        command = CatalogCommand(catalog_change, running.coordination.catalog_fence)
+        if rows_at:  # Only on a standalone node.
+            command = CatalogChangeWithRows(
+                catalog_change, running.coordination.catalog_fence, 0, rows_at
+            )
         entries.append((METADATA_GROUP, encode_command(command), command))
     return running.replicator.propose_together(entries)
 
@@ -235,7 +241,7 @@ def _rows_entry(running: RunningTransactions, transaction: Transaction) -> tuple
 
 
 def _recorded(transaction: Transaction, payload: bytes, command: Any) -> tuple[bytes, Any]:
-    """Return an entry with the record of the request that it is all of, if it is one."""
+    """Add the answer of a forwarded request to an entry, if the transaction is such a request."""
     completion = transaction.completion
     if completion is None:
         return payload, command

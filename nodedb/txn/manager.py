@@ -1,100 +1,477 @@
-"""Statements and commits of a node's transactions: all that a session knows of where rows are.
+"""The transactions of one process, and what they share: locks, timestamps and the epoch.
 
-A statement gets a ``nodedb.txn.rows.store.StatementStore``. COMMIT makes entries of the write
-buffer, and lets go of the locks when they are applied. While one log has all rows it orders the
-commits (``nodedb.txn.log_commit``); with more groups keys are routed (``nodedb.txn.router``), and
-commits are ordered by their timestamps (``nodedb.txn.routed_commit``).
+A session begins a transaction here, gets a ``nodedb.txn.rows.store.StatementStore`` for each
+statement, and ends with ``commit`` or ``rollback``. The manager does what is the same in every
+cluster, and leaves the rest to its ``coordination`` (``nodedb.txn.coordination``).
+
+``epoch`` is the epoch in which this process coordinates transactions, or 0 while it does not. A
+transaction that began in one epoch never commits in another, because its locks and its validation
+are only in memory (PROTOCOL rules 3, 27). ``leader_term`` is the term in which this process is the
+metadata leader; on a standalone node it is constant. Where only that leader coordinates, its term
+is also its epoch.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from functools import partial
+from typing import TYPE_CHECKING, Final
 
-from cluster.ids import FIRST_DATA_GROUP
-from nodedb.kv.disposal import FREED_AT_ONCE, emptying
-from nodedb.kv.leader.closed_timestamps import is_settled
+from cluster.ids import METADATA_GROUP
+from cluster.metadata.command import (
+    ForgetDecisions,
+    encode_command,
+)
+from nodedb.kv.disposal import FREED_AT_ONCE, Disposal, emptying
+from nodedb.kv.keys import TIMESTAMP_MAX
+from nodedb.kv.leader.served_group import wake
+from nodedb.kv.locks.table import LockTable
+from nodedb.kv.log_commands import (
+    CollectGarbage,
+    encode_log_command,
+)
 from nodedb.kv.recall import recall
-from nodedb.kv.recent_writes import ReadSet
+from nodedb.kv.recent_writes import RecentWrites
+from nodedb.runtime.memory import TRANSACTION_BYTES_MAX, UNLIMITED, NodeMemory
+from nodedb.runtime.waiter import Interrupts, Waiter
 from nodedb.storage.key_codec import prefix_end
-from nodedb.txn import log_commit, routed_commit
-from nodedb.txn.before_v9 import requests
-from nodedb.txn.large_buffer import PAYLOAD
-from nodedb.txn.local_groups import NotLocal
+from nodedb.txn.checks import ALL_CHECKS, Checks
+from nodedb.txn.coordination.one_log import SingleGroupCoordination, StandaloneCoordination
+from nodedb.txn.exported import ExportedSnapshots
+from nodedb.txn.moves import Moves
+from nodedb.txn.mvcc_gc import REMOVED_BYTES
 from nodedb.txn.numbering import TransactionNumbers
 from nodedb.txn.prepared_rows import drop_left_over
 from nodedb.txn.rows.deferred import count_holders, defer_keys, waiting_check
-from nodedb.txn.rows.routed_keys import RoutedKeys
 from nodedb.txn.rows.row_versions import stamp_rows
-from nodedb.txn.rows.store import StatementStore
-from nodedb.txn.running import RELEASED_AT_ONCE, RunningTransactions
 from nodedb.txn.staging import unstage_left_over
-from nodedb.txn.timestamps import leader_has_changed
+from nodedb.txn.table_locks import TableLocks
+from nodedb.txn.timestamps import LocalTimestamps, leader_has_changed
 from nodedb.txn.transaction import COMMAND_STEP, Transaction, UndoMark
+from nodedb.txn.violations import reads_have_changed
+from nodedb.txn.waiting import LockWaits
+from nodedb.txn.written_rows import WrittenRows
 from sql.errors import FeatureNotSupported, StatementCompletionUnknown
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterable
+    from collections.abc import Callable, Hashable, Iterable
 
-    from nodedb.runtime.waiter import Interrupts, Waiter
+    from cluster.metadata.oracle import TimestampOracle
+    from nodedb.kv.group import DataGroup
+    from nodedb.kv.replication.replicator import Replicator
+    from nodedb.runtime.clock import Clock
+    from nodedb.runtime.timers import Timers
+    from nodedb.txn.coordination.protocol import Coordination
     from nodedb.txn.participants import Participants
-    from nodedb.txn.relocation_status import RelocationStatus
-    from nodedb.txn.router import Router
-    from nodedb.txn.table_codec import TableCodec, Values
+    from sql.catalog.descriptor import Table
 
-SETTLE_SECONDS: Final = 0.001
+SNAPSHOT_AGE_SECONDS_MAX_DEFAULT: Final = 3600.0
+"""How long a transaction keeps the versions that it may still read from being collected."""
+RELEASED_AT_ONCE: Final = 20_000
+"""How many locks are released in one event-loop iteration, which takes some ten milliseconds."""
+
+
+SIBLINGS_MIN: Final = 5
+"""How many transactions must run before a commit waits for others (like commit_siblings)."""
+
+DECISIONS_MAX: Final = 64
+"""How many decisions about finished transactions are kept before all are forgotten together."""
+
+ID_STEP: Final = 256
+"""Processes whose node ids differ by less than this never give the same transaction id."""
+_FIRST_ID: Final = 3
+_FIRST_IDS: Final = 1 << 29
+_SCATTER: Final = 2_654_435_761
+_VOID_EPOCH: Final = -1
+"""The epoch of a transaction that may never commit."""
+SOLE_LEADER_TERM: Final = 1
+"""The leader term of a standalone node."""
+
+# What the planner assumes of a table that was never analyzed.
+ROWS_UNKNOWN: Final = 1000
+
+
 RUNS_FREED_AT_ONCE: Final = 8
 UNDONE_AT_ONCE: Final = 2048
 KEPT_COST: Final = 4
-"""Putting a write into a new buffer takes as long as undoing so many."""
+"""Copying one write into a new buffer takes as long as undoing this many."""
 
 
-class TransactionManager(RunningTransactions):
-    """The transactions of one node. Its ``router`` is None while there is one data group."""
+class TransactionManager:
+    """The transactions of one process. ``group`` is the first data group, with the system rows.
 
-    router: Router | None = None
+    Implements ``nodedb.txn.running.RunningTransactions``.
+    """
 
-    def __init__(self, **parts: Any) -> None:
-        """Take what ``RunningTransactions`` does."""
-        super().__init__(**parts)
-        self.numbers = TransactionNumbers(self._clock)
+    # There are too many attributes for CPython's compact instance dictionaries.
+    __slots__ = (
+        "__dict__",
+        "_active",
+        "_bytes_max",
+        "_finished",
+        "_id_step",
+        "_next_id",
+        "_requests",
+        "_snapshot_age_seconds_max",
+        "allocate_timestamp",
+        "block_gateway_transactions",
+        "catch_up",
+        "checks",
+        "clock",
+        "commit_count",
+        "coordination",
+        "disposal",
+        "epoch",
+        "exported",
+        "finishing_count",
+        "group",
+        "has_row",
+        "leader_term",
+        "let_go",
+        "lock_waits",
+        "locks",
+        "may_write_chunks",
+        "memory",
+        "moves",
+        "needed_snapshots",
+        "numbers",
+        "outcome_of",
+        "point_store",
+        "read_row",
+        "recent_timestamp",
+        "recent_writes",
+        "relocation_status",
+        "replicator",
+        "rollback_count",
+        "router",
+        "settle",
+        "settle_at",
+        "shown_timestamp",
+        "statement_store",
+        "table_locks",
+        "timers",
+        "timestamps",
+        "written",
+    )
+
+    def __init__(
+        self,
+        *,
+        group: DataGroup,
+        replicator: Replicator,
+        oracle: TimestampOracle,
+        clock: Clock,
+        timers: Timers,
+        bytes_max: int = TRANSACTION_BYTES_MAX,
+        checks: Checks = ALL_CHECKS,
+        snapshot_age_seconds_max: float = SNAPSHOT_AGE_SECONDS_MAX_DEFAULT,
+        memory: NodeMemory = UNLIMITED,
+        outcome_of: Callable[[int], str] | None = None,
+    ) -> None:
+        """Take over a group that has been started. Tests of the anomaly checkers pass ``checks``.
+
+        Only a member of a cluster passes ``outcome_of``. It has no leader term until it is elected.
+        """
+        self.group = group
+        self.locks = LockTable()
+        self.disposal = Disposal(timers)
+        self.locks.run_later = group.row_cache.run_later = self.disposal.add
+        self.lock_waits = LockWaits(self.locks, timers, clock)
+        self.table_locks = TableLocks(
+            self.locks, self.lock_waits, timers, clock, lambda: self.coordination.has_global_locks
+        )
+        self.replicator = replicator
+        self.timestamps = LocalTimestamps(oracle, replicator, clock, timers)
+        self.allocate_timestamp = self.timestamps.allocate
+        self.timestamps.is_elsewhere = lambda: (
+            self.coordination.needs_catch_up and not self.leader_term
+        )
+        self.clock = clock
+        self.timers = timers
+        self._bytes_max = bytes_max
+        self.memory = memory
+        """The node's memory budget. Code that is about to allocate much asks it first."""
+        if memory is not UNLIMITED:
+            memory.give_up = self._give_up_memory
+        self._next_id = self._id_step = 1
+        self._active: dict[int, Transaction] = {}
+        self.recent_writes = RecentWrites()
+        self.checks = checks
+        self._snapshot_age_seconds_max = snapshot_age_seconds_max
+        self.needed_snapshots = young_snapshot
+        """Returns a transaction's snapshots that were taken since a monotonic time."""
+        self.may_write_chunks: Callable[[], bool] = lambda: True
+        """Tells whether every node that may read these rows understands long values."""
+        self.exported = ExportedSnapshots()
+        self.moves = Moves()
+        self.written = WrittenRows()
+        self.commit_count = 0
+        self.rollback_count = 0
+        self.epoch = self.leader_term = SOLE_LEADER_TERM if outcome_of is None else 0
+        self.timestamps.waits_for_window = outcome_of is not None
+        self.finishing_count = 0
+        """Counts decided transactions whose rows are not applied yet. No statement begins then."""
+        self._finished: list[int] = []
+        """Finished prepared transactions whose decisions the metadata group still has."""
+        self._requests: set[tuple[int, int]] = set()
+        """Names of requests whose commit was begun in this term, until they are recorded."""
+        self.outcome_of = outcome_of or _always_applied
+        """Why the metadata group refused the entry at an index, "" if it did not."""
+        first_kind = StandaloneCoordination if outcome_of is None else SingleGroupCoordination
+        self.use(first_kind(self))
+        self.numbers = TransactionNumbers(clock)
         unstage_left_over(self)
-        if not self.is_replicated:
+        if outcome_of is None:
             drop_left_over(self)
 
-    def route_by(self, router: Router) -> None:
-        """Reach rows in several groups from now on; between two terms."""
-        assert not self.leader_term
-        assert not self.is_committing
-        self.router = router
+    def use(self, coordination: Coordination) -> None:
+        """Coordinate in this way from now on.
 
-    def relocation_status(self) -> RelocationStatus | None:
-        """Say what vshards are being moved; None where another node would know."""
-        return self.router.relocation.status() if self.router and self.leader_term else None
+        Sessions call the methods below on the manager. Binding them here saves each statement a
+        call; ``Coordination`` describes them.
+        """
+        self.coordination: Coordination = coordination
+        self.router = coordination.router
+        self.point_store = coordination.point_store
+        self.statement_store = coordination.statement_store
+        self.read_row = coordination.read_row
+        self.has_row = coordination.has_row
+        self.catch_up = coordination.catch_up
+        self.recent_timestamp = coordination.recent_timestamp
+        self.shown_timestamp = coordination.shown_timestamp
+        self.settle = coordination.settle
+        self.settle_at = coordination.settle_at
+        self.let_go = coordination.let_go
+        self.block_gateway_transactions = coordination.block_gateway_transactions
+        self.relocation_status = coordination.relocation_status
+
+    @property
+    def hurried_ttl_seconds(self) -> float:
+        """How long replaced versions are kept while the disk is nearly full."""
+        return self.coordination.hurried_ttl_seconds
+
+    def _give_up_memory(self) -> None:
+        self.group.row_cache.clear()
+        self.disposal.finish()
+
+    @property
+    def is_committing(self) -> bool:
+        """Tell whether a commit is in flight."""
+        return any(not transaction.is_active for transaction in self._active.values())
+
+    @property
+    def has_siblings(self) -> bool:
+        """Tell whether enough transactions are running, and not blocked, to batch their commits."""
+        return len(self._active) - self.locks.waiter_count >= SIBLINGS_MIN
+
+    def running(self) -> list[Transaction]:
+        """Return the transactions that have not ended."""
+        return list(self._active.values())
+
+    def scatter_ids(self) -> None:
+        """Start the ids at an arbitrary number, because a row's ``xmin`` outlives a restart."""
+        self._next_id = _FIRST_ID + self.clock.wall_us() * _SCATTER % _FIRST_IDS
+
+    def begin_epoch(self, epoch: int) -> None:
+        """Begin to coordinate transactions."""
+        assert epoch > 0
+        self.end_epoch()
+        self.recent_writes = RecentWrites()
+        # Commits of this node's last epoch may still be in flight, if no other node has led.
+        committing = (t.completion for t in self._active.values() if not t.is_active)
+        self._requests = {completion.name for completion in committing if completion is not None}
+        if not self.coordination.runs_sessions_at_leader:
+            self._id_step = ID_STEP
+            self._next_id += (self.replicator.node_id - self._next_id) % ID_STEP
+        self.epoch = epoch
+
+    def end_epoch(self) -> None:
+        """Stop coordinating: the transactions that run lose their locks, and end with 40001."""
+        if not self.epoch:
+            return
+        self.epoch = 0
+        for transaction in list(self._active.values()):
+            if transaction.is_active:
+                if transaction.held or transaction.writes or transaction.snapshot:
+                    # A leader may begin again, in the same term.
+                    transaction.epoch = _VOID_EPOCH
+                self.locks.forget(transaction)
+                transaction.has_lost_locks = bool(transaction.held)
+                self.locks.release_all(transaction)
+                self._forget_reads(transaction)
+                transaction.interrupts.interrupt(leader_has_changed())
+
+    def check_epoch(self, transaction: Transaction) -> None:
+        """Raise SerializationFailure (40001) for a transaction of another epoch."""
+        if transaction.epoch != self.epoch:
+            raise leader_has_changed()
+
+    def begin_leader_term(self, leader_term: int, oracle: TimestampOracle) -> None:
+        """Begin to lead. The state already has everything that an earlier leader acknowledged."""
+        assert leader_term > 0
+        self.end_leader_term()
+        self.timestamps.reset(oracle)
+        self._finished = []
+        self.leader_term = leader_term
+        if self.coordination.runs_sessions_at_leader:
+            self.begin_epoch(leader_term)
 
     def end_leader_term(self) -> None:
-        """Stop what this node was doing as the coordinator."""
-        super().end_leader_term()
-        if self.router is not None:
-            self.router.newest_commit = 0
-            self.router.relocation.abandon()
-            self.router.gateway_transactions.begin_leader_term()
+        """Stop what this node was doing as the leader: another one has taken over, or may have."""
+        if self.leader_term:
+            self.leader_term = 0
+            self.finishing_count = 0
+            if self.coordination.runs_sessions_at_leader:
+                self.end_epoch()
+        self.coordination.end_leader_term()
 
-    async def block_gateway_transactions(self, transaction: Transaction) -> None:
-        """Have no other node change rows until a transaction ends, for it changes their tables.
+    def begin(self, process_id: int, interrupts: Interrupts) -> Transaction:
+        """Start a transaction; nothing is written until it commits."""
+        began = self.clock.monotonic()
+        transaction = Transaction(
+            self._next_id, process_id, interrupts, self._bytes_max, began, self.memory
+        )
+        transaction.epoch = self.epoch
+        self._active[self._next_id] = transaction
+        self._next_id += self._id_step
+        return transaction
 
-        Or locks them against writers.
+    def validate(self, transaction: Transaction, until: int = TIMESTAMP_MAX) -> None:
+        """Check that what a serializable transaction has read still stands (40001 if not).
+
+        As of ``until``, a commit timestamp; by default now, including commits in flight.
         """
-        if self.router is not None and not self.is_distributed:
-            await self.router.gateway_transactions.block(transaction)
+        reads = transaction.reads
+        if (
+            reads is not None
+            and self.recent_writes.conflict(reads, transaction.snapshot, until) is not None
+            and self.checks.validates_reads
+        ):
+            raise reads_have_changed()
+
+    def note_decision(self, transaction: Transaction) -> None:
+        """Record what a prepared transaction is about to write, for validation (rules 1, 9).
+
+        No statement begins until its rows are visible, so only the running transactions matter.
+        """
+        if self.recent_writes.is_watched:
+            spans = transaction.encoded_spans.values()
+            self.recent_writes.note(self.allocate_timestamp(), list(transaction.writes), spans)
+
+    def note_finished(self, transaction_id: int) -> None:
+        """Have the decisions about prepared transactions forgotten, many at a time."""
+        self._finished.append(transaction_id)
+        if len(self._finished) >= DECISIONS_MAX and self.leader_term:
+            self.forget_decisions(self._finished)
+            self._finished = []
+
+    def forget_decisions(self, transaction_ids: Iterable[int]) -> None:
+        """Have the metadata group forget decisions whose rows are visible (PROTOCOL rule 20)."""
+        command = ForgetDecisions(tuple(sorted(transaction_ids)))
+        self.replicator.propose(METADATA_GROUP, encode_command(command), command)
+
+    def note_moves(self, transaction: Transaction, timestamp: int) -> None:
+        """Record the new keys of a commit's rows, before their waiters are granted the locks."""
+        if transaction.moves and not self.coordination.locks_rows_at_leaders:
+            self.moves.record(transaction.moves, timestamp, self.oldest_snapshot())
+            transaction.moves.clear()
+
+    def timestamp_of_long(self, transaction: Transaction, name: int = 0) -> int:
+        """Return the commit timestamp for the writes that ``prepare_commit`` has encoded.
+
+        ``name`` identifies the transaction's chunks, if they may be staged.
+        """
+        timestamp = self.timestamps.close_gap(name)
+        if self.recent_writes.is_watched:
+            self.recent_writes.note(timestamp, (), transaction.encoded_spans.values())
+        return timestamp
+
+    async def release_many(self, transaction: Transaction) -> None:
+        """Release most of the locks of a transaction that has committed, if it has very many.
+
+        Releasing a million at once would block the event loop for a whole election timeout.
+        """
+        while len(transaction.held) > RELEASED_AT_ONCE:
+            self.locks.release_since(transaction, len(transaction.held) - RELEASED_AT_ONCE)
+            await self.pause(0.0)
+
+    def _forget_reads(self, transaction: Transaction) -> None:
+        if transaction.reads is not None:
+            transaction.reads = None
+            self.recent_writes.unwatch(transaction.id)
+
+    async def give_way(self) -> None:
+        """Let the other tasks that are ready run."""
+        waiter: Waiter[None] = Waiter()
+        self.timers.soon(partial(wake, waiter))
+        await waiter
+
+    async def pause(self, seconds: float) -> None:
+        """Let time pass."""
+        waiter: Waiter[None] = Waiter()
+        self.timers.later(seconds, partial(wake, waiter))
+        await waiter
+
+    async def wait_for_lock(
+        self, transaction: Transaction, resource: Hashable, mode: int, purpose: str = "locking"
+    ) -> None:
+        """Queue for a lock and wait until it is granted; see ``LockWaits.wait``.
+
+        A transaction that would fail validation gets 40001 at once, instead of waiting for a row.
+        Commits in flight do not count for that, because an immediate retry would meet them again.
+        """
+        if isinstance(resource, int):
+            await self.table_locks.wait(transaction, transaction, resource, mode)
+            return
+        if isinstance(resource, bytes):
+            self.validate(transaction, self.group.last_timestamp)
+        await self.lock_waits.wait(transaction, resource, mode, transaction, purpose)
+
+    def approximate_rows(self, table: Table) -> int:
+        """Return what ANALYZE found, ``ROWS_UNKNOWN`` before it ran."""
+        if table.statistics is not None:
+            return table.statistics.rows
+        return ROWS_UNKNOWN
+
+    def raise_watermark(self, watermark: int) -> Waiter[int]:
+        """Propose a new garbage collection watermark for the group.
+
+        The watermark stays at or below the snapshots of running transactions.
+        """
+        watermark = min(watermark, self.oldest_snapshot())
+        if watermark <= self.group.watermark:
+            done: Waiter[int] = Waiter()
+            done.set_result(0)
+            return done
+        command = CollectGarbage(watermark)
+        return self.replicator.propose(self.group.group_id, encode_log_command(command), command)
+
+    def collect(self, position: bytes, limit: int) -> tuple[bytes | None, int]:
+        """Collect garbage as ``DataGroup.collect``.
+
+        It also makes the storage engine commit the removals.
+        """
+        following, removed = self.group.collect(position, limit)
+        if removed:
+            self.replicator.note_local_change(removed * REMOVED_BYTES)
+        return following, removed
+
+    def oldest_snapshot(self) -> int:
+        """Return the oldest timestamp that a running transaction may read at and still protects."""
+        earliest = self.clock.monotonic() - self._snapshot_age_seconds_max
+        snapshots = [s for t in self._active.values() for s in self.needed_snapshots(t, earliest)]
+        snapshots += self.exported.timestamps(earliest)
+        return min(snapshots, default=TIMESTAMP_MAX)
+
+    # Transaction numbers
 
     def status_of(self, number: int) -> str | None:
         """Return what has become of the transaction with a number, if that is known."""
-        next_id = self._next_id if self.router is None else None
+        next_id = self._next_id if self.coordination.has_one_log else None
         return self.numbers.status(number, self.epoch, self._active.values(), next_id)
 
     def snapshot_numbers(self, own: Transaction, timestamp: int) -> tuple[int, int, list[int]]:
-        """Return xmin, xmax, and those between them whose rows are not there at a timestamp."""
-        if self.router is not None:
+        """Return xmin, xmax, and the numbers between them that are invisible at a timestamp."""
+        if not self.coordination.has_one_log:
             raise FeatureNotSupported(
                 "snapshots of transaction IDs are not supported with several data groups"
             )
@@ -102,110 +479,11 @@ class TransactionManager(RunningTransactions):
 
     # Statements
 
-    async def catch_up(self, interrupts: Interrupts) -> None:
-        """Have the next snapshots show all that was committed before this call. 57P03."""
-        if self.router is not None:
-            await self.router.catch_up(interrupts)
-
-    def recent_timestamp(self) -> int:
-        """Return a timestamp above all that were given before the last ``catch_up``."""
-        if self.router is not None and self.is_distributed:
-            return self.router.fresh_timestamp()
-        return self.allocate_timestamp()
-
-    def point_store(self, transaction: Transaction) -> StatementStore:
-        """Return the rows for a statement that looks at newest versions only, or at its snapshot.
-
-        That takes no timestamp (rule 11). Raises NotLocal where ``catch_up`` has to come first.
-        """
-        router, command = self.router, transaction.command
-        if router is None:
-            if transaction.is_snapshot:
-                return self.statement_store(transaction)
-            timestamp = self.group.last_timestamp
-            transaction.snapshot = transaction.snapshot or timestamp
-            return StatementStore(self, transaction, timestamp, command)
-        if not self.is_distributed:
-            return self.statement_store(transaction)
-        if not router.participants_of(transaction).id:
-            raise NotLocal
-        if transaction.is_snapshot:
-            if not transaction.snapshot and not router.batches.renew():
-                raise NotLocal
-            return self.statement_store(transaction)
-        timestamp = router.coordinator.newest.value
-        routed = RoutedKeys(router, transaction, timestamp, command)
-        return StatementStore(self, transaction, timestamp, command, None, routed)
-
-    def statement_store(self, transaction: Transaction) -> StatementStore:
-        """Return the rows as a statement beginning now sees them, with lives after ``catch_up``.
-
-        Of a snapshot transaction, as its first one did.
-        """
-        router, command, routed = self.router, transaction.command, None
-        if transaction.is_snapshot and not transaction.snapshot:
-            transaction.began = self._clock.monotonic()  # Its snapshot's age counts.
-        if router is not None:
-            timestamp = router.take_snapshot(transaction)
-            routed = RoutedKeys(router, transaction, timestamp, command)
-        elif transaction.snapshot:
-            timestamp = (
-                transaction.snapshot if transaction.is_snapshot else self.group.last_timestamp
-            )
-        else:
-            timestamp = transaction.snapshot = self.group.last_timestamp
-            if transaction.is_validated:
-                transaction.reads = ReadSet()
-                self._watch(transaction)
-        return StatementStore(self, transaction, timestamp, command, transaction.reads, routed)
-
-    def read_row(
-        self, transaction: Transaction | None, codec: TableCodec, key: bytes, clustering: Values
-    ) -> bytes | None:
-        """Return the only row that a query reads, under this node's lease. Raises NotLocal.
-
-        The newest state in one step is a snapshot: it takes no timestamp (PROTOCOL rules 6, 11).
-        """
-        if transaction is not None:
-            if transaction.is_snapshot:
-                if transaction.writes:
-                    self.validate(transaction)
-                store_of = self.point_store if self.is_distributed else self.statement_store
-                return store_of(transaction).read_now(codec, key, clustering)
-            write = transaction.writes.get(key)
-            if write is not None:
-                return write[PAYLOAD] or None
-        if self.router is None:
-            return self.group.newest(key)
-        return self.router.newest(key, codec.vshard(key, clustering))
-
-    def shown_timestamp(self) -> int:
-        """Return from where on a stale read shows all that this node has shown (rule 48)."""
-        return self.router.shown_timestamp() if self.router else self.group.last_timestamp
-
-    def has_row(self, key: bytes) -> bool:
-        """Tell whether a key that somebody has locked is that of a committed row."""
-        return self.router.has_row(key) if self.router else self.group.newest(key) is not None
-
-    async def settle(self, start: bytes, end: bytes) -> None:
-        """Wait until the system's own rows of a range are there that have committed."""
-        if self.router is not None:
-            await self.router.settle(start, end)
-
-    async def settle_at(self, timestamp: int, interrupts: Interrupts) -> None:
-        """Wait until a timestamp that the oracle has reached can be read at (72000: too old)."""
-        if self.router is not None:
-            return  # Each read waits for the marks that it meets.
-        self.group.check_readable(timestamp)
-        while not is_settled(self.group, self.replicator.in_flight(FIRST_DATA_GROUP), timestamp):
-            await self.pause(SETTLE_SECONDS)
-            interrupts.check()
-
     def end_statement(self, transaction: Transaction) -> None:
         """Let the next statement see what this one wrote.
 
-        UniqueViolation (23505) of deferrable constraints that are not deferred. 40001 where COMMIT
-        would fail: the transaction had better not keep others waiting until then.
+        Raises UniqueViolation (23505) for deferrable constraints that are not deferred. Raises
+        40001 if COMMIT would fail, so that the transaction does not block others until then.
         """
         if transaction.writes:
             self.validate(transaction)
@@ -229,9 +507,9 @@ class TransactionManager(RunningTransactions):
                 )
 
     def check_keys(self, transaction: Transaction, keys: Iterable[bytes]) -> None:
-        """Check keys of deferrable constraints that wait, and forget those that are in order.
+        """Check the waiting keys of deferrable constraints, and forget those that are unique.
 
-        UniqueViolation (23505). What ``load_keys`` has still to ask for goes on waiting.
+        Raises UniqueViolation (23505). A key that ``load_keys`` has yet to look up keeps waiting.
         """
         participants = transaction.participants
         for key in keys:
@@ -256,18 +534,16 @@ class TransactionManager(RunningTransactions):
         if release_locks:
             released = transaction.held[mark.locks :]
             self.locks.release_since(transaction, mark.locks)
-            if self.router is not None:
-                self.router.unlock_rows(transaction, released)
-                self.table_locks.follow(transaction)
+            self.coordination.release_elsewhere(transaction, released)
 
     async def undo_incrementally(self, transaction: Transaction, mark: UndoMark) -> None:
-        """Do ahead of ``rollback_to`` what would take it long; that has to follow."""
+        """Undo most of a long rollback in short steps. The caller then calls ``rollback_to``."""
         while mark.undo > UNDONE_AT_ONCE and len(transaction.undo) - mark.undo > UNDONE_AT_ONCE:
             transaction.undo_to(mark._replace(undo=len(transaction.undo) - UNDONE_AT_ONCE))
             await self.give_way()
 
     def _undo(self, transaction: Transaction, mark: UndoMark) -> None:
-        """Restore the write buffer by the shorter way: from what stays, or from what goes."""
+        """Restore the write buffer by copying what stays or by undoing what goes, as is faster."""
         if len(transaction.undo) - mark.undo > max(FREED_AT_ONCE, KEPT_COST * mark.undo):
             self._free_buffer(transaction)
             transaction.keep_first(mark.undo)
@@ -280,39 +556,26 @@ class TransactionManager(RunningTransactions):
         self.disposal.add(emptying(writes) if isinstance(writes, dict) else writes.emptying())
 
     def restart(self, transaction: Transaction) -> None:
-        """Take a transaction back to its beginning: it keeps its age and its locks.
+        """Take a transaction back to its beginning. It keeps its age and its locks.
 
-        Without lives only those in this node.
+        Under central coordination it keeps only the locks in this process.
         """
-        if self.is_distributed and transaction.participants is not None:
-            transaction.participants.reads.clear()
-            transaction.participants.is_overtaken = False
-        elif self.router is not None:
-            self.router.leave(transaction)
+        self.coordination.restart(transaction)
         self._undo(transaction, UndoMark(0, 0, 0))
         self._forget_reads(transaction)
         transaction.snapshot = 0
 
-    def let_go(self, transaction: Transaction) -> None:
-        """Give up all locks of a transaction that has lost some, and is to be restarted."""
-        if self.router is not None and self.is_distributed:
-            self.router.leave(transaction)
-            self.table_locks.release_all(transaction)
-
     # The end
 
     async def prepare_commit(self, transaction: Transaction) -> None:
-        """Get a long transaction ready: after this it can only commit or roll back.
+        """Prepare a long transaction. After this it can only commit or roll back.
 
-        Raises OutOfMemory (53200) where there is no room for what its commit makes.
+        Raises OutOfMemory (53200) if there is not enough memory for its commit.
         """
         if transaction.stamped:
             for _ in stamp_rows(transaction):
                 await self.give_way()
-        if self.router is None:
-            await log_commit.encode_long_writes(self, transaction)
-        else:
-            routed_commit.ensure_memory(self.router, transaction)
+        await self.coordination.prepare_commit(transaction)
 
     async def commit(
         self,
@@ -321,20 +584,21 @@ class TransactionManager(RunningTransactions):
     ) -> int:
         """Make the transaction durable and visible, then release its locks.
 
-        Returns the metadata index of the catalog change, 0 without one. ``catalog_change`` makes it
-        of the newest catalog, in the turn in which it is proposed, or raises what it conflicts
-        with. DiskFull (53100) and 40001 mean surely not committed, 40003 that nobody knows.
+        Returns the metadata index of the catalog change, or 0 without one. ``catalog_change``
+        encodes the change against the newest catalog, or raises a conflict; it is called in the
+        iteration in which the change is proposed. After DiskFull (53100) or 40001 the transaction
+        has certainly not committed. After 40003 its outcome is unknown.
         """
         transaction.is_active = False
-        has_rows = transaction.has_rows
+        has_rows, index = transaction.has_rows, 0
         try:
             self._begin_commit(transaction)
-            if self.router is None:
-                index = await log_commit.commit(self, transaction, catalog_change)
+            if catalog_change is None:
+                await self.coordination.commit(transaction)
             else:
-                index = await routed_commit.commit(self.router, transaction, catalog_change)
+                index = await self.coordination.commit_ddl(transaction, catalog_change)
         except GeneratorExit:
-            raise  # Torn down amid the flush, it must not free rows that are still coming.
+            raise  # The node stops during the flush. The rows may still commit, so keep the locks.
         except BaseException as error:
             self.end_commit(transaction, error)
             raise
@@ -347,10 +611,10 @@ class TransactionManager(RunningTransactions):
         return index
 
     def commit_rows(self, transaction: Transaction) -> Waiter[int] | None:
-        """Begin to commit a short transaction of nothing but rows, for callers without coroutine.
+        """Begin to commit a short transaction that has only rows, without a coroutine.
 
-        None when there is nothing to commit, and it is over. Otherwise ``end_commit`` follows once
-        the waiter is done.
+        Returns None if there was nothing to commit, and then the transaction has ended. Otherwise
+        the caller calls ``end_commit`` when the waiter is done.
         """
         transaction.is_active = False
         try:
@@ -360,9 +624,7 @@ class TransactionManager(RunningTransactions):
                 transaction.participants is not None and transaction.participants.modes
             ):
                 self._begin_commit(transaction)
-                if self.router is None:
-                    return log_commit.commit_rows(self, transaction)
-                return routed_commit.commit_rows(self.router, transaction)
+                return self.coordination.commit_rows(transaction)
             if transaction.has_lost_locks:
                 self.check_epoch(transaction)
         except BaseException:
@@ -372,14 +634,14 @@ class TransactionManager(RunningTransactions):
         return None
 
     def _begin_commit(self, transaction: Transaction) -> None:
-        """Refuse (40001) what is of another term, or a request that another executor has."""
+        """Refuse (40001) a transaction of another epoch, or a request that was already run."""
         if transaction.epoch != self.epoch:
             raise leader_has_changed()
         if transaction.completion is None:
             return
         name = transaction.completion.name
-        if name in self._requests or self.recorded_answer(*name) is not None:
-            transaction.completion = None  # The name is the other one's.
+        if name in self._requests or self.coordination.recorded_answer(*name) is not None:
+            transaction.completion = None  # The name belongs to the other attempt.
             raise leader_has_changed()
         self._requests.add(name)
 
@@ -393,28 +655,16 @@ class TransactionManager(RunningTransactions):
                 transaction.preconditions or transaction.participants,
                 None,
             )
-            if self.router is not None and participants is not None and participants.open_until:
-                leaders = self.router.coordinator
-                leaders.later(
-                    self._keep_locks(transaction, leaders.until_past(participants.open_until))
-                )
+            if participants is not None and participants.open_until:
+                self.coordination.keep_table_locks(transaction, participants.open_until)
         self._end(transaction)
-
-    async def _keep_locks(self, transaction: Transaction, expired: Awaitable[None]) -> None:
-        """Keep the tables of a commit as they are while it may still get a timestamp (rule 85)."""
-        held, transaction.held = transaction.held, []
-        try:
-            await expired
-        finally:
-            transaction.held = held
-            self.table_locks.release_all(transaction)
 
     def _note_commit(self, transaction: Transaction, *, is_counted: bool) -> None:
         self.commit_count += is_counted
         if transaction.participants is not None:
             self._free_participants(transaction, transaction.participants)
             transaction.participants = None
-        if transaction.moves and self.router is None:
+        if transaction.moves and self.coordination.has_one_log:
             timestamp = max(self.group.newest_version(m.key)[0] for m in transaction.moves)
             self.note_moves(transaction, timestamp)
 
@@ -438,20 +688,16 @@ class TransactionManager(RunningTransactions):
             self.numbers.note_end(transaction, self.group.last_timestamp, is_aborted=False)
         if transaction.reads is not None:
             self._forget_reads(transaction)
-        if self.router is not None:
-            if (participants := transaction.participants) is not None:
-                self.router.leave(transaction)
-                self._free_participants(transaction, participants)
-            if not self.is_distributed:
-                self.router.gateway_transactions.readmit(transaction)
+        if (participants := transaction.participants) is not None:
+            assert self.router is not None
+            self.router.leave(transaction)
+            self._free_participants(transaction, participants)
         if len(transaction.undo) > FREED_AT_ONCE or len(transaction.writes) > FREED_AT_ONCE:
             self._free_buffer(transaction)
         transaction.forget_writes()
-        self.locks.release_all(transaction)
-        if self.is_distributed:
-            self.table_locks.follow(transaction)
+        self.coordination.end(transaction)
         completion = transaction.completion
-        # One whose fate is unknown may yet be committed in this term: it keeps its name.
+        # A transaction whose outcome is unknown may yet commit in this term, so it keeps its name.
         if completion is not None and not transaction.is_unknown:
             self._requests.discard(completion.name)
 
@@ -462,26 +708,26 @@ class TransactionManager(RunningTransactions):
         return (origin, number) in self._requests
 
     def find_request(self, origin: int, number: int, since: int) -> bytes | None:
-        """Return the recorded answer of a request that has committed; None: it has not.
+        """Return the recorded answer of a request that has committed, or None if it has not.
 
-        b"" if it was too long to keep, or nobody knows. ``since`` is a timestamp from before it.
+        Returns b"" if the answer was too long to keep or the outcome is unknown. ``since`` is a
+        timestamp from before the request.
         """
-        answer = self.recorded_answer(origin, number)
-        if answer is not None or self.covers_requests(since):
+        answer = self.coordination.recorded_answer(origin, number)
+        if answer is not None or self.coordination.covers_requests(since):
             return answer
         replica = self.replicator.replicas[self.group.group_id]
         recall(self.group, replica.log, replica.applied_index, since)
-        answer = self.recorded_answer(origin, number)
-        return answer if answer is not None or self.covers_requests(since) else b""
+        answer = self.coordination.recorded_answer(origin, number)
+        return answer if answer is not None or self.coordination.covers_requests(since) else b""
 
-    def recorded_answer(self, origin: int, number: int) -> bytes | None:
-        """Return the answer of a request that is known to have committed, else None."""
-        if self.router is not None:
-            return requests.find(self.group, origin, number)
-        return self.group.completions.find(origin, number)
 
-    def covers_requests(self, since: int) -> bool:
-        """Tell whether a request that can only have committed above ``since`` would be known."""
-        if self.router is not None:
-            return requests.covers(self.group, since)
-        return self.group.completions.covers(since)
+def young_snapshot(transaction: Transaction, earliest: float) -> list[int]:
+    """Return a transaction's snapshot unless it is too old, or there is none."""
+    is_needed = transaction.snapshot and transaction.began >= earliest
+    return [transaction.snapshot] if is_needed else []
+
+
+def _always_applied(index: int) -> str:
+    del index
+    return ""

@@ -1,16 +1,17 @@
-"""Where rows have gone whose key was changed, for statements that read them before.
+"""The new keys of rows whose primary key was updated, for statements that read them before.
 
-A row is found by its key, so to the group an UPDATE of the key is a DELETE and an INSERT, and a
+A row is found by its key. So to the group, an UPDATE of the key is a DELETE and an INSERT, and a
 DELETE and an INSERT of one key by one transaction are an UPDATE. To PostgreSQL they are what the
-client said: who waits for a row goes on with its newest version, whatever its key is by then, and a
-new row under the old key is another row (PostgreSQL docs, "Read Committed Isolation Level"). What
-the keys do not tell is remembered here, in memory: only statements that began before the commit
-ask, and cursors, for the row that they stand on; none of them outlives the process.
-Where every process coordinates, the leader of the old key remembers (``nodedb.kv.left_keys``).
+client said: a statement that waits for a row goes on with its newest version, whatever its key is
+by then, and a new row under the old key is another row (PostgreSQL docs, "Read Committed Isolation
+Level"). This module remembers what the keys do not tell. Memory is enough, because only statements
+that began before the commit ask, and cursors for their current row; neither outlives the process.
+
+Under distributed coordination the leader of the old key remembers (``nodedb.kv.left_keys``).
 
 Limits: ``TRANSACTION_MOVES_MAX`` in one transaction, ``MOVES_MAX`` in all. Of the moves beyond them
 only the table is remembered. An older statement that finds a row of that table changed cannot tell
-where the row is, and gets 40001 (where every process coordinates, by ``nodedb.txn.key_changes``).
+where the row is, and gets 40001 (under distributed coordination, see ``nodedb.txn.key_changes``).
 """
 
 from __future__ import annotations
@@ -27,9 +28,9 @@ if TYPE_CHECKING:
 TRANSACTION_MOVES_MAX: Final = 16384
 MOVES_MAX: Final = 65536
 TABLES_MAX: Final = 1024
-"""Forgotten moves of tables beyond so many count for all."""
+"""Beyond this many tables, the oldest forgotten move counts for every table."""
 OTHER_TABLE: Final = b"\xff" * 8
-"""In place of the new key of a row that has left its table: nobody follows it there (40001)."""
+"""Stands for the new key of a row that has left its table. Following it fails with 40001."""
 
 
 class RowMove(NamedTuple):

@@ -1,10 +1,11 @@
-"""Garbage collection in the background: a watermark behind now, and versions below it removed.
+"""MVCC garbage collection: a watermark trails the present, and versions below it are removed.
 
-The watermark is an entry of the group's log, so the leader raises it; each replica removes for
-itself what it allows.
+The watermark is an entry of the group's log, so the leader raises it. Each replica then removes by
+itself the versions that the watermark allows.
 
-A round goes at a leisurely pace, which writers can outrun. So once it has lasted as long as the
-wait between two rounds, each new version adds to a debt, which is paid with up to half the time.
+A round over all keys goes at a slow pace, which writers can outrun. So once a round has lasted as
+long as the pause between two rounds, each new version adds to a debt. The collector pays that off
+with up to half of the process's time.
 """
 
 from __future__ import annotations
@@ -17,7 +18,6 @@ from nodedb.kv.log_commands import CollectGarbage, encode_log_command
 from nodedb.runtime.errors import StorageError
 from nodedb.runtime.waiter import Waiter
 from nodedb.txn.liveness.calls import started
-from nodedb.txn.running import REMOVED_BYTES
 from sql.errors import CannotConnectNow
 
 if TYPE_CHECKING:
@@ -29,12 +29,14 @@ if TYPE_CHECKING:
     from nodedb.runtime.timers import Timer, Timers
     from nodedb.txn.liveness.process import Liveness
 
+REMOVED_BYTES: Final = 100
+"""Roughly what removing one version adds to the storage engine's open transaction."""
 BATCH: Final = 2000
 CHUNK_KEYS: Final = 125
-"""Of a batch, between two looks at the clock."""
+"""How many keys of a batch are handled between two readings of the clock."""
 STEP_SECONDS: Final = 0.005
 TIME_SHARE: Final = 0.2
-"""Of a process's time, for all its groups together; unless in debt, or short of room."""
+"""The share of a process's time for all its groups, unless in debt or short of disk space."""
 DEBT_PER_VERSION: Final = 4
 """Versions to go over for each new one. With two or fewer, each round may outlast the last."""
 COUNTED_SECONDS_MAX: Final = 0.2
@@ -42,24 +44,27 @@ COUNTED_SECONDS_MAX: Final = 0.2
 ROUNDS_PER_TTL: Final = 4
 PAUSE_SECONDS: Final = 0.05
 REPLICATED_TTL_SECONDS_MIN: Final = 10
-"""Where readers run at another node than the leader, that is told only of snapshots of some age."""
+"""The least TTL with remote readers, since a leader hears only of snapshots of some age."""
 HURRIED_TTL_SECONDS: Final = 1
-"""How long replaced versions are kept while the disk is short of room, if only this node reads."""
+"""How long a standalone node keeps replaced versions while its disk is nearly full."""
 HURRIED_PAUSE_SECONDS: Final = 0.005
 
 
 class Versions(Protocol):
-    """A group's versions, as far as they may go. ``TransactionManager`` is one."""
+    """What the collector needs of a group. ``TransactionManager`` implements it for the first."""
 
     group: DataGroup
-    is_replicated: bool
+
+    @property
+    def hurried_ttl_seconds(self) -> float:
+        """How long replaced versions are kept while the disk is nearly full."""
 
     @property
     def leader_term(self) -> int:
         """The leader's term, 0 where this node does not lead the group."""
 
     def raise_watermark(self, watermark: int) -> Waiter[int]:
-        """Propose a new watermark, held back by who still reads."""
+        """Propose a new watermark, but not above the snapshots that are in use."""
 
     def collect(self, position: bytes, limit: int) -> tuple[bytes | None, int]:
         """Remove some of what the watermark allows."""
@@ -68,7 +73,7 @@ class Versions(Protocol):
 class LeaderVersions:
     """The versions of a group whose transactions run elsewhere (``kv.leader.leaseholder``)."""
 
-    is_replicated = True
+    hurried_ttl_seconds = REPLICATED_TTL_SECONDS_MIN
 
     def __init__(
         self, group: DataGroup, replicator: Replicator, readable_from: Callable[[], int]
@@ -85,7 +90,7 @@ class LeaderVersions:
         return core.term if core.is_leader else 0
 
     def raise_watermark(self, watermark: int) -> Waiter[int]:
-        """Propose a new watermark, held back by who still reads."""
+        """Propose a new watermark, but not above the snapshots that are in use."""
         command = CollectGarbage(min(watermark, self._readable_from()))
         payload = encode_log_command(command)
         return self._replicator.propose(self.group.group_id, payload, command)
@@ -99,17 +104,25 @@ class LeaderVersions:
 
 
 class Horizon:
-    """Who else reads: with lives any process may, in any group (PROTOCOL rule 80)."""
+    """The oldest snapshot of all processes, under distributed coordination (PROTOCOL rule 80)."""
 
     liveness: Liveness | None = None
+
+    def follow(self, liveness: Liveness) -> None:
+        """Ask the other processes too, as soon as they can coordinate transactions."""
+
+        def share() -> None:
+            self.liveness = liveness
+
+        liveness.when_started(share)
 
     @property
     def is_shared(self) -> bool:
         """Tell whether the metadata leader has to be asked."""
-        return self.liveness is not None and self.liveness.is_on
+        return self.liveness is not None
 
     async def below(self, watermark: int) -> int:
-        """Return how far up to a watermark nobody reads; 0 while a living process does not say."""
+        """Lower a watermark to the oldest snapshot. Returns 0 while a live process is silent."""
         assert self.liveness is not None
         try:
             return min(watermark, await self.liveness.horizon())
@@ -118,7 +131,7 @@ class Horizon:
 
 
 class GarbageCollector:
-    """The collection of one group on one node."""
+    """The garbage collector of one replica."""
 
     def __init__(
         self,
@@ -148,19 +161,16 @@ class GarbageCollector:
         """The wait between two rounds."""
         self._round_began = self._step_due = 0.0
         self._version_count: int | None = None
-        """Of the group, after the last step of a round that is overdue."""
+        """The group's number of versions after the last step of an overdue round."""
         self._debt = 0
 
     @property
     def _ttl(self) -> int:
         if not self._is_hurried:
-            # A timestamp that is on its way to a process is nobody's snapshot yet.
+            # A timestamp that is on its way to a process is not reported as a snapshot yet.
             least = REPLICATED_TTL_SECONDS_MIN if self._horizon.is_shared else 0
             return max(self._ttl_seconds, least)
-        is_replicated = self._transactions.is_replicated
-        return min(
-            REPLICATED_TTL_SECONDS_MIN if is_replicated else HURRIED_TTL_SECONDS, self._ttl_seconds
-        )
+        return min(self._transactions.hurried_ttl_seconds, self._ttl_seconds)
 
     @property
     def _interval(self) -> float:
@@ -179,7 +189,7 @@ class GarbageCollector:
             self._next_round = None
 
     def hurry(self, is_hurried: bool) -> None:  # noqa: FBT001  a listener's shape
-        """Keep replaced versions for seconds only, from now on, or as long as ever."""
+        """Keep replaced versions for only seconds from now on, or for the normal time again."""
         if is_hurried == self._is_hurried:
             return
         self._is_hurried = is_hurried
@@ -199,7 +209,7 @@ class GarbageCollector:
         if self._is_stopped:
             return
         if self._transactions.group.unseen_timestamp and not self._is_hurried:
-            # It would run after what a long commit replaces, none of which may go yet.
+            # It would chase the versions that a long commit replaces, none of which may go yet.
             self._step_later(PAUSE_SECONDS, position)
             return
         began = self._clock.monotonic()
@@ -234,7 +244,7 @@ class GarbageCollector:
         return 2 * len(self._amid_round) - 1
 
     def _step_seconds(self, now: float) -> float:
-        """In debt, make up for coming late: a turn of the loop has one step, however long it is."""
+        """Return a step's length. In debt it makes up for delays, as an iteration has one step."""
         late = min(now - self._step_due, COUNTED_SECONDS_MAX) if self._debt else 0.0
         return STEP_SECONDS + late / self._steps_between
 

@@ -1,7 +1,8 @@
-"""The numbers that SQL knows transactions by (``txid_current``), and what became of those asked.
+"""The numbers by which SQL knows transactions (``txid_current``), and the status of those in use.
 
-A number is ``epoch << 32`` plus the transaction's id, whose low 32 bits are its xid. The epoch is
-the second in which a life first gave one, so numbers grow over restarts and changes of leader.
+A number is ``xid epoch << 32`` plus the transaction's id, whose low 32 bits are its xid. The xid
+epoch is the second in which the process first gave a number in its present epoch. So numbers grow
+across restarts and changes of leader.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ _FROZEN: Final = (1, 2)
 
 
 class TransactionNumbers:
-    """Those of one process."""
+    """The transaction numbers of one process."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -40,13 +41,13 @@ class TransactionNumbers:
         return self._base
 
     def number(self, transaction: Transaction) -> int:
-        """Return a transaction's; from now on its end will be remembered."""
+        """Return a transaction's number. From now on its end will be remembered."""
         if not transaction.number:
             transaction.number = self._base_in(transaction.epoch) + transaction.id
         return transaction.number
 
     def note_end(self, transaction: Transaction, timestamp: int, *, is_aborted: bool) -> None:
-        """Take it down; once aborted, a transaction stays so."""
+        """Record a transaction's end. Once it is recorded as aborted, it stays so."""
         if is_aborted or transaction.number not in self._ended:
             status = "aborted" if is_aborted else "committed"
             self._ended[transaction.number] = None if transaction.is_unknown else status, timestamp
@@ -76,7 +77,7 @@ class TransactionNumbers:
     def snapshot(
         self, own: Transaction, timestamp: int, running: Iterable[Transaction], next_id: int
     ) -> tuple[int, int, list[int]]:
-        """Return xmin, xmax, and those between them whose rows are not there at a timestamp."""
+        """Return xmin, xmax, and the numbers between them that are invisible at a timestamp."""
         base = self._base_in(own.epoch)
         unseen = {each.number or base + each.id for each in running}
         for number, (_, ended_at) in reversed(self._ended.items()):

@@ -1,8 +1,9 @@
-"""The commit of a catalog change where every process coordinates (PROTOCOL rules 55, 77).
+"""The commit of DDL under distributed coordination (PROTOCOL rules 55, 77).
 
-Its rows are prepared; it takes its turn in the book, and then its timestamp; an entry of the
-metadata group that names its life and the change before it decides. Once all living processes have
-applied that, the rows are made visible and the client is answered.
+The transaction prepares its rows, takes the global lock ``CATALOG_COMMIT``, and then takes its
+timestamp. The decision is an entry of the metadata group, which names the coordinator's epoch and
+the previous catalog change, and is refused if either is outdated. Once all live processes have
+applied that entry, the rows are made visible and the client is answered.
 
 So a snapshot that is taken under a shared ``CATALOG_COMMIT`` has rows and catalog of one moment.
 """
@@ -26,7 +27,7 @@ if TYPE_CHECKING:
 
     from cluster.metadata.state import ClusterState
     from nodedb.runtime.waiter import Interrupts
-    from nodedb.txn.distributed import Coordinator
+    from nodedb.txn.coordinator import Coordinator
     from nodedb.txn.liveness.process import Liveness
     from nodedb.txn.participants import Participants
     from nodedb.txn.running import RunningTransactions
@@ -34,11 +35,11 @@ if TYPE_CHECKING:
 
 DECISION_SECONDS: Final = 10.0
 FINISHED_MAX: Final = 16
-"""So many decisions of one process are forgotten together."""
+"""How many decisions of one process are forgotten together."""
 
 
 class OrderedChanges:
-    """Those of one process. ``catch_up`` gives the timestamp that a change is stamped with."""
+    """The catalog changes of one process. ``catch_up`` returns a fresh timestamp for a change."""
 
     def __init__(
         self,
@@ -60,7 +61,7 @@ class OrderedChanges:
         liveness.on_begin.append(self._on_new_epoch)
 
     def _on_new_epoch(self) -> None:
-        """Have a change of the last life look its outcome up, before one of this life hides it."""
+        """Make a change of the last epoch look up its outcome before a newer change hides it."""
         if self._stop_waiting is not None:
             self._stop_waiting()
 
@@ -70,9 +71,9 @@ class OrderedChanges:
         participants: Participants | None,
         make: Callable[[], bytes | None],
     ) -> int:
-        """Commit what ``make`` makes of the newest catalog, and a part's rows; returns its index.
+        """Commit the change that ``make`` encodes, with the participants' rows. Returns its index.
 
-        After 40003 the groups ask the metadata leader; after any other error nothing has happened.
+        After 40003 the groups ask the metadata leader. After any other error nothing has happened.
         """
         if participants is None:
             index, _ = await self._decide(
@@ -116,7 +117,7 @@ class OrderedChanges:
                 if index := await self._propose(command):
                     return index, command.commit_timestamp
                 if self._cluster().catalog_order.index == base_index:
-                    raise LeaderChanged  # Its life is over, or a group has given it up.
+                    raise LeaderChanged  # Its epoch has ended, or a group has aborted it.
         finally:
             locks.release(transaction, CATALOG_COMMIT, COMMIT_MODE)
 

@@ -1,8 +1,17 @@
-"""What a SQL transaction has in the data groups: its locks, what it knows by them, its reads.
+"""A transaction's state in the data groups: its locks, the versions that it has seen, its reads.
 
-The write buffer is that of ``nodedb.txn.transaction``; at COMMIT its writes are given to the groups
-they belong to, and ``nodedb.txn.distributed`` does the rest. A wait for a leader, or for a lock,
-can be interrupted as any other of the session.
+The writes stay in the buffer of ``nodedb.txn.transaction`` until COMMIT hands them over. Each key
+is locked at its group's leader when it is written. The leader's answer has the key's newest
+version, which cannot change until the transaction ends.
+
+The *participants* of the commit are all groups that were written, locked or, under SERIALIZABLE,
+read (PROTOCOL rule 8). Without writes there is nothing to decide, because a reader's snapshot is
+its place in the serial order. A single participant validates, takes a timestamp and commits in one
+entry. Several need ``nodedb.txn.last_agent_commit`` or ``nodedb.txn.two_phase_commit``.
+
+About once a second the process sends a transaction heartbeat to the ``locked_groups``
+(``nodedb.kv.request.Touch``). A leader releases the locks of a transaction whose heartbeats stop. A
+wait for a leader or for a lock can be interrupted like any other wait of the session.
 """
 
 from __future__ import annotations
@@ -10,44 +19,45 @@ from __future__ import annotations
 from collections import defaultdict
 from contextlib import suppress
 from dataclasses import dataclass
+from enum import Enum
 from itertools import repeat
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
 from nodedb.kv import request as r
 from nodedb.kv.keys import vshard_of
 from nodedb.kv.locks.table import ROW_MODES
-from nodedb.kv.ranged_dict import RangedDict, set_all
+from nodedb.kv.ranged_dict import RangedDict, set_all, tables_in
+from nodedb.kv.recent_writes import ReadSet
 from nodedb.kv.request_locks import (
-    Granted,
-    Inspected,
     InspectKeys,
     LeftKey,
     NoteLeftKeys,
     TakeLocks,
 )
 from nodedb.runtime.errors import LeaderChanged
-from nodedb.runtime.waiter import Runner, Waiter
-from nodedb.txn.distributed import (
-    Coordinator,
-    DistributedTransaction,
-    Level,
-    Place,
-    Version,
-    gather,
-    keys_by_group,
-    refusal_error,
-)
+from nodedb.runtime.waiter import Waiter
+from nodedb.txn.concurrent import gather, interruptible
+from nodedb.txn.coordinator import COMMIT_SECONDS, REQUEST_SECONDS
+from nodedb.txn.last_agent_commit import LastAgentCommit
 from nodedb.txn.moves import TRANSACTION_MOVES_MAX, RowMove, net_moves
-from sql.errors import ConfigurationLimitExceeded, SqlError
+from nodedb.txn.places import Place, Version, keys_by_group
+from nodedb.txn.refusals import conflict, outcome_unknown, refusal_error
+from nodedb.txn.traffic import Traffic
+from nodedb.txn.two_phase_commit import TwoPhaseCommit
+from sql.errors import (
+    ConfigurationLimitExceeded,
+    SqlError,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Hashable, Iterable, Mapping, Sequence
 
     from nodedb.kv.log_commands import Write
-    from nodedb.kv.recent_writes import ReadSet
+    from nodedb.runtime.tracing import TraceSpan
     from nodedb.runtime.waiter import Interrupts
+    from nodedb.txn.coordinator import Coordinator
     from nodedb.txn.local_groups import LocalGroups
     from sql.executor.store import PushdownMessage
 
@@ -57,14 +67,21 @@ UNLOCK_SECONDS: Final = 1.0
 """How long a client is kept waiting for leaders to confirm that its rows are free."""
 TAKEN_AT_ONCE: Final = 4096
 RANGED_KEYS: Final = 8192
-"""What is known of so many locked keys is kept in ``RangedDict``."""
+"""From this many locked keys on, their state is kept in a ``RangedDict``."""
 LONG_BYTES: Final = 16 << 20
-"""A transaction of more is staged: an entry goes to each peer as one message."""
+"""A larger transaction is staged, because an entry goes to each peer as one message."""
 STAGING_VERSION: Final = 7
 GROUP_KEYS_MAX: Final = 100_000
-"""What a group takes of one transaction below that cluster version."""
+"""How many keys of one transaction a group accepts below that cluster version."""
 _GRACE_KEYS: Final = 20_000
-_Result = TypeVar("_Result")
+
+
+class Level(Enum):
+    """An isolation level, by PostgreSQL's name."""
+
+    READ_COMMITTED = "read committed"
+    REPEATABLE_READ = "repeatable read"
+    SERIALIZABLE = "serializable"
 
 
 class RowWait(msgspec.Struct, eq=False):
@@ -77,12 +94,12 @@ class RowWait(msgspec.Struct, eq=False):
     group_id: int
     call: Waiter[r.Answer | None]
     logged: str | None = None
-    """What the log has called it."""
+    """The description under which the wait was logged."""
 
 
 @dataclass(slots=True, eq=False)
 class StrongerLock:
-    """An entry of ``Transaction.held``: a key that was locked in the mode ``before`` got more."""
+    """An entry of ``Transaction.held``: the lock on a key was upgraded from mode ``before``."""
 
     key: bytes
     before: int
@@ -90,62 +107,32 @@ class StrongerLock:
 
 @dataclass(slots=True, eq=False)
 class FreshLocks:
-    """Another one: keys that were locked together, none of them before."""
+    """An entry of ``Transaction.held``: keys that were locked together, each for the first time."""
 
     keys: tuple[bytes, ...]
 
 
-class Traffic:
-    """What a statement has asked a group for, as EXPLAIN ANALYZE shows it.
+class Participants:
+    """One transaction's state in the data groups.
 
-    ``seconds`` are those of waiting for answers, also of several at once. ``pushed`` is what was
-    left to the group: "filter", "first rows", "aggregate".
+    ``id`` is its name there, and ``snapshot`` is the timestamp that its present statement reads at.
+    ``vshards`` has the vshards of those keys whose vshard cannot be computed from the key alone.
     """
 
-    __slots__ = (
-        "byte_count",
-        "group_count",
-        "pushed",
-        "request_count",
-        "row_count",
-        "seconds",
-    )
-
-    def __init__(self) -> None:
-        self.request_count = self.row_count = self.group_count = self.byte_count = 0
-        self.seconds = 0.0
-        self.pushed: set[str] = set()
-
-    def add(self, request: r.Request, answer: r.Answer, seconds: float) -> None:
-        """Count an answer: the rows that are there, and the bytes of them."""
-        self.request_count += 1
-        self.seconds += seconds
-        if isinstance(request, r.Scan) and request.pushdown:
-            self.pushed.add("first rows" if request.first else "filter")
-        match answer:
-            case r.Groups():
-                self.pushed.add("aggregate")
-                self.group_count += len(answer.groups)
-                return
-            case r.Items():
-                payloads: list[bytes | None] = [payload for _, payload in answer.items]
-            case r.Payloads():
-                payloads = answer.payloads
-            case r.Locked() | Granted() | Inspected():
-                payloads = [version[1] for version in answer.versions if version]
-            case _:
-                return
-        found = [len(payload) for payload in payloads if payload is not None]
-        self.row_count += len(found)
-        self.byte_count += sum(found)
-
-
-class Participants(DistributedTransaction):
-    """One transaction's part in the data groups.
-
-    ``vshards`` are those of keys that do not tell themselves.
-    """
-
+    is_gateway = False
+    """It is a gateway transaction (``nodedb.txn.before_v9.gateway_transactions``)."""
+    epoch = 0
+    """The epoch in which it began, under distributed coordination; otherwise 0."""
+    open_until = 0
+    checked_at = 0
+    """Under distributed coordination, the timestamp at which constraints are checked (rule 81)."""
+    is_long = False
+    """It has written, or locked, too much for one step of a leader."""
+    commit_seconds = COMMIT_SECONDS
+    trace: TraceSpan | None = None
+    """The span that its requests belong to, if the statement is traced."""
+    two_phase_commit = TwoPhaseCommit
+    """The simulation replaces this with faulty variants, to test its own checks."""
     left_since = 0
     """``left`` is complete above this timestamp, unless vshards have moved."""
     vouched: tuple[bytes, int, int] | None = None
@@ -155,24 +142,42 @@ class Participants(DistributedTransaction):
     def __init__(
         self, coordinator: Coordinator, timestamp: int, level: Level, local: LocalGroups
     ) -> None:
-        super().__init__(coordinator, timestamp, level)
+        self.id = timestamp
+        self.snapshot = timestamp
+        self.level = level
+        self.coordinator = coordinator
+        self.lock_leases: dict[int, int] = {}
+        """Its lock lease in each group in which it has locks."""
+        self.asked: set[int] = set()
+        """The groups that it has asked for locks, whether or not they have answered."""
+        self.known: dict[bytes, Version] | RangedDict[Version] = {}
+        """The newest (timestamp, payload) of the keys it has locked."""
+        self.modes: dict[bytes, int] | RangedDict[int] = {}
+        self.places: dict[bytes, int] | RangedDict[int] = {}
+        """The mode in which it has locked each key, and the key's group."""
+        self.writes: dict[int, dict[bytes, Write]] = {}
+        self.sorted_writes: dict[int, list[Write]] = {}
+        """The sorted writes of a long transaction. ``writes`` then has only their groups."""
+        self.check_cancel: Callable[[], None] = _go_on
+        """Called before each chunk is staged. It raises to cancel the commit."""
+        self.reads: dict[int, ReadSet] = {}
         self._local = local
         self.terms: dict[int, int] = {}
-        """The groups in which it has locked keys by plain calls, and their terms then."""
+        """The groups in which it has locked keys by synchronous calls, and their terms then."""
         self.lock_count = 0
         """Numbers its requests for locks (rule 75)."""
         self.wait: RowWait | None = None
         self.absent: tuple[bytes, int] | None = None
         """A key that was to be locked and has no row, and the command that has found it so."""
         self.unlocking_count = 0
-        """So many requests that give locks back are on their way."""
+        """How many requests to release locks are in flight."""
         self.left: dict[bytes, list[tuple[int, bytes | None]]] = {}
-        """When rows have left keys, and for which, as their leaders have told."""
+        """For each key, when its row got another key and which, as the leaders reported."""
         self.vshards: dict[bytes, int] = {}
         self.distributions: dict[bytes, Callable[[bytes], int]] = {}
         """Where the distribution key ends in a row's key, by the table's prefix."""
         self.vshards_locked: set[int] = set()
-        """Those of which it has locked keys, or had."""
+        """The vshards in which it has, or had, locked keys."""
         self.is_overtaken = False
         """Vshards have moved since it began to read."""
         self.seen: dict[bytes, tuple[int, bytes | None]] = {}
@@ -180,21 +185,52 @@ class Participants(DistributedTransaction):
         self.row_counts: dict[bytes, int] = {}
         """How many rows share a unique key that is about to be checked."""
         self.traffic: dict[int, Traffic] | None = None
-        """By group, while somebody wants to know."""
+        """The requests to each group, while EXPLAIN ANALYZE counts them."""
+
+    @property
+    def locked_groups(self) -> list[int]:
+        """The groups in which it has locks."""
+        return list(self.lock_leases)
+
+    # Requests
 
     async def _ask(self, group_id: int, request: r.Request) -> r.Answer:
-        if self.traffic is None:
-            return self._local.answer(group_id, request) or await super()._ask(group_id, request)
-        now = self._coordinator.now
-        asked_at = now()
-        answer = self._local.answer(group_id, request) or await super()._ask(group_id, request)
-        self.traffic.setdefault(group_id, Traffic()).add(request, answer, now() - asked_at)
+        """Ask a group for a statement, by a synchronous call if this process can answer."""
+        traffic, now = self.traffic, self.coordinator.now
+        asked_at = 0.0 if traffic is None else now()
+        answer = self._local.answer(group_id, request)
+        if answer is None:
+            answer, _ = await self.served(group_id, request, REQUEST_SECONDS)
+        if traffic is not None and self.traffic is not None:
+            self.traffic.setdefault(group_id, Traffic()).add(request, answer, now() - asked_at)
         return answer
+
+    async def served(
+        self, group_id: int, request: r.Request, seconds: float
+    ) -> tuple[r.Answer, bool]:
+        """Do as ``Coordinator.until_served``, in a span of its own if the transaction is traced."""
+        asking = self.coordinator.until_served(group_id, request, seconds)
+        if self.trace is None:
+            return await asking
+        span = self.trace.child(type(request).__name__, {"nodedb.group": group_id})
+        try:
+            return await asking
+        finally:
+            if span is not None:
+                span.end()
+
+    async def ask_all(self, requests: Sequence[tuple[int, r.Request]]) -> list[r.Answer]:
+        """Ask several groups at once. Raises the first refusal as an error for the client."""
+        answers = await gather([self._ask(group_id, request) for group_id, request in requests])
+        for answer in answers:
+            if isinstance(answer, r.Refused):
+                raise refusal_error(answer)
+        return answers
 
     def send(self, group_id: int, request: r.Request) -> Waiter[r.Answer | None]:
         """Ask a group once, without a coroutine; None: no answer has come."""
         call: Waiter[r.Answer | None] = Waiter()
-        coordinator, traffic = self._coordinator, self.traffic
+        coordinator, traffic = self.coordinator, self.traffic
         if traffic is None and self.trace is None:
             coordinator.send(group_id, request, call.set_result)
             return call
@@ -213,6 +249,8 @@ class Participants(DistributedTransaction):
         coordinator.send(group_id, request, answered)
         return call
 
+    # Reading
+
     async def read_at(
         self,
         places: Sequence[Place],
@@ -225,7 +263,7 @@ class Participants(DistributedTransaction):
         by_group = keys_by_group(places)
         read = r.ReadXmins if wants_xmins else r.Read
         requests = [(g, read(tuple(keys), timestamp)) for g, keys in by_group.items()]
-        answers = await interruptible(self._all(requests), interrupts)
+        answers = await interruptible(self.ask_all(requests), interrupts)
         found: dict[bytes, bytes | None] = {}
         for (group_id, request), answer in zip(requests, answers, strict=True):
             assert isinstance(answer, r.Payloads)
@@ -235,10 +273,10 @@ class Participants(DistributedTransaction):
         return [found[key] for _, key in places]
 
     async def look(self, places: Sequence[Place], interrupts: Interrupts) -> None:
-        """Have the newest versions of keys in ``seen``, locked or not."""
+        """Fetch the newest versions of keys into ``seen``, without locking them."""
         by_group = keys_by_group(places)
         requests = [(g, r.Look(tuple(keys))) for g, keys in by_group.items()]
-        answers = await interruptible(self._all(requests), interrupts)
+        answers = await interruptible(self.ask_all(requests), interrupts)
         for (_, request), answer in zip(requests, answers, strict=True):
             assert isinstance(answer, r.Locked)
             self.seen.update(zip(request.keys, answer.versions, strict=True))
@@ -257,7 +295,7 @@ class Participants(DistributedTransaction):
         """Return the first rows of a range of several groups, perhaps only those that pass."""
         start, end = span
         request = r.Scan(start, end, timestamp, limit, reverse, *(pushdown or ()))
-        asked = self._all([(group_id, request) for group_id in groups])
+        asked = self.ask_all([(group_id, request) for group_id in groups])
         answers: list[r.Items] = []
         for group_id, answer in zip(groups, await interruptible(asked, interrupts), strict=True):
             assert isinstance(answer, r.Items)
@@ -273,8 +311,8 @@ class Participants(DistributedTransaction):
     async def copy_from(
         self, group_id: int, request: r.ReadChanges | r.ReadVersions, interrupts: Interrupts
     ) -> r.Answer:
-        """Ask a group for the sake of a table's copy; the whole range counts as read."""
-        (answer,) = await interruptible(self._all([(group_id, request)]), interrupts)
+        """Ask a group for rows to update a table's copy. The whole range counts as read."""
+        (answer,) = await interruptible(self.ask_all([(group_id, request)]), interrupts)
         if isinstance(request, r.ReadChanges) and self._is_recorded(request.timestamp):
             self._read_set(group_id).add_range(request.start, request.end)
         return answer
@@ -289,7 +327,7 @@ class Participants(DistributedTransaction):
     ) -> list[r.Groups] | None:
         """Have groups aggregate their rows up to ``end``, each from its own start on.
 
-        None: a group cannot, the rows must be read.
+        Returns None if a group cannot do that, and then the caller has to read the rows.
         """
         requests = [
             (g, r.Aggregate(start, end, timestamp, pushdown.form, pushdown.values))
@@ -314,23 +352,29 @@ class Participants(DistributedTransaction):
         """Return what a serializable transaction has read in a group; None at other levels."""
         return self._read_set(group_id) if self.level is Level.SERIALIZABLE else None
 
+    def _read_set(self, group_id: int) -> ReadSet:
+        found = self.reads.get(group_id)
+        if found is None:
+            found = self.reads[group_id] = ReadSet()
+        return found
+
     def _is_recorded(self, timestamp: int) -> bool:
-        """Tell whether a read must still hold at COMMIT: those at its one snapshot do."""
+        """Tell whether a read is validated at COMMIT, as those at a SERIALIZABLE snapshot are."""
         return self.level is Level.SERIALIZABLE and timestamp == self.snapshot
 
-    # Locks where every process coordinates (``nodedb.txn.rows.leader_locks``)
+    # Locks under distributed coordination (``nodedb.txn.rows.leader_locks``)
 
     def lock_lease_for(self, group_id: int) -> int:
         """Return its lock lease in a group that it is about to ask for locks."""
         if not self.id:
-            raise LeaderChanged  # No name was to be had, and 0 would be that of others too.
-        self._asked.add(group_id)
+            raise LeaderChanged  # It has no name yet, and others would share the name 0.
+        self.asked.add(group_id)
         return self.lock_leases.get(group_id, 0)
 
     def note_locks(
         self, keys: Sequence[bytes], mode: int, groups: Iterable[int], versions: Iterable[Version]
     ) -> None:
-        """Note many locks; its tables of keys may be other objects afterwards."""
+        """Record many locks. This may replace ``known``, ``modes`` and ``places``."""
         if isinstance(self.known, dict) and len(self.known) >= RANGED_KEYS:
             assert isinstance(self.modes, dict)
             assert isinstance(self.places, dict)
@@ -341,7 +385,7 @@ class Participants(DistributedTransaction):
         set_all(self.places, keys, groups)
 
     def note_left(self, left: Iterable[LeftKey]) -> None:
-        """Note where rows have gone."""
+        """Record the new keys of rows whose keys have changed."""
         found: dict[bytes, list[tuple[int, bytes | None]]] = {}
         for each in left:
             found.setdefault(each.key, []).append((each.timestamp, each.new_key))
@@ -359,7 +403,7 @@ class Participants(DistributedTransaction):
                 vshard = 0 if new_key is None else self.vshard_of(new_key)
                 by_group.setdefault(group_id, []).append((key, new_key, vshard))
         leases = self.lock_leases
-        await self._all(
+        await self.ask_all(
             [(g, NoteLeftKeys(self.id, leases[g], m, is_partial)) for g, m in by_group.items()]
         )
 
@@ -386,37 +430,37 @@ class Participants(DistributedTransaction):
         self.take_back((group_id, key) for key, group_id in changed.items())
 
     def take_back(self, places: Iterable[Place]) -> None:
-        """Have leaders leave it no more of some keys than ``modes`` says, nor a place in line."""
+        """Have the leaders reduce its locks on keys to ``modes``, and drop its queued requests."""
         modes = self.modes
         for group_id, keys in keys_by_group(places).items():
             freed = tuple(key for key in keys if key not in modes)
             weakened = tuple((key, 2 * modes[key] - 1) for key in keys if key in modes)
             lock_lease = self.lock_leases.get(group_id, 0)
             request = r.Unlock(self.id, lock_lease, freed, weakened, self.lock_count)
-            self._coordinator.later(self._unlock(group_id, request))
+            self.coordinator.later(self._unlock(group_id, request))
 
     async def _unlock(self, group_id: int, request: r.Unlock | r.Release) -> None:
         self.unlocking_count += 1
         try:
-            with suppress(SqlError):  # The locks go when they have been silent.
-                await self._tell(group_id, request)
+            with suppress(SqlError):  # The locks expire without heartbeats.
+                await self.coordinator.tell(group_id, request)
         finally:
             self.unlocking_count -= 1
         if not self.unlocking_count and self._unlocked is not None:
             self._unlocked.set_result(None)
 
     async def unlocked(self) -> None:
-        """Wait until what it has given back is free: NOWAIT at any node must not find it locked."""
+        """Wait until its released locks are free, so that NOWAIT at any node does not see them."""
         if self.unlocking_count and self.epoch:
             self._unlocked = Waiter()
-            await self._coordinator.pause(UNLOCK_SECONDS, self._unlocked)
+            await self.coordinator.pause(UNLOCK_SECONDS, self._unlocked)
 
-    # Locks under one coordinator
+    # Locks under central coordination
 
     def lock_locally(self, group_id: int, key: bytes, mode: int, epoch: int) -> bool:
-        """Have a lock of this process's own table count at the key's leader, if that is here.
+        """Make a lock in this process's lock table count at the key's leader, if that is here.
 
-        False: it takes a request. 40001 when what it had locked there is lost.
+        Returns False if it takes a request. Raises 40001 if earlier locks there were lost.
         """
         leader = self._local.leaders.get(group_id)
         if leader is None or not (term := leader.term_for(epoch)) or not leader.is_free(key, mode):
@@ -429,26 +473,26 @@ class Participants(DistributedTransaction):
         return True
 
     def declare_locks(self, epoch: int) -> None:
-        """Tell the leaders here of its plain locks, for a commit by requests; 40001: lost."""
+        """Register the locks from ``lock_locally`` for a commit by requests. 40001 if lost."""
         if not self.terms:
             return
         # Those of a long transaction lie in its spans.
         locked = {} if self.is_long else keys_by_group((g, key) for key, g in self.places.items())
         for group_id, term in self.terms.items():
-            self._asked.add(group_id)
+            self.asked.add(group_id)
             locks = [(key, self.modes[key]) for key in locked.get(group_id, ())]
             held = self._local.leaders[group_id].adopt(self.id, term, epoch, locks)
             if not held or self.lock_leases.setdefault(group_id, held) != held:
                 raise LeaderChanged
 
     async def lock_keys(self, group_id: int, keys: Sequence[bytes], mode: int) -> None:
-        """Lock keys of one group, however long the outcomes of others take to get there.
+        """Lock keys of one group, and wait as long as other transactions' commits take there.
 
-        A gateway transaction gives up soon (LeaderChanged): who waits for long does so at the
-        coordinator, where deadlocks are found and ``pg_locks`` shows it.
+        A gateway transaction gives up soon (LeaderChanged). Long waits belong at the coordinator,
+        which detects deadlocks and shows the wait in ``pg_locks``.
         """
         is_gateway = self.is_gateway
-        self._asked.add(group_id)
+        self.asked.add(group_id)
         self.lock_count += 1
         request = r.Lock(
             self.id,
@@ -470,7 +514,7 @@ class Participants(DistributedTransaction):
         self.lock_leases[group_id] = answer.lock_lease
         for key, version in zip(keys, answer.versions, strict=True):
             self.known[key] = version
-            self._coordinator.newest.observe(version[0])
+            self.coordinator.newest.observe(version[0])
             self.modes[key] = max(self.modes.get(key, 0), mode)
             self.places[key] = group_id
 
@@ -491,26 +535,26 @@ class Participants(DistributedTransaction):
         for group_id in (freed.keys() | weakened.keys()) & self.lock_leases.keys():
             keys, others = tuple(freed.get(group_id, ())), tuple(weakened.get(group_id, ()))
             request = r.Unlock(self.id, self.lock_leases[group_id], keys, others, self.lock_count)
-            self._coordinator.later(self._tell(group_id, request))
+            self.coordinator.later(self.coordinator.tell(group_id, request))
 
     # The end
 
     async def take_writes(self, writes: Iterable[tuple[int, Write]], cluster_version: int) -> None:
-        """Take over the write buffer, (group, write) of each key; of very many in several turns.
+        """Take over the write buffer as (group, write) pairs, a large one in several iterations.
 
-        53400 for more than the cluster's version allows.
+        Raises 53400 if there are more than the cluster version allows.
         """
-        self._writes, self._sorted_writes = {}, {}
-        parts, byte_count = self._writes, 0
+        self.writes, self.sorted_writes = {}, {}
+        parts, byte_count = self.writes, 0
         for count, (group_id, write) in enumerate(writes, 1):
             parts.setdefault(group_id, {})[write[1]] = write
             byte_count += len(write[1]) + len(write[2])
             if count % TAKEN_AT_ONCE == 0:
-                await self._coordinator.pause(0.0)
+                await self.coordinator.pause(0.0)
         most = max(map(len, parts.values()), default=0)
         if cluster_version >= STAGING_VERSION:
             is_long = (
-                max(most, len(self.modes)) > self._coordinator.long_keys or byte_count > LONG_BYTES
+                max(most, len(self.modes)) > self.coordinator.long_keys or byte_count > LONG_BYTES
             )
             self.is_long = is_long and not self.is_gateway
         elif most > GROUP_KEYS_MAX + _GRACE_KEYS:
@@ -523,23 +567,122 @@ class Participants(DistributedTransaction):
     def is_surely_long(self, write_count: int, cluster_version: int) -> bool:
         """Tell whether so many writes are staged, whichever groups they go to."""
         may_stage = cluster_version >= STAGING_VERSION and not self.is_gateway
-        return may_stage and write_count > self._coordinator.long_keys
+        return may_stage and write_count > self.coordinator.long_keys
 
     async def take_long(self, chunks: Iterable[Iterable[tuple[int, Write]]]) -> None:
         """Do the same for writes that are staged, and come in the order of their keys."""
         found: defaultdict[int, list[Write]] = defaultdict(list)
-        self._sorted_writes = found
+        self.sorted_writes = found
         for chunk in chunks:
             for group_id, write in chunk:
                 found[group_id].append(write)
-            await self._coordinator.pause(0.0)
-        self._writes = {group_id: {} for group_id in found}
+            await self.coordinator.pause(0.0)
+        self.writes = {group_id: {} for group_id in found}
         self.is_long = True
 
+    def concerned(self) -> list[int]:
+        """Return every group written, locked, or read under SERIALIZABLE (rule 8)."""
+        return sorted({*self.writes, *self.lock_leases, *(g for g, s in self.reads.items() if s)})
+
+    def share_of(self, group_id: int) -> tuple[list[Write], tuple[bytes, ...], tuple[Any, ...]]:
+        """Return a group's writes, and the keys and ranges of its read set."""
+        writes = [] if self.is_long else list(self.writes.get(group_id, {}).values())
+        reads = self.reads.get(group_id)
+        if reads is None:
+            return writes, (), ()
+        return writes, tuple(sorted(reads.keys)), tuple(reads.ranges)
+
+    async def commit(self, check_epoch: Callable[[], None] | None = None) -> int:
+        """Commit; returns the commit timestamp, 0 where nothing was written.
+
+        ``check_epoch`` raises 40001 if the epoch ended before the commit timestamp (rule 73). After
+        40001 the transaction has certainly not committed, after 40003 the outcome is unknown, and
+        57P03 means that no leader could be reached.
+        """
+        try:
+            if not self.writes:
+                await self._end_reading()
+                return 0
+            groups = self.concerned()
+            if self.is_gateway and len(groups) > 1:
+                raise LeaderChanged
+            await self.coordinator.refresh()
+            if self.epoch and not self.is_long:
+                writes = {group_id: list(each.values()) for group_id, each in self.writes.items()}
+                return await LastAgentCommit(self.coordinator, self, writes)
+            if len(groups) == 1 and not self.is_long:
+                return await self._commit_in_one_group(groups[0])
+            return await self.two_phase_commit(self).commit(groups, check_epoch)
+        except (SqlError, MemoryError):
+            await self.rollback()  # A leader keeps the locks of a commit in flight.
+            raise
+
+    async def _end_reading(self) -> None:
+        """Free the locks, and make sure that they held until now (rule 27).
+
+        Its reads were right at its snapshot. But a conclusion that rested on a lock is wrong if
+        another transaction could take that lock meanwhile.
+        """
+        requests = [
+            (g, r.Release(self.id, lock_lease)) for g, lock_lease in self.lock_leases.items()
+        ]
+        if requests:
+            await self.ask_all(requests)
+
+    async def _commit_in_one_group(self, group_id: int) -> int:
+        coordinator = self.coordinator
+        issued = self.id if self.is_gateway else coordinator.newest.value
+        request = r.Commit(
+            self.id,
+            self.lock_leases.get(group_id, 0),
+            issued,
+            self.snapshot,
+            *self.share_of(group_id),
+            is_gateway=self.is_gateway,
+        )
+        answer, is_open = await self.served(group_id, request, COMMIT_SECONDS)
+        if isinstance(answer, r.Ended):
+            if answer.outcome > 0:
+                coordinator.newest.observe(answer.outcome)
+                return answer.outcome
+            if answer.outcome == 0 or not is_open:
+                raise conflict()
+            raise outcome_unknown()
+        assert isinstance(answer, r.Refused)
+        if answer.reason == r.FENCED and is_open:
+            raise outcome_unknown()
+        raise refusal_error(answer)
+
+    async def conclude(self, telling: Coroutine[Any, None, None]) -> None:
+        """Tell the groups what was decided; only a long transaction waits until they have it.
+
+        Its heartbeats go on meanwhile, so transactions that wait for its rows do not give up.
+        """
+        if not self.is_long:
+            self.coordinator.later(telling)
+            return
+        with suppress(SqlError):  # The groups finish it themselves.
+            await telling
+
+    async def rollback(self) -> None:
+        """Forget everything, and free the locks."""
+        for group_id in sorted(self.asked | self.lock_leases.keys()):
+            self.coordinator.later(self._unlock(group_id, r.Release(self.id)))
+
+    def give_up_tables(self) -> list[dict[bytes, Any] | list[Write]]:
+        """Return what it knows of each key, for the caller to free: the transaction is over."""
+        tables: list[dict[bytes, Any] | list[Write]] = [*tables_in(self.known)]
+        tables += (*tables_in(self.modes), *tables_in(self.places))
+        tables += (*self.writes.values(), *self.sorted_writes.values())
+        self.sorted_writes = {}
+        self.known, self.modes, self.places = {}, {}, {}
+        self.writes = {group_id: {} for group_id in self.writes}
+        return tables
+
     async def fence_vshards(self, group_id: int, request: r.FenceVshards) -> list[Write]:
-        """Have a group keep others from vshards; returns what they wrote since the copy began."""
-        self._asked.add(group_id)
-        (answer,) = await self._all([(group_id, request)])
+        """Have a group set a vshard fence. Returns the writes since the copy began."""
+        self.asked.add(group_id)
+        (answer,) = await self.ask_all([(group_id, request)])
         assert isinstance(answer, r.CaughtUp)
         self.lock_leases[group_id] = answer.lock_lease
         return answer.rows
@@ -549,28 +692,15 @@ class Participants(DistributedTransaction):
 
         Raises as ``commit`` does, and then nothing is left prepared.
         """
-        return await self._prepare_all(self._concerned(), primary)
+        return await self.two_phase_commit(self).prepare_all(self.concerned(), primary)
 
     async def finish(self, outcome: int) -> bool:
         """Tell all groups; False when one has not confirmed it yet."""
-        ask = self._coordinator.until_served
+        ask = self.coordinator.until_served
         request = r.Finish(self.id, outcome)
-        answers = await gather([ask(g, request, self._commit_seconds) for g in self._concerned()])
+        answers = await gather([ask(g, request, self.commit_seconds) for g in self.concerned()])
         return all(isinstance(a, r.Ended) and a.outcome == outcome for a, _ in answers)
 
 
-async def interruptible(work: Coroutine[Any, None, _Result], interrupts: Interrupts) -> _Result:
-    """Await something that a cancel request or a timeout may end; it then goes on unheard."""
-    result: Waiter[_Result] = Waiter()
-
-    async def run() -> None:
-        result.set_result(await work)
-
-    def ended(error: BaseException | None) -> None:
-        if error is not None:
-            result.set_error(error)
-
-    Runner(run(), ended).step()
-    if result.done:
-        return await result
-    return await interrupts.wait(result)
+def _go_on() -> None:
+    """Cancel nothing."""

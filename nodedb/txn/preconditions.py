@@ -1,8 +1,9 @@
-"""The keys of a statement that locks nothing, and commits only if they are as it has presumed.
+"""The preconditions of an optimistic write.
 
-It stands in for the lock table and the versions of a ``nodedb.txn.rows.store.StatementStore``:
-every key is to be had, and absent unless it was read. The leaders check that when they validate
-(PROTOCOL rule 84).
+The statement takes no row locks. At commit the leaders check that each key still has the value that
+was read, or is still absent (PROTOCOL rule 84). This class stands in for the lock table and the
+versions of a ``nodedb.txn.rows.store.StatementStore``: every lock is granted, and every key is
+absent unless it was read.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ if TYPE_CHECKING:
 
 
 class Preconditions:
-    """One transaction's. Implements ``nodedb.txn.last_agent_commit.CommittingTransaction``."""
+    """Implements ``nodedb.txn.last_agent_commit.CommittingTransaction`` for one such write."""
 
     __slots__ = (
         "epoch",
@@ -42,19 +43,19 @@ class Preconditions:
         self.epoch = epoch
         self.open_until = 0
         self.payloads: dict[bytes, bytes | None] = {}
-        """Of keys that it writes."""
+        """The expected payload of each key that it writes; None if the key must be absent."""
         self.modifications: Modifications = ()
-        """Its one write is no row, but the operands of these."""
+        """For a read-modify-write. The one write then holds their operands, and not a row."""
         self.lock_leases: dict[int, int] = {}
         self.reads: dict[int, ReadSet] = {}
         self.trace: TraceSpan | None = None
 
     def claim(self, _owner: object, _key: bytes) -> bool:
-        """Take a key for free."""
+        """Grant the lock on a key without taking it."""
         return True
 
     def newest(self, key: bytes) -> bytes | None:
-        """Return what a key is presumed to hold."""
+        """Return what a key is expected to hold."""
         return self.payloads.setdefault(key, None)
 
     def insert(

@@ -1,14 +1,14 @@
-"""Commits of a cluster that take several entries of the data group's log.
+"""Commits of single-group coordination that take several entries of the data group's log.
 
-What a transaction does to rows is first kept aside there, durable and invisible, and a last entry
-makes it visible. Two kinds of transactions need that:
+The transaction's writes are first prepared, which makes them durable but invisible. A last entry
+makes them visible. Two kinds of transactions need that:
 
-* Those that change the catalog too: the metadata group decides between (``catalog_commit``).
-* Those that have written more than ``LONG_BYTES``: an entry goes to each peer as one message, and
-  what is behind it waits. Their rows come in pieces; the last entry is the decision.
+* Those that also change the catalog. The metadata group decides in between (``catalog_commit``).
+* Those that have written more than ``LONG_BYTES``. An entry goes to each peer as one message and
+  delays all behind it, so their rows are sent in chunks. The last entry is the decision.
 
-A new leader drops what its predecessors left without a decision (``catalog_commit``). A node by
-itself has long transactions come in pieces too (``log_commit``), and drops them when it starts.
+A new leader drops what its predecessors left without a decision (``catalog_commit``). A standalone
+node also writes long transactions in chunks (``log_commit``), and drops leftovers when it starts.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from nodedb.txn.transaction import Transaction
 
 LONG_BYTES: Final = 4 << 20
-"""An entry is copied and checksummed for the log in one turn, and other commits wait for it."""
+"""An entry is copied and checksummed for the log in one iteration, while other commits wait."""
 CHUNK_BYTES: Final = 1 << 20
 RETRY_SECONDS: Final = 0.2
 _ID_BITS: Final = 40
@@ -48,16 +48,16 @@ def name_of(manager: RunningTransactions, transaction: Transaction) -> int:
 
 
 def is_long(transaction: Transaction) -> bool:
-    """Tell whether a transaction that ``prepare_commit`` has seen comes in pieces."""
+    """Tell whether a transaction that ``prepare_commit`` has seen is sent in chunks."""
     return sum(map(len, transaction.encoded)) > LONG_BYTES
 
 
 async def prepare(
     manager: RunningTransactions, transaction: Transaction, transaction_id: int
 ) -> None:
-    """Keep aside what a transaction does to rows.
+    """Prepare a transaction's writes.
 
-    Raises 40001, 53100 and 57014: then nothing comes of it.
+    Raises 40001, 53100 or 57014, and then the transaction will not commit.
     """
     leader_term = manager.leader_term
     try:
@@ -65,7 +65,7 @@ async def prepare(
             await send_chunks(manager, transaction, transaction_id)
         await propose(manager, PreparedRows(transaction_id, tuple(_commands(transaction))))
     except StatementCompletionUnknown as error:
-        # Whatever becomes of it: without a decision, which nobody asks for, it is dropped.
+        # Even if the entry is applied, no decision will follow, so the rows will be dropped.
         raise leader_has_changed() from error
     except BaseException:
         if manager.leader_term == leader_term and transaction_id in manager.group.chunks.counts:
@@ -76,7 +76,7 @@ async def prepare(
 async def send_chunks(
     manager: RunningTransactions, transaction: Transaction, transaction_id: int
 ) -> None:
-    """Send the encoded rows, one piece after the other; they leave the buffer as they go."""
+    """Send the encoded rows, one chunk after the other; they leave the buffer as they go."""
     encoded, transaction.encoded = transaction.encoded, []
     encoded.reverse()
     first = 0
@@ -87,22 +87,24 @@ async def send_chunks(
             slices.append(encoded.pop())
             byte_count += len(slices[-1])
         await propose(manager, RowsChunk(transaction_id, first, tuple(slices)))
-        manager.check_epoch(transaction)  # A later one has dropped what was there.
+        manager.check_epoch(transaction)  # A later leader term has dropped what was there.
         transaction.check_cancel()
         first += len(slices)
 
 
-async def commit_in_chunks(manager: RunningTransactions, transaction: Transaction) -> None:
+async def commit_single_group_in_chunks(
+    manager: RunningTransactions, transaction: Transaction
+) -> None:
     """Commit rows that are too many for one entry.
 
-    Raises 40001, 53100 and 57014 when surely nothing is committed, 40003 when nobody knows.
+    After 40001, 53100 or 57014 nothing has committed. After 40003 the outcome is unknown.
     """
     manager.validate(transaction)
     leader_term = manager.leader_term
     transaction_id = name_of(manager, transaction)
     await prepare(manager, transaction, transaction_id)
     try:
-        # One step from here to the proposal: nobody else commits between.
+        # One step from here to the proposal: no other commit comes in between.
         manager.check_epoch(transaction)
         manager.validate(transaction)
         await propose(
@@ -133,13 +135,13 @@ def _commands(transaction: Transaction) -> Iterable[bytes]:
 async def propose(
     manager: RunningTransactions, command: PreparedRows | RowsChunk | FinishPrepared
 ) -> None:
-    """Have an entry in the log of the data group, and applied."""
+    """Propose an entry to the data group, and wait until it is applied."""
     payload = encode_log_command(command)
     await manager.replicator.propose(manager.group.group_id, payload, command)
 
 
 def drop(manager: RunningTransactions, transaction_id: int) -> None:
-    """Forget prepared rows without a decision, however long the disk is full; returns at once."""
+    """Drop undecided prepared rows in the background, retrying while the disk is full."""
     leader_term = manager.leader_term
 
     async def until_done() -> None:
@@ -155,7 +157,7 @@ def drop(manager: RunningTransactions, transaction_id: int) -> None:
 
 
 def drop_left_over(manager: RunningTransactions) -> None:
-    """Forget the pieces of commits that a node by itself did not live to finish."""
+    """Drop the chunks of commits that a standalone node had not finished when it stopped."""
     group = manager.group
     for transaction_id in sorted(
         group.chunks.counts.keys() - group.prepared - group.records.intents.keys()
@@ -164,6 +166,6 @@ def drop_left_over(manager: RunningTransactions) -> None:
 
 
 def note_dropped(error: BaseException | None) -> None:
-    """Take note of the end: if this node has lost the lead, the next leader drops the rows."""
+    """Ignore an SqlError. If this node has lost the leadership, the next leader drops the rows."""
     if error is not None and not isinstance(error, SqlError):
         raise error

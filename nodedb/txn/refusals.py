@@ -22,7 +22,7 @@ def refusal_error(refusal: r.Refused) -> SqlError:
     """Return what the client is told."""
     match refusal.reason:
         case r.LOCK_LEASE_OVER | r.FENCED | r.MOVED:
-            return LeaderChanged()  # Outside a block the batch runs again, and nobody hears of it.
+            return LeaderChanged()  # Outside a block the server retries the batch by itself.
         case r.DEADLOCK:
             return DeadlockDetected("deadlock detected", detail=refusal.detail)
         case r.LOCK_TIMEOUT:

@@ -1,27 +1,27 @@
-"""Moving vshards to another data group, rows and all, while clients go on.
+"""Moving vshards with their rows to another data group, while clients go on.
 
-What is wanted stands in the metadata group (``cluster.metadata.command.WantVshards``), and nothing
-else is remembered: the metadata leader looks at it and takes the next step, which moves vshards
-to one other group. Where every process coordinates, ``nodedb.txn.copying_move`` takes it. Below
-cluster version 9 it goes like this:
+The metadata group records which vshards should move (``cluster.metadata.command.WantVshards``), and
+nothing else is durable. The metadata leader reads that and takes the next step, which moves vshards
+to one other group. Under distributed coordination ``nodedb.txn.copying_move`` takes the step. Under
+central coordination it has these phases:
 
-* *copy*: their rows are read as of a timestamp; what is written meanwhile is noted;
-* *fence*: who wants to lock one of their keys waits, who holds some is waited for. When that takes
-  longer than ``FENCE_SECONDS`` the fence is lifted and the step is tried again later;
-* *cut*: what was noted is read again; then one transaction deletes the rows in the one group and
-  writes them to the other. Its decision is the entry that changes the routing
+* *Copy*: the rows are read as of a timestamp, and the keys that are written meanwhile are recorded.
+* *Fence*: new lock requests in the vshards wait, and the move waits for the holders. If that takes
+  longer than ``FENCE_SECONDS``, the vshard fence is lifted and the step is tried again later.
+* *Cutover*: the recorded keys are read again. Then one transaction deletes the rows in the old
+  group and writes them to the new one. Its decision is the entry that changes the routing table
   (``cluster.metadata.command.MoveVshards``).
 
-From cluster version 7 on the notes are those of the old group's leader, and both groups have the
-fence in their logs before the cut (``nodedb.kv.leader.moving_group``): that also stops writers whom
-the coordinator does not know of. Below it the coordinator notes what its own transactions write.
+From cluster version 7 on, the old group's leader records the writes, and both groups log the vshard
+fence before the cutover. That also stops writers that the coordinator does not know of. Below
+version 7 the coordinator records what its own transactions write.
 
-So whatever dies, and whenever, the rows are all here or all there. Timestamps below the cut are
-read where the rows were then (``nodedb.txn.routing``), for as long as their versions are kept.
+So after any crash the rows are all in the old group or all in the new one. A read below the cutover
+goes to the old group (``nodedb.txn.routing``), for as long as the versions are kept there.
 
-A serializable transaction also relies on the absence of keys, and in the old group nobody would
-notice any more what is inserted in the new one. So those that commit wait for the fence too, and
-those that read before the cut and write after it fail (40001).
+A serializable transaction also relies on the absence of keys, and the old group would not notice an
+insert in the new one. So such transactions wait for the vshard fence before they commit, and those
+that read before the cutover and write after it fail with 40001.
 """
 
 from __future__ import annotations
@@ -41,9 +41,11 @@ from nodedb.kv.move_requests import PinVshards
 from nodedb.kv.ranged_dict import get_all
 from nodedb.kv.vshard_fences import TABLE_KEYS
 from nodedb.runtime.waiter import Interrupts, Waiter
-from nodedb.txn.distributed import REQUEST_SECONDS, Coordinator, Level, gather, refusal_error
+from nodedb.txn.concurrent import gather
+from nodedb.txn.coordinator import REQUEST_SECONDS, Coordinator
 from nodedb.txn.large_buffer import VSHARD
-from nodedb.txn.participants import TAKEN_AT_ONCE, Participants
+from nodedb.txn.participants import TAKEN_AT_ONCE, Level, Participants
+from nodedb.txn.refusals import refusal_error
 from nodedb.txn.relocation_status import RelocationStatus
 from nodedb.txn.timestamps import leader_has_changed
 from sql.errors import SerializationFailure, SqlError
@@ -64,9 +66,9 @@ _LOGGER: Final = logging.getLogger("nodedb.relocation")
 COPY_BYTES: Final = 32 << 20
 """How much is copied by one pass over a group."""
 CUTOVER_BYTES: Final = 4 << 20
-"""How much one cut moves, if it is more than one vshard: writers wait for it."""
+"""How much one cutover moves, if it is more than one vshard: writers wait for it."""
 CUTOVER_VSHARDS_MAX: Final = 64
-"""The fence waits for everybody who has locks in one of them."""
+"""The vshard fence waits for every transaction that has locks in one of them."""
 VSHARD_BYTES_MAX: Final = 40 << 20
 """A vshard that is larger does not fit into one transaction of two groups."""
 LOGGED_FENCE_VERSION: Final = 7
@@ -75,7 +77,7 @@ FOLLOW_SECONDS: Final = 0.02
 POLL_SECONDS: Final = 0.002
 COMMITS_SECONDS: Final = 30.0
 PINNED_KEYS: Final = 4096
-"""A commit of more may last from before a move is wanted until its cut."""
+"""A commit of more keys may last from before a move is requested until its cutover."""
 IN_USE: Final = "transactions hold locks there"
 _NEVER: Final = -1
 """No leader's term."""
@@ -113,9 +115,9 @@ class Relocation:
         self._tracked: frozenset[int] = frozenset()
         """Vshards that are being copied."""
         self._changed: dict[bytes, int] = {}
-        """Keys of theirs that were written since the copy began, and their vshards."""
+        """The keys in them that were written since the copy began, with their vshards."""
         self._notes: tuple[int, int] | None = None
-        """Where the old group's leader notes them instead: the copy's name, and its term."""
+        """The copy's name and the term, if the old group's leader records the writes instead."""
         self._dropped: tuple[bytes, ...] = ()
         """Prefixes of keys that no definition leads to any more, since the copy began."""
         self._closed: frozenset[int] = frozenset()
@@ -125,9 +127,9 @@ class Relocation:
         """Serializable transactions that commit."""
         self.step: VshardMove | None = None
         self.participants: Participants | None = None
-        """The transaction of the cut: its fences and pieces last only while it is heard of."""
+        """The cutover's transaction. Its vshard fences and chunks need its heartbeats."""
         self.phase = ""
-        """Of the step that is being taken: copy, fence, cut."""
+        """The phase of the present step: "copy", "fence" or "cut"."""
         self.refusal = ""
         """Why the last try came to nothing."""
         self.moved_count = 0
@@ -143,7 +145,8 @@ class Relocation:
     ) -> None:
         """Note where a transaction locks something, after waiting for the fence.
 
-        Whoever has locks behind it already may go on: it is being waited for.
+        A transaction that already has locks behind the fence goes on, because the move waits for
+        it.
         """
         await self._wait(transaction, participants, vshards)
         participants.vshards_locked.update(vshards)
@@ -157,8 +160,8 @@ class Relocation:
 
     async def hold_writes(self, transaction: Transaction, participants: Participants) -> None:
         """Keep the vshards that a transaction is about to commit in where they are."""
-        # Rows that nobody else can know of were written without a lock.
-        if self._running.is_distributed:
+        # Rows that no other transaction can know of were written without a lock.
+        if self._running.coordination.locks_rows_at_leaders:
             await self._pin_unlocked(transaction, participants)
             return
         vshards = {vshard for _, _, vshard, _ in transaction.writes.values()}
@@ -168,7 +171,7 @@ class Relocation:
         self.note_writes(transaction)
 
     async def _pin_unlocked(self, transaction: Transaction, participants: Participants) -> None:
-        """Pin them at their leaders: a commit that is refused cannot be routed again."""
+        """Pin the vshards of unlocked writes, because a refused commit cannot be routed again."""
         routing, writes, now = self._routing, transaction.writes, self._coordinator.now
         if not routing.is_moving and len(writes) <= PINNED_KEYS:
             return
@@ -212,7 +215,7 @@ class Relocation:
         self._commits.add(transaction)
 
     def end_commit(self, transaction: Transaction) -> None:
-        """Take note that it is over."""
+        """Note that a transaction's commit has ended."""
         self._commits.discard(transaction)
 
     def note_writes(self, transaction: Transaction) -> None:
@@ -259,7 +262,7 @@ class Relocation:
         """Move vshards of one group to one other, or some of them: ``refusal`` says why.
 
         ``sizes`` are their bytes. Raises SqlError when a group, or the lead, was lost on the way:
-        then nothing was moved by the last cut, or all of it.
+        then nothing was moved by the last cutover, or all of it.
         """
         with self.taking(step):
             await self._move(step, sizes)
@@ -376,7 +379,7 @@ class Relocation:
         return True
 
     def note_moved(self, step: VshardMove, row_count: int) -> None:
-        """Count and log a cut."""
+        """Count and log a cutover."""
         self.moved_count += len(step.vshards)
         _LOGGER.info(
             "%d vshards with %d rows have moved from group %d to group %d",
@@ -392,7 +395,7 @@ class Relocation:
     ) -> Callable[[int], MoveVshards]:
         """Return what makes the decision, when all have prepared and a timestamp is there.
 
-        ``dropped``: what the rows were freed of that are on their way.
+        ``dropped`` has the prefixes whose rows were left out of the move.
         """
 
         def make(timestamp: int) -> MoveVshards:
@@ -407,7 +410,9 @@ class Relocation:
                 raise SerializationFailure("something else is wanted by now")
             name = participants.id if timestamp else 0
             moment = timestamp or self._decisions.fresh_timestamp()
-            return MoveVshards(step.target, step.vshards, moment, name, self._running.fence)
+            return MoveVshards(
+                step.target, step.vshards, moment, name, self._running.coordination.catalog_fence
+            )
 
         return make
 
@@ -417,7 +422,7 @@ class Relocation:
             raise leader_has_changed()
 
     async def _is_quiet(self) -> bool:
-        """Wait until nobody has locks behind the fence, or commits what is serializable."""
+        """Wait until no locks are held behind the fence and no serializable commit is in flight."""
         coordinator, closed = self._coordinator, self._closed
         deadline = coordinator.now() + FENCE_SECONDS
         while self._commits or any(
@@ -479,7 +484,7 @@ def _both_sides(step: VshardMove, rows: Rows) -> Iterable[tuple[int, tuple[int, 
 
 
 def _in_cutovers(vshards: Iterable[int], sizes: Mapping[int, int]) -> list[set[int]]:
-    """Return vshards in parts that are cut over together."""
+    """Return vshards in sets that are cut over together."""
     cutovers: list[set[int]] = [set()]
     byte_count = 0
     for vshard in vshards:

@@ -4,7 +4,7 @@ from typing import NamedTuple
 
 
 class RelocationStatus(NamedTuple):
-    """The vshards that are being moved; ``refusal``: why the last try came to nothing."""
+    """The vshards that are being moved; ``refusal`` says why the last try failed."""
 
     vshards: frozenset[int]
     phase: str

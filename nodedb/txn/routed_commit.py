@@ -1,11 +1,11 @@
-"""Commits where rows are in several data groups.
+"""Chooses how to commit where rows are in several data groups.
 
-Where the metadata leader leads all groups of a transaction, that is validated, numbered and
-proposed in one step: an entry for each group that it writes. That must be one group, or groups that
-have no other voter: then one batch of the log commits all entries or none.
+If the metadata leader leads all participants, it validates, takes a timestamp and proposes in one
+step, with an entry for each group that was written. This needs a single written group, or groups
+that have no other voter, because then one batch of the log commits all entries or none.
 
-Every other commit goes by requests to the leaders (``nodedb.txn.last_agent_commit``,
-``nodedb.txn.distributed``).
+Every other commit sends requests to the leaders (``nodedb.txn.last_agent_commit``,
+``nodedb.txn.two_phase_commit``).
 """
 
 from __future__ import annotations
@@ -24,10 +24,9 @@ from nodedb.kv.vshard_fences import written_vshards
 from nodedb.runtime.memory import STEP_BYTES
 from nodedb.runtime.waiter import Runner, Waiter
 from nodedb.txn.before_v9 import requests
-from nodedb.txn.change_commit import commit_change
+from nodedb.txn.coordinator import FRESH_SECONDS
 from nodedb.txn.large_buffer import LargeBuffer
 from nodedb.txn.last_agent_commit import LastAgentCommit
-from nodedb.txn.leader_requests import FRESH_SECONDS
 from nodedb.txn.prepared_rows import LONG_BYTES
 from nodedb.txn.refusals import outcome_unknown
 from nodedb.txn.timestamps import leader_has_changed
@@ -44,13 +43,13 @@ if TYPE_CHECKING:
     from nodedb.txn.transaction import Transaction
 
 SENT_COPIES: Final = 4
-"""A commit takes so many times its bytes: requests, entries of several groups, the log."""
+"""A commit needs this many times its size in memory, for requests, entries and the log."""
 SENT_BYTES: Final = 200
-"""What it takes for each key besides."""
+"""The memory that a commit needs for each key, in addition."""
 
 
 def ensure_memory(router: Router, transaction: Transaction) -> None:
-    """Raise OutOfMemory (53200) where there is no room for what is sent to the groups."""
+    """Raise OutOfMemory (53200) if there is not enough memory for the requests to the groups."""
     if transaction.byte_count > STEP_BYTES:
         router.running.memory.ensure(
             SENT_COPIES * transaction.byte_count + SENT_BYTES * len(transaction.writes)
@@ -58,12 +57,12 @@ def ensure_memory(router: Router, transaction: Transaction) -> None:
 
 
 def commit_rows(router: Router, transaction: Transaction) -> Waiter[int]:
-    """Begin to commit a short transaction of nothing but rows; it is done in a later turn."""
+    """Begin to commit a short transaction that has only rows. It ends in a later iteration."""
     if transaction.completion is not None and transaction.writes:
         requests.record(transaction, transaction.completion)
     keys = transaction.preconditions
     begun = (
-        _begin(router, transaction)
+        _begin_short_commit(router, transaction)
         if keys is None
         else _begin_optimistic_commit(router, transaction, keys)
     )
@@ -91,7 +90,7 @@ async def commit(
     if transaction.completion is not None and (transaction.has_rows or catalog_change is not None):
         requests.record(transaction, transaction.completion)
     index = 0
-    if catalog_change is None and (begun := _begin(router, transaction)) is not None:
+    if catalog_change is None and (begun := _begin_short_commit(router, transaction)) is not None:
         await begun
     else:
         index = await _commit_by_requests(router, transaction, catalog_change)
@@ -99,22 +98,27 @@ async def commit(
     return index
 
 
-def _begin(router: Router, transaction: Transaction) -> Waiter[int] | None:
-    """Begin a commit without a coroutine; None, and nothing is done, if it has to await more."""
+def _begin_short_commit(router: Router, transaction: Transaction) -> Waiter[int] | None:
+    """Begin a commit without a coroutine. Returns None, having done nothing, if it cannot."""
     running, coordinator = router.running, router.coordinator
     if (
         not 0 < len(transaction.writes) <= APPLY_SLICE_ROWS
         or transaction.byte_count > LONG_BYTES
-        or (transaction.moves and running.is_distributed)
+        or (transaction.moves and router.coordination.locks_rows_at_leaders)
     ):
         return None
-    participants, group_of = router.participants_of(transaction), router.routing.group_of
+    participants, group_of = (
+        router.coordination.participants_of(transaction),
+        router.routing.group_of,
+    )
     if participants.is_overtaken or not participants.id:
         return None
     writes: dict[int, list[Write]] = {}
     for key, (_, payload, vshard, _) in transaction.writes.items():
         writes.setdefault(group_of(key, vshard), []).append((vshard, key, payload))
-    if running.leader_term and (proposed := _propose(router, transaction, participants, writes)):
+    if running.leader_term and (
+        proposed := _commit_at_local_leaders(router, transaction, participants, writes)
+    ):
         return proposed
     if (
         not participants.epoch
@@ -141,13 +145,13 @@ def _begin_optimistic_commit(
     return LastAgentCommit(router.coordinator, keys, writes, preconditions, keys.modifications)
 
 
-def _propose(
+def _commit_at_local_leaders(
     router: Router,
     transaction: Transaction,
     participants: Participants,
     writes: dict[int, list[Write]],
 ) -> Waiter[int] | None:
-    """Commit by plain calls; None, and nothing is done, if anybody has to be asked or awaited."""
+    """Commit by synchronous calls. Returns None, having done nothing, if it would have to wait."""
     running, newest = router.running, router.coordinator.newest
     admitted = _admitted(router, participants, writes) if router.relocation.step is None else None
     if admitted is None or running.timestamps.is_ahead or not router.has_lease():
@@ -211,7 +215,7 @@ def _admitted(
 async def _commit_by_requests(
     router: Router, transaction: Transaction, catalog_change: Callable[[], bytes | None] | None
 ) -> int:
-    tables = _with_changed_keys(transaction) if router.running.is_distributed else ()
+    tables = _with_changed_keys(transaction) if router.coordination.locks_rows_at_leaders else ()
     router.key_changes.begin(tables)
     try:
         if transaction.writes:
@@ -222,7 +226,11 @@ async def _commit_by_requests(
             participants.declare_locks(transaction.epoch)
             participants.check_cancel = transaction.check_cancel
         if catalog_change is not None and catalog_change() is not None:
-            return await commit_change(router, transaction, catalog_change)
+            writers = participants if transaction.writes else None
+            index = await router.coordination.decide_ddl(transaction, writers, catalog_change)
+            if writers is None:
+                router.leave(transaction)
+            return index
         if participants is not None:
             check_epoch = (
                 partial(router.running.check_epoch, transaction) if participants.epoch else None
@@ -246,17 +254,17 @@ def _with_changed_keys(transaction: Transaction) -> list[bytes]:
 
 async def _hand_over_writes(router: Router, transaction: Transaction) -> None:
     """Give each write to the group that has its vshard, which stays there from now on."""
-    if not router.participants_of(transaction).id:
-        await router.catch_up(transaction.interrupts)
-    router.check_name(transaction)
+    if not router.coordination.participants_of(transaction).id:
+        await router.coordination.catch_up(transaction.interrupts)
+    router.coordination.check_name(transaction)
     participants, relocation, writes = (
-        router.participants_of(transaction),
+        router.coordination.participants_of(transaction),
         router.relocation,
         transaction.writes,
     )
     if transaction.is_gateway and transaction.moves:
-        raise leader_has_changed()  # Who waits for the rows at the coordinator asks it.
-    if transaction.moves and router.running.is_distributed:
+        raise leader_has_changed()  # Only the coordinator tells waiters of new keys.
+    if transaction.moves and router.coordination.locks_rows_at_leaders:
         await participants.tell_moves(transaction.moves)
     await relocation.hold_writes(transaction, participants)
     routing, group_of = router.routing, router.routing.group_of

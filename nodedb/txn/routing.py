@@ -21,7 +21,7 @@ class ClusterSource(Protocol):
 
 
 class Routing:
-    """Follows the metadata group."""
+    """The routing table, as this process has applied it from the metadata group."""
 
     def __init__(self, metadata: ClusterSource) -> None:
         self._metadata = metadata
@@ -53,7 +53,7 @@ class Routing:
 
     @property
     def version(self) -> int:
-        """Changes whenever an answer may."""
+        """A number that changes whenever the routing table does."""
         return self._metadata.cluster.routing_version
 
     @property
@@ -63,7 +63,7 @@ class Routing:
 
     @property
     def slots_version(self) -> int:
-        """What a group has to have followed before it gets rows; 0 if no slot needs changes."""
+        """The slots' version that a group must have before it gets rows; 0 if none is needed."""
         cluster = self._metadata.cluster
         return cluster.slots_version if needed_above(cluster) is not None else 0
 
@@ -71,7 +71,8 @@ class Routing:
     def groups(self) -> tuple[int, ...]:
         """The first group, and those that have vshards, had some, or are about to get some.
 
-        None is taken back: a cut may be on its way to a group that is no longer wanted to have it.
+        No group is ever dropped from them, because a cutover may be in flight to a group whose move
+        was called off.
         """
         if self._version != self._metadata.cluster.routing_version or not self._groups:
             self._read()

@@ -1,4 +1,4 @@
-"""What is durable of schedules besides their definitions: small rows of the first data group.
+"""The durable state of schedules, apart from their definitions: rows of the first data group.
 
 They follow the records of schema changes, under the same storage id:
 
@@ -71,7 +71,7 @@ def last_run_id(group: DataGroup) -> int:
 
 
 def positions(group: DataGroup) -> dict[int, SchedulePosition]:
-    """Return them by schedule."""
+    """Return the position of each schedule."""
     return {
         _SCHEDULE.unpack_from(key, PREFIX.size)[0]: msgspec.msgpack.decode(
             payload, type=SchedulePosition
@@ -88,7 +88,7 @@ def claims(group: DataGroup) -> list[CronRun]:
 def history(
     group: DataGroup, schedule_id: int, reader: Transaction | None = None
 ) -> Iterator[CronRun]:
-    """Give the runs that have ended, the newest first, but for those the reader has deleted."""
+    """Give the runs that have ended, the newest first, except those that the reader deleted."""
     for key, payload in _scan(group, _HISTORY + _SCHEDULE.pack(schedule_id)):
         if reader is None or key not in reader.writes:
             yield msgspec.msgpack.decode(payload, type=CronRun)

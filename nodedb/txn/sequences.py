@@ -9,7 +9,7 @@ PostgreSQL gives it a new file. Until their transaction commits its value lives 
 (``begin``), whatever is drawn from it; it is written with the transaction's rows (``write``), or
 forgotten without a trace.
 
-Where every process coordinates, the metadata leader is the *home* of all committed sequences.
+Under distributed coordination, the metadata leader is the *home* of all committed sequences.
 """
 
 from __future__ import annotations
@@ -59,7 +59,7 @@ class _Running:
         self.last = last
         self.is_called = is_called
         self.is_private = False
-        """Its transaction has not committed: nothing is written, nobody else draws from it."""
+        """Its transaction has not committed: nothing is written, and no other draws from it."""
         self.is_forgotten = False
         self.ahead, self.reserved_at = PREALLOCATED, float("-inf")
         self.remaining = 0
@@ -95,7 +95,7 @@ class Sequences:
     """All sequences of a node. The methods named ``here`` are for the home."""
 
     home: SequenceHome
-    """Of a member; it is asked where every process coordinates."""
+    """Set in a member of a cluster, and asked where sequences are shared."""
 
     def __init__(self, manager: TransactionManager) -> None:
         self._manager = manager
@@ -104,7 +104,9 @@ class Sequences:
     def is_shared(self, sequence: Sequence) -> bool:
         """Tell whether the home has to be asked."""
         running = self._running.get(sequence.storage_id)
-        return self._manager.is_distributed and (running is None or not running.is_private)
+        return self._manager.coordination.shares_sequences and (
+            running is None or not running.is_private
+        )
 
     def _find(self, sequence: Sequence) -> _Running:
         storage_id = sequence.storage_id or sequence.id
@@ -118,12 +120,12 @@ class Sequences:
     async def _load(self, sequence: Sequence) -> None:
         """Wait for the value that another process has committed with the definition."""
         storage_id = sequence.storage_id or sequence.id
-        if self._manager.is_distributed and storage_id not in self._running:
+        if self._manager.coordination.shares_sequences and storage_id not in self._running:
             key = sequence_key(storage_id)
             await self._manager.settle(key, prefix_end(key))
 
     async def next_value(self, sequence: Sequence) -> int:
-        """Advance one that is not shared. Raises SequenceGeneratorLimitExceeded (2200H)."""
+        """Advance an unshared sequence. Raises SequenceGeneratorLimitExceeded (2200H)."""
         running = self._find(sequence)
         steps = sequence.increment, sequence.min_value, sequence.max_value
         if running.remaining <= 0 or running.steps != steps:
@@ -164,10 +166,10 @@ class Sequences:
     async def _reserve(self, sequence: Sequence, running: _Running, wanted: int) -> None:
         """Write a value some steps ahead; the steps in between may then be handed out."""
         manager = self._manager
-        if manager.is_distributed:
+        if manager.coordination.shares_sequences:
             if not manager.leader_term:
                 raise LeaderChanged
-            # The entry goes to every process, and all who draw wait for it.
+            # The entry goes to every process, and every session that draws waits for it.
             now = manager.replicator.now()
             is_busy, running.reserved_at = now < running.reserved_at + BUSY_SECONDS, now
             running.ahead = min(2 * running.ahead, PREALLOCATED_MAX) if is_busy else PREALLOCATED
@@ -261,14 +263,14 @@ class Sequences:
         """Return (key, payload, vshard) of a value begun, to be written with its transaction."""
         running = self._running[storage_id]
         assert running.is_private, storage_id
-        if self._manager.is_distributed:
+        if self._manager.coordination.shares_sequences:
             del self._running[storage_id]  # Others may see the commit before ``publish``.
         key = sequence_key(storage_id)
         payload = msgspec.msgpack.encode((running.last, running.is_called))
         return key, payload, vshard_of(key[6:])
 
     def publish(self, storage_id: int) -> None:
-        """Let everybody draw from a storage: the transaction that began it has committed."""
+        """Let all sessions draw from a storage, because its transaction has committed."""
         running = self._running.get(storage_id)
         if running is not None:
             running.is_private = False
@@ -276,11 +278,11 @@ class Sequences:
     def forget(self, storage_id: int) -> None:
         """Forget a storage that was begun in vain, or dropped."""
         self.forget_here(storage_id)
-        if self._manager.is_distributed:
+        if self._manager.coordination.shares_sequences:
             self.home.forget(storage_id)
 
     def forget_here(self, storage_id: int) -> None:
-        """Have a storage's value read anew, should anybody ask for it."""
+        """Drop a storage's value from memory, so that the next use reads it again."""
         running = self._running.pop(storage_id, None)
         if running is not None:
             running.is_forgotten = True
@@ -289,19 +291,20 @@ class Sequences:
         """Forget everything: another node has led meanwhile, and drawn from them."""
         for storage_id, running in list(self._running.items()):
             if not (
-                running.is_private and self._manager.is_distributed
+                running.is_private and self._manager.coordination.shares_sequences
             ):  # Such a transaction goes on.
                 self.forget_here(storage_id)
 
     def write_back(self) -> bool:
         """Propose the exact values before a clean stop or a hand-over; False if all are stored.
 
-        The next leader then goes on without a gap. Who draws before that makes a new reservation.
+        The next leader then goes on without a gap. A session that draws before that makes a new
+        reservation.
         """
         reserved = [pair for pair in sorted(self._running.items()) if pair[1].remaining]
         if not self._manager.leader_term:
             return False
-        with suppress(SqlError):  # Without a timestamp or room in the log, values are skipped.
+        with suppress(SqlError):  # Without a timestamp or disk space, values are skipped.
             for storage_id, running in reserved:
                 running.remaining = 0
                 self._propose(storage_id, running.last, is_called=running.is_called)
@@ -309,7 +312,7 @@ class Sequences:
 
 
 class _Gate(Waiter[None]):
-    """A waiter that several may stand at: each follower is woken in turn."""
+    """A waiter that several tasks can follow. They are woken in order."""
 
     __slots__ = ("followers",)
 
@@ -324,7 +327,7 @@ class _Gate(Waiter[None]):
         await follower
 
     def set_result(self, value: None) -> bool:
-        """Wake everybody."""
+        """Wake all followers."""
         followers, self.followers = self.followers, []
         result = super().set_result(value)
         for follower in followers:

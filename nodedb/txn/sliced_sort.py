@@ -1,6 +1,6 @@
 """Very many keys are sorted in steps of a few milliseconds, so that others run in between.
 
-Runs of them are sorted first. A sample of all runs then tells where to cut, and each piece of the
+Runs of them are sorted first. A sample of all runs then tells where to cut, and each chunk of the
 result is merged from what each run has between two cuts (sample sort).
 """
 
@@ -23,7 +23,7 @@ _SHIFT: Final = 97
 
 
 def in_sorted_chunks(keys: Iterable[bytes]) -> Iterator[list[bytes]]:
-    """Yield different keys in ascending order, and an empty piece for each step of other work.
+    """Yield different keys in ascending order, and an empty chunk for each step of other work.
 
     All keys have been taken when the first of them is yielded.
     """
@@ -53,7 +53,7 @@ def in_sorted_chunks(keys: Iterable[bytes]) -> Iterator[list[bytes]]:
 def untracked(keys: list[bytes]) -> tuple[bytes, ...]:
     """Return keys in a form that Python's collector looks at now, and never again.
 
-    Gathering keys makes few objects that count towards its next run, which would then meet
+    Collecting keys makes few objects that count towards its next run, which would then meet
     millions at once.
     """
     made = tuple(keys)

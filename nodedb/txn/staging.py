@@ -1,8 +1,8 @@
-"""A long commit of a node by itself puts its rows in place first, and decides then (ADR 0096).
+"""A long commit of a standalone node puts its rows in place first, and decides then (ADR 0096).
 
-Until the decision it can be cancelled, and others commit: with timestamps that were kept free below
-its own (``nodedb.txn.timestamp_gaps``). What is in the engine meanwhile says
-``nodedb.kv.staged_rows``.
+Until the decision it can be cancelled, and other transactions can commit. They get timestamps that
+were kept free below its own (``nodedb.txn.timestamp_gaps``). ``nodedb.kv.staged_rows`` describes
+what the storage engine holds meanwhile.
 """
 
 from __future__ import annotations
@@ -22,19 +22,19 @@ STAGED_WRITES_MIN: Final = 32_768
 """Fewer are applied in about a tenth of a second."""
 RETRY_SECONDS: Final = 0.002
 COMMIT_BYTES: Final = 4 << 20
-"""Of the engine, while a start takes rows back."""
+"""The size of the storage engine's transactions while a starting node removes staged rows."""
 
 
 def is_to_be_staged(running: RunningTransactions, transaction: Transaction) -> bool:
-    """Tell whether a transaction that ``prepare_commit`` has seen is worth it, and may.
+    """Tell whether a transaction that ``prepare_commit`` has encoded should be staged.
 
-    Not while there is a journal: its readers take timestamps for the times of commits.
+    It is not while there is a journal, whose readers take timestamps for the times of commits.
     """
     return sum(transaction.encoded_counts) >= STAGED_WRITES_MIN and not running.group.journal.is_on
 
 
 async def stage(running: RunningTransactions, transaction: Transaction, name: int) -> None:
-    """Put the rows of a transaction's pieces in place. Raises QueryCanceled (57014)."""
+    """Put the rows of a transaction's chunks in place. Raises QueryCanceled (57014)."""
     staged, gaps = running.group.staged, running.timestamps.gaps
     while (staged.timestamp or gaps.owner) and not running.replicator.applier.is_stopped:
         await running.pause(RETRY_SECONDS)
@@ -47,7 +47,7 @@ async def stage(running: RunningTransactions, transaction: Transaction, name: in
 
 
 def abandon(running: RunningTransactions, name: int) -> None:
-    """Take back the rows of a transaction without a decision, and its pieces; returns at once."""
+    """Remove an undecided transaction's staged rows and chunks, in the background."""
 
     async def take_back() -> None:
         if running.group.staged.transaction_id == name:
@@ -59,7 +59,7 @@ def abandon(running: RunningTransactions, name: int) -> None:
 
 
 def unstage_left_over(running: RunningTransactions) -> None:
-    """Take back the rows of a commit that the node did not live to decide."""
+    """Remove the staged rows of a commit that was undecided when the node stopped."""
     uncommitted = 0
     for byte_count in running.group.staged.unstage():
         uncommitted += byte_count
@@ -74,7 +74,7 @@ def unstage_left_over(running: RunningTransactions) -> None:
 async def _run(
     running: RunningTransactions, steps: Iterator[int], check: Callable[[], None]
 ) -> None:
-    """Take a step in each turn in which the engine has room for it."""
+    """Take one step in each iteration in which the storage engine has space for it."""
     applier = running.replicator.applier
     while not applier.is_stopped:
         if not applier.has_free_space:

@@ -1,13 +1,13 @@
-"""Reads that this node answers from its own replicas, however a session has asked for them.
+"""Reads that this node answers from its own replicas.
 
-The rules are in ``cluster.follower_read.gate``; here they meet what this node knows: closed
-timestamps (``ClosedSource``, of a member), its replica, and since when definitions are what they
-are. A node by itself leads everything, so nothing of this is asked there.
+``cluster.follower_read.gate`` has the rules. This module applies them to what the node knows: the
+closed timestamps (``ClosedSource``), its replica, and when each definition last changed. A
+standalone node leads everything, so it needs none of this.
 
-Nobody closes timestamps any more when a group has no leader. An ``eventual`` read then goes on at
-the last state that the replica has applied. That is one state of one group, which is right as long
-as all rows lie in one; its definitions are those that this node has, for a leader that could know
-newer ones is what is missing. With several groups it goes on at the last timestamp closed in all.
+A group without a leader closes no timestamps. An ``eventual`` read then goes on at the last state
+that the replica has applied. That is a consistent state as long as all rows are in one group. The
+read uses this node's definitions, since there is no leader that could know newer ones. With several
+groups it goes on at the last timestamp that is closed in all of them.
 """
 
 from __future__ import annotations
@@ -41,13 +41,13 @@ class ClosedSource(Protocol):
 
     @property
     def is_kept_up(self) -> bool:
-        """Tell whether what is closed follows the rows here, though nobody wants it."""
+        """Tell whether the closed timestamps keep up with the rows here without being asked."""
 
     def lag_seconds(self) -> float:
-        """Return by how much it is behind them then."""
+        """Return by how much they lag behind the rows in that case."""
 
     def want(self) -> None:
-        """Follow them for a while from now on."""
+        """Follow the closed timestamps for a while from now on."""
 
     async def catch_up(self, timestamp: int) -> None:
         """Wait a moment for a timestamp to be usable."""
@@ -77,7 +77,7 @@ class NewestSource(Protocol):
     def reach(self, *, to_write: bool = False) -> Awaitable[int]:
         """Return a timestamp that shows all acknowledged up to now, once it can be read; or 0.
 
-        ``to_write``: one that nobody else is given, at which a statement may write.
+        ``to_write``: a unique timestamp, at which a statement may write.
         """
 
 
@@ -113,7 +113,7 @@ class StaleReads:
     ) -> Choice:
         """Choose the timestamp of a read of these relations, or say why the leader must answer.
 
-        Its session has seen everything at or below ``seen``; ``has_leader`` tells whether anybody
+        Its session has seen everything at or below ``seen``; ``has_leader`` tells whether a leader
         can be asked instead.
         """
         if not leadership.may_serve_stale:
@@ -171,7 +171,7 @@ class StaleReads:
         return choose(wanted, closed, age=age, seen=seen)
 
     def _applied(self, seen: int) -> Choice:
-        """Choose the replica's last state, for want of a leader."""
+        """Choose the replica's last state, because there is no leader."""
         group = self._group
         closed = 0 if self.source is None else min(self.source.usable(), default=0)
         timestamp = max(group.last_timestamp, closed)

@@ -2,16 +2,15 @@
 
 Compiled once per descriptor, then called per row.
 
-Clustered row:     key ``prefix(storage, 1) | clustering key``         value: the row
-Unique entry:      key ``prefix(storage, i) | index key``              value: the clustering key's
-values Other entry:       key ``prefix(storage, i) | index key | clustering`` value: the clustering
-key's values
+    clustered row   prefix(storage, 1) | clustering key           the row
+    unique entry    prefix(storage, i) | index key                the clustering key's values
+    other entry     prefix(storage, i) | index key | clustering   the clustering key's values
 
 A unique entry with a NULL in its key (and NULLs distinct) takes the second form, for it conflicts
 with nothing. So do the entries of a deferrable unique constraint, which two rows may share until it
 is checked (``nodedb.txn.rows.deferred``). Unique entries are distributed by their own key, as are
-those of a deferrable constraint; the others live with their row. Those of inverted indexes:
-``nodedb.txn.token_entries``.
+those of a deferrable constraint; the others live with their row. ``nodedb.txn.token_entries``
+describes the entries of inverted indexes.
 """
 
 from __future__ import annotations
@@ -186,7 +185,7 @@ class IndexCodec:
             None if -1 in positions or index.predicate is not None else _getter(positions)
         )
         self.positions = (*positions, *table.clustering_key)
-        """Of the columns of ``entries`` in a row; -1 for an expression."""
+        """The positions in a row of the columns of ``entries``; -1 for an expression."""
         self.tokens = None if index.is_ordered else TokenEntries(table, index)
         """What makes the entries of an inverted index; nothing below is for those."""
         own = [
@@ -334,7 +333,7 @@ class TableCodec:
             for position, kind in enumerate(types)
             if kind in LONG_TYPES and position not in table.clustering_key
         )
-        """Of the columns whose values may lie outside the row."""
+        """The positions of the columns that may have long values."""
         self.may_have_references = any(
             kind in LONG_TYPES or column.dropped
             for kind, column in zip(types, table.columns, strict=True)
@@ -362,7 +361,7 @@ class TableCodec:
         self.has_settled_indexes = all(
             index.is_public and not index.is_deferrable for index in self.indexes
         )
-        """None is being built, or needs a check later."""
+        """No index is being built or needs a deferred check."""
         self.index_by_id = {index.index_id: index for index in self.indexes}
         hidden = [column.position for column in clustering if column.hidden]
         self.rowid_position = hidden[0] if hidden else -1

@@ -1,7 +1,8 @@
-"""Taking locks other than rows': of tables, of the catalog, and advisory ones.
+"""Taking all locks other than row locks: on tables, on catalog names, and advisory ones.
 
-With one coordinator all are in its lock table. Where every process coordinates only weak table
-locks are, up to ROW EXCLUSIVE; the others are asked of the book (``nodedb.txn.global_locks``).
+With one coordinator they are all in its lock table. Under distributed coordination only the weak
+table locks are, up to ROW EXCLUSIVE. The others come from the global lock manager
+(``nodedb.txn.global_locks``).
 """
 
 from __future__ import annotations
@@ -33,17 +34,17 @@ if TYPE_CHECKING:
 
 _Answer = TypeVar("_Answer")
 LAST_TRY_MS: Final = 500
-"""``lock_timeout`` is for locks that others have: a free one may take so much longer to come."""
+"""After ``lock_timeout``, one more try of this length gets a lock that is in fact free."""
 OVERTAKINGS_MAX: Final = 16
 """A request that has gone to the front so often, and is in a cycle again, gets 40P01."""
 
 
 class Taken(Enum):
-    """What came of asking for a lock."""
+    """The result of asking for a lock."""
 
     NOT = "it is not free, and was not waited for"
     FREE = "what was looked up before still holds"
-    AFTER_OTHERS = "who had it may have changed what was looked up"
+    AFTER_OTHERS = "its last holder may have changed what was looked up"
 
 
 def is_weak(resource: GlobalResource, mode: int) -> bool:
@@ -64,7 +65,7 @@ class TableLocks:
         waits: LockWaits,
         timers: Timers,
         clock: Clock,
-        is_distributed: Callable[[], bool],
+        has_global_locks: Callable[[], bool],
     ) -> None:
         self.global_client: GlobalLockClient | None = None
         self.global_server: GlobalLockServer | None = None
@@ -73,7 +74,7 @@ class TableLocks:
         self._waits = waits
         self._timers = timers
         self._clock = clock
-        self._is_distributed = is_distributed
+        self._has_global_locks = has_global_locks
 
     async def take(
         self,
@@ -88,19 +89,20 @@ class TableLocks:
         """Take a lock for a session's ``running`` transaction, or for another ``owner`` of its.
 
         The caller has looked at the catalog of ``seen_index``. Raises as ``LockWaits.wait``, 40001
-        when the transaction's life is over, 57P03 when the book is out of reach.
+        when the transaction's epoch has ended, and 57P03 when the global lock server cannot be
+        reached.
         """
         owner = running if owner is None else owner
-        is_distributed = self._is_distributed()
-        if not is_distributed or is_weak(resource, mode):
+        has_global_locks = self._has_global_locks()
+        if not has_global_locks or is_weak(resource, mode):
             if self._locks.try_acquire(owner, resource, mode):
                 return Taken.FREE
             if waits:
                 await self.wait(running, owner, resource, mode)
                 return Taken.AFTER_OTHERS
-            if not is_distributed:
+            if not has_global_locks:
                 return Taken.NOT
-            # The proxy in its way may stand for a lock that was given back: the book knows.
+            # The cached lock in its way may already be released. The global lock server knows.
         elif self._locks.holds(owner, resource, mode):
             return Taken.FREE
         if waits:
@@ -120,7 +122,7 @@ class TableLocks:
         try:
             await self._waits.wait(owner, resource, mode, running)
         except QueueDeadlock:
-            # Only the book can have the proxies in its way step back.
+            # Only the global lock server can make the cached locks in its way step back.
             await self._wait_for_global_lock(running, owner, resource, mode, overtakes=True)
 
     async def _wait_for_global_lock(
@@ -149,7 +151,7 @@ class TableLocks:
                 if not verdict.is_granted:
                     raise
             if not verdict.is_granted:
-                raise LeaderChanged  # A proxy has lost its place in the queue.
+                raise LeaderChanged  # A cached lock has lost its place in the queue.
             return verdict
 
     def release(self, owner: LockOwner, resource: GlobalResource, mode: int) -> bool:
@@ -164,12 +166,12 @@ class TableLocks:
         self.follow(owner)
 
     def follow(self, owner: LockOwner) -> None:
-        """Give back to the book what an owner has just released in this process's lock table."""
+        """Release at the global lock server what an owner has just released in this process."""
         if self.global_client is not None and owner in self.global_client.granted:
             self.global_client.follow(owner)
 
     def global_client_of(self, running: Transaction) -> GlobalLockClient:
-        """Return the book. LeaderChanged (40001) for a transaction of another life, or of none."""
+        """Return the global lock client. Raises 40001 unless the transaction is of its epoch."""
         if self.global_client is None or self.global_client.epoch != running.epoch:
             raise LeaderChanged
         return self.global_client
@@ -177,7 +179,7 @@ class TableLocks:
     async def ask_everybody(
         self, question: CatalogQuestion, kind: type[_Answer], interrupts: Interrupts
     ) -> list[_Answer]:
-        """Return the answers of all living processes, unless the statement is cancelled."""
+        """Return the answers of all live processes, unless the statement is cancelled."""
         assert self.liveness is not None
         return await interrupts.wait(started(ask_everybody(self.liveness, question, kind)))
 
@@ -197,33 +199,33 @@ class TableLocks:
             self._timers.later,
             self._clock.wall_us(),
         )
-        booked = global_client.ask(
+        request = global_client.ask(
             owner, resource, mode, waits=waits, now_us=now_us, overtakes=overtakes
         )
         logged: list[str] = []
 
         async def log() -> None:
-            if what := await self._waits.log_row_wait(running, self._waited_ms(booked)):
+            if what := await self._waits.log_row_wait(running, self._waited_ms(request)):
                 logged.append(what)
 
         timers: list[Timer] = []
         if timeout_ms:
-            timers.append(later(timeout_ms / 1000, lambda: _expire(booked)))
+            timers.append(later(timeout_ms / 1000, lambda: _expire(request)))
         if waits and running.log_waits_ms:
             timers.append(later(running.log_waits_ms / 1000, lambda: in_background(log())))
         try:
-            verdict = await running.interrupts.wait(booked.verdict)
+            verdict = await running.interrupts.wait(request.verdict)
         finally:
-            global_client.withdraw(booked)
+            global_client.withdraw(request)
             for timer in timers:
                 timer.cancel()
         if logged:
-            self._waits.log_acquired(owner, logged[0], self._waited_ms(booked))
+            self._waits.log_acquired(owner, logged[0], self._waited_ms(request))
         return verdict
 
-    def _waited_ms(self, booked: GlobalLockRequest) -> float:
-        return (self._clock.wall_us() - booked.want.since_us) / 1000
+    def _waited_ms(self, request: GlobalLockRequest) -> float:
+        return (self._clock.wall_us() - request.want.since_us) / 1000
 
 
-def _expire(booked: GlobalLockRequest) -> None:
-    booked.verdict.set_error(LockNotAvailable("canceling statement due to lock timeout"))
+def _expire(request: GlobalLockRequest) -> None:
+    request.verdict.set_error(LockNotAvailable("canceling statement due to lock timeout"))

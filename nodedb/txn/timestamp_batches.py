@@ -1,10 +1,11 @@
-"""Timestamps where every process coordinates: one request for all who have asked since the last.
+"""Timestamps under distributed coordination: one request serves all callers since the last one.
 
-Nobody joins a request that has left, and nothing that orders is fetched ahead (PROTOCOL rule 5). A
-timestamp is used only when the definitions, places and lives of its time are known here.
+A caller never joins a request that has already been sent, and no timestamp that orders transactions
+is fetched in advance (PROTOCOL rule 5). A timestamp is used only after this process has applied the
+catalog, the routing table and the epochs of its time.
 
-What only has to be unique comes along as a reserve: transactions' names, and row ids. Those are
-used for a moment only, so that rows of a table without a key lie about in the order of insertion.
+Numbers that only have to be unique come along as a reserve: transaction names and row ids. Row ids
+expire quickly, so that the rows of a table without a key are roughly in the order of insertion.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
 
     from nodedb.kv.request import OnAnswer
     from nodedb.runtime.timers import Timer, Timers
-    from nodedb.txn.leader_requests import LeaderRequests
+    from nodedb.txn.coordinator import Coordinator
 
 NAME_COUNT: Final = 8192
 ROWID_COUNT: Final = 2048
@@ -29,12 +30,12 @@ ROWID_SECONDS: Final = 0.25
 BEHIND_SECONDS: Final = 2.0
 """How long timestamps wait for this process's replica of the metadata group."""
 AWAY_SECONDS: Final = 0.05
-"""How long a request waits for the answer to the one before: so under load they grow."""
+"""How long a request waits for the answer to the one before: so batches grow under load."""
 POLL_SECONDS: Final = 0.002
 
 
 class OracleWay(Protocol):
-    """How a process gets at the oracle."""
+    """How a process reaches the oracle."""
 
     def sample(self, count: int) -> int:
         """Return the first of so many timestamps if this process gives them just now, else 0."""
@@ -43,14 +44,14 @@ class OracleWay(Protocol):
         """Ask the metadata leader once."""
 
     def flush_soon(self) -> None:
-        """Have ``BatchedTimestamps.flush`` called at the end of this turn."""
+        """Have ``BatchedTimestamps.flush`` called at the end of this iteration."""
 
     def applied_index(self) -> int:
         """Return how far the metadata group is applied here."""
 
 
 class TimestampBatch:
-    """A request that has not left. Who awaits it, in the same step, gets a timestamp of his own."""
+    """A request that has not been sent. Each task that awaits it at once gets its own timestamp."""
 
     __slots__ = ("name_count", "rowid_count", "waiters")
 
@@ -71,9 +72,9 @@ class TimestampBatch:
 
 
 class BatchedTimestamps:
-    """One process's; sans I/O."""
+    """The timestamp requests of one process. It does no I/O itself."""
 
-    def __init__(self, way: OracleWay, leaders: LeaderRequests, timers: Timers) -> None:
+    def __init__(self, way: OracleWay, leaders: Coordinator, timers: Timers) -> None:
         self._way = way
         self._leaders = leaders
         self._now = leaders.now
@@ -103,7 +104,7 @@ class BatchedTimestamps:
         return timestamp > 0
 
     def take_name(self) -> int:
-        """Return a timestamp of the past that nobody else has; 0 until a request is answered."""
+        """Return a timestamp of the past as a unique name; 0 until a request is answered."""
         name = self._name
         if self._names_end - name <= NAME_COUNT // 2:
             if first := self._way.sample(NAME_COUNT):

@@ -1,8 +1,8 @@
 """Timestamps that are kept free below that of a commit which is not decided yet (ADR 0096).
 
-While a gap is open all timestamps come from it, so they fall behind the clock. For readers of the
-past it is remembered when each was given, in memory. The metadata group keeps only from when to
-when each gap was open (``GapTimes``), so that after a restart such a time is refused.
+While a gap is open all timestamps come from it, so they fall behind the clock. For reads of the
+past, the node remembers in memory when it handed out each one. The metadata group keeps only when
+each gap was open (``GapTimes``), so that a read at such a time is refused after a restart.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from cluster.metadata.state import ClusterState
 
 GAP_TIMESTAMPS: Final = 1 << 22
-"""Those of 16 ms."""
+"""The size of a gap: the timestamps of 16 ms."""
 
 
 class GapTimes(NamedTuple):
@@ -31,20 +31,20 @@ class GapTimes(NamedTuple):
     spans: tuple[tuple[int, int], ...] = ()
 
     def opened(self, first_ms: int) -> GapTimes:
-        """Return them with one more; for want of room the oldest two become one."""
+        """Return the times with one more gap. If there are too many, the oldest two are merged."""
         spans = self.spans
         if len(spans) >= STARTS_MAX:
             spans = ((spans[0][0], spans[1][1]), *spans[2:])
         return GapTimes((*spans, (first_ms, first_ms)))
 
     def closed(self, until_ms: int) -> GapTimes:
-        """Return them with none open."""
+        """Return the times with every gap closed."""
         return GapTimes(
             tuple((a, max(until_ms, a + 1) if a == b else b) for a, b in self.spans),
         )
 
     def text(self) -> str:
-        """Return them as the setting's value, which is written like a time line."""
+        """Return the times as the setting's value, which is written like a time line."""
         return TimeLine(tuple(TimeLineStep(*each) for each in self.spans)).text()
 
 
@@ -69,7 +69,7 @@ class _Gap:
 
 
 class TimestampGaps:
-    """A node's; ``owner`` names the transaction whose gap is open, 0 for none."""
+    """The gaps of one node. ``owner`` names the transaction whose gap is open, or is 0."""
 
     def __init__(self) -> None:
         self.owner = 0
@@ -128,5 +128,5 @@ class TimestampGaps:
         return timestamp
 
     def forget_below(self, timestamp: int) -> None:
-        """Forget the gaps that ended where nobody can read any more; while none is open."""
+        """Forget the gaps that ended below the watermark. No gap may be open."""
         self._gaps = [gap for gap in self._gaps if gap.until >= timestamp]

@@ -1,14 +1,13 @@
 """Where a node's transactions get their timestamps.
 
-``LocalTimestamps`` asks the oracle of this very node, which leads the metadata group: a plain call,
-in the turn of the caller. ``TimestampRequests`` gathers the requests of a node that does not lead,
-for a transport to carry.
+``LocalTimestamps`` asks the oracle in this process, the metadata leader, by a synchronous call.
+``TimestampRequests`` batches the requests of a node that does not lead, for a transport to carry.
 
-What holds for both (PROTOCOL rule 5): a timestamp is above every one that was handed
-out before it was asked for. So a caller joins only a request that has not left yet, and nothing is
-fetched ahead of its use, kept, or used twice.
+For both, a timestamp is above every one that was handed out before it was requested (PROTOCOL rule
+5). So a caller joins only a request that has not been sent yet, and no timestamp is fetched in
+advance, kept, or used twice.
 
-Not done here: the transport between nodes, and the lease under which an oracle may answer.
+The transport between nodes, and the lease under which an oracle may answer, are elsewhere.
 """
 
 from __future__ import annotations
@@ -66,14 +65,14 @@ class LocalTimestamps:
         self._real_clock = clock
         self._timers = timers
         self._is_waiting = False
-        self.is_replicated = False
-        """The window takes other nodes to raise: a timestamp does not run ahead of it."""
+        self.waits_for_window = False
+        """Raising the window takes a round of Raft, so commits must not run ahead of it."""
         self.is_elsewhere: Callable[[], bool] = bool
-        """Tells whether this process coordinates with another one's timestamps."""
+        """Tells whether this process coordinates with another process's timestamps."""
         self._raising = 0
         """The end of the window that is being made durable, 0 for none."""
         self.is_disk_full = False
-        """The last window was refused for that: ``sample`` gives none until there is room."""
+        """The disk was too full for the last window. ``sample`` returns 0 until there is space."""
         self._followers: list[Waiter[None]] = []
         self.gaps = TimestampGaps()
         self.on_reset: Callable[[], None] = lambda: None
@@ -104,10 +103,11 @@ class LocalTimestamps:
     def allocate(self, count: int = 1) -> int:
         """Return the first of ``count`` timestamps in a row, above all earlier ones.
 
-        A raised window is proposed first: on a node by itself whatever uses the timestamp is
-        flushed with it or later, or refused with it. In a cluster a commit asks ``is_ahead`` first,
-        and then needs no new window; what only has to be unique (row ids) may be ahead of it, for
-        the commit that follows is not. Who may wait does so first, by ``ready``.
+        If the window has to be raised, that is proposed first. On a standalone node, whatever uses
+        the timestamp is then flushed with the window or later, or refused with it. In a cluster a
+        commit checks ``is_ahead`` first, and then needs no new window. Numbers that only have to be
+        unique (row ids) may be ahead of the window, because the commit that follows is not. A
+        caller that can wait calls ``ready`` first.
         """
         fresh = self.allocate_fresh(count)
         return self.gaps.take(fresh, count) if self.gaps.owner else fresh
@@ -126,7 +126,7 @@ class LocalTimestamps:
         """Do as ``allocate``, but never from a gap: for numbers that only have to grow."""
         oracle, now_ms = self._oracle, self._clock.wall_us() // 1000
         timestamp, reserve_until = oracle.allocate(now_ms, count)
-        if self.is_replicated:
+        if self.waits_for_window:
             if self.is_elsewhere():
                 raise leader_has_changed()
             reserve_until = reserve_until or oracle.renewal(now_ms)
@@ -137,8 +137,8 @@ class LocalTimestamps:
     def sample(self, count: int = 1) -> int:
         """Return the first of ``count`` fresh timestamps that may be told to others.
 
-        0 while the window is being raised. Above them, and only there, will be whatever is numbered
-        later, by the next leader too.
+        Returns 0 while the window is being raised. Every later timestamp will be above these, even
+        if the next leader hands it out.
         """
         timestamp = self.allocate(count)
         return timestamp if self._oracle.is_covered(timestamp + count - 1) else 0
@@ -171,7 +171,7 @@ class LocalTimestamps:
         waiter.on_done(decided)
 
     def _tell_followers(self, make_error: Callable[[], BaseException] | None) -> None:
-        """Have those who wait for the window look again, or fail each with an error of its own."""
+        """Wake the tasks that wait for the window, or fail each with an error of its own."""
         followers, self._followers = self._followers, []
         for follower in followers:
             if make_error is None:
@@ -183,7 +183,7 @@ class LocalTimestamps:
     def is_ahead(self) -> bool:
         """Tell whether commits have to await ``ready``."""
         return self._oracle.is_ahead or (
-            self.is_replicated
+            self.waits_for_window
             and not self.is_elsewhere()
             and not self._oracle.covers(self._clock.wall_us() // 1000)
         )
@@ -196,7 +196,8 @@ class LocalTimestamps:
     async def ready(self, interrupts: Interrupts) -> None:
         """Wait until the oracle does not lead the clock by too much.
 
-        The caller allocates in the turn in which this returns. Raises what cancels the statement.
+        The caller allocates in the iteration in which this returns. Raises what cancels the
+        statement.
         """
         wait_ms = self._oracle.wait_ms(self._clock.wall_us() // 1000)
         self.wait_count += wait_ms > 0
@@ -213,11 +214,11 @@ class LocalTimestamps:
         if self._is_waiting:
             self._is_waiting = False
             _LOGGER.info("the clock has caught up with the timestamps: commits go on")
-        if self.is_replicated and not self.is_elsewhere():
+        if self.waits_for_window and not self.is_elsewhere():
             await self._window_covers(interrupts)
 
     async def _window_covers(self, interrupts: Interrupts) -> None:
-        """Wait until the durable window has room for the next timestamp (40001, 53100 if not)."""
+        """Wait until the durable window covers the next timestamp (40001, 53100 if not)."""
         while not self._oracle.covers(self._clock.wall_us() // 1000):
             if not self._raising:
                 now_ms = self._clock.wall_us() // 1000
@@ -228,7 +229,7 @@ class LocalTimestamps:
             await interrupts.wait(raised)
 
     def _tell(self, wait_ms: int) -> None:
-        """Say once that commits wait, until they do no longer."""
+        """Log once that commits are waiting for the clock."""
         if self._is_waiting:
             return
         self._is_waiting = True
@@ -241,11 +242,11 @@ class LocalTimestamps:
 
 
 class TimestampRequests:
-    """Gathers requests for timestamps while one is on its way; sans I/O.
+    """Batches requests for timestamps while one is in flight. It does no I/O itself.
 
-    ``send(number, count)`` is called when a request leaves; its owner reports the end of it by
-    ``on_reply`` or ``on_failure``. One request at a time: who comes while it is away waits for the
-    next, because its numbers may have been given before the newcomer began.
+    ``send(number, count)`` is called to send a request, and the owner reports its end by
+    ``on_reply`` or ``on_failure``. Only one request is in flight at a time. A caller that arrives
+    meanwhile waits for the next, because the timestamps in flight may be older than its call.
     """
 
     def __init__(self, send: Callable[[int, int], None]) -> None:
@@ -267,14 +268,14 @@ class TimestampRequests:
     def on_reply(self, number: int, first: int) -> None:
         """Hand out the timestamps from ``first`` on; a reply that is no longer awaited is dropped.
 
-        What it carried is used by nobody then, as is the share of a waiter that was cancelled.
+        The timestamps of a dropped reply stay unused, as do those of a cancelled waiter.
         """
         if not self._away or number != self._number:
             return
         assert first > self._newest, f"timestamp {first} after {self._newest}"
         served, self._away = self._away, []
         self._newest = first + sum(count for _, count in served) - 1
-        # The next request leaves before anybody is resumed: who asks again then joins a later one.
+        # Send the next request first, so that a resumed task that asks again joins a later one.
         if self._next_batch:
             self._leave()
         for waiter, count in served:

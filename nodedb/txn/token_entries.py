@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 _ENCODERS_MAX: Final = 256
 _STRATA: Final = 48
-"""Few: nobody else runs meanwhile."""
+"""This is small, because no other task runs during the sampling."""
 _MEASURED_ENTRIES: Final = 256
 _NODE_BYTES: Final = 10
 """What the engine needs for a key besides its bytes and those of its value."""

@@ -51,22 +51,22 @@ RUN_BYTES: Final = 100
 LOCKS_GROWTH_BYTES: Final = 60
 """What the lock table takes for each of its keys when it doubles, before it frees any."""
 COMMIT_COPIES: Final = 3
-"""Of what is written: slices, the entry of the log, and the batch that this one is in."""
+"""How many copies a commit makes: the slices, the log entry, and that entry's batch."""
 LARGE_KEYS: Final = 8192
-"""A buffer of so many becomes a ``LargeBuffer``."""
+"""A buffer of this many keys becomes a ``LargeBuffer``."""
 SORTED_AT_ONCE: Final = 4096
-"""Of the undo log, for a scan that lets others run."""
+"""How many entries of the undo log a scan sorts before it lets other tasks run."""
 _NO_PREFIXES: Final[frozenset[bytes]] = frozenset()
 
 
 class UniqueCheck(NamedTuple):
-    """A key that may have several rows; ``violation`` words it."""
+    """A key that may have several rows; ``violation`` makes the error."""
 
     table_id: int
     constraint: "Index"
     violation: "Callable[[], UniqueViolation]"
     is_optimistic: bool = False
-    """Nobody has seen a second row: the key's group would have had to be asked."""
+    """No second row was seen, because the key's group was not asked."""
 
 
 class UndoMark(NamedTuple):
@@ -101,12 +101,12 @@ class Transaction:
     ``snapshot`` is the oldest timestamp that one of its statements reads at, 0 before the first;
     ``began`` is monotonic seconds. ``is_validated``: what it reads must still hold when it commits
     (SERIALIZABLE, and not READ ONLY); ``reads`` is that, None before its first statement.
-    ``is_gateway``: it runs at a node that does not coordinate, which may write all the same.
-    ``has_lost_locks``: it had some when its term ended, and what it has concluded from them may
+    ``is_gateway``: it is a gateway transaction, which writes at a node that does not coordinate.
+    ``has_lost_locks``: it had locks when its epoch ended, and what it has concluded from them may
     be wrong by now (PROTOCOL rule 27).
     ``has_other_effects``: it did what a rollback does not undo, such as drawing from a sequence.
-    ``completion`` is recorded with its commit, where it is all of a forwarded request;
-    ``is_unknown``: nobody knows whether it was committed.
+    ``completion`` is recorded with its commit, if it carries out a forwarded request;
+    ``is_unknown``: the outcome of its commit is unknown.
 
     ``unchecked`` are the keys of deferrable unique constraints that may have several rows since the
     present statement, by the key; ``deferred`` those of earlier ones, whose check is deferred.
@@ -178,7 +178,7 @@ class Transaction:
         """Waits for locks of so many milliseconds are logged; 0: none is."""
         self.id = transaction_id
         self.epoch = 0
-        """The life of its process that it began in: locks and reads hold in that one only."""
+        """The epoch in which it began. Its locks and reads hold only in that epoch."""
         self.number = 0
         """What SQL knows it by, once that was asked for (``nodedb.txn.numbering``)."""
         self.started = transaction_id
@@ -192,7 +192,7 @@ class Transaction:
         self.counts: dict[CountKey, int] = {}
         """What it has read, written and called, for the statistics views."""
         self.moves: list[RowMove] = []
-        """Rows that left their keys, for those who wait for them."""
+        """The rows whose keys it has changed, for the transactions that wait for them."""
         self.encoded: list[bytes] = []
         """What ``TransactionManager.prepare_commit`` made of the writes, in slices."""
         self.encoded_counts: list[int] = []
@@ -201,7 +201,7 @@ class Transaction:
         self.participants: Participants | None = None
         """Its locks and reads in the data groups, where there are several."""
         self.preconditions: Preconditions | None = None
-        """In place of that, if it takes no locks of rows."""
+        """Replaces ``participants`` in an optimistic write, which takes no row locks."""
         self.cleared: list[bytes] = []
         self.unchecked: dict[bytes, UniqueCheck] = {}
         self.deferred: dict[bytes, UniqueCheck] = {}
@@ -217,7 +217,7 @@ class Transaction:
         self.has_chunks = False
         """It has written long values outside their rows."""
         self.stamped = _NO_PREFIXES
-        """Of the tables whose rows it commits with its xid (``nodedb.txn.rows.row_versions``)."""
+        """Prefixes of the tables whose rows get its xid (``nodedb.txn.rows.row_versions``)."""
         self.catalog: CatalogSnapshot | None = None
         """The definitions when a transaction with one snapshot took it."""
         self.reads: ReadSet | None = None
@@ -228,7 +228,7 @@ class Transaction:
         self._memory = memory
         free = memory.free_bytes
         self._bytes_asked = free if free < bytes_max else bytes_max
-        """What it may write before it asks again."""
+        """How many bytes it may write before it checks the available memory again."""
 
     @property
     def has_rows(self) -> bool:
@@ -311,12 +311,12 @@ class Transaction:
         return write is not None and depth < self.undo[undo:].count(key)
 
     def limit(self, bytes_max: int) -> None:
-        """Have it write so much at most from now on."""
+        """Limit the size of its writes from now on."""
         self.bytes_max = bytes_max
         self._bytes_asked = min(self._bytes_asked, bytes_max)
 
     def check_size(self) -> None:
-        """Refuse (53200) a transaction that writes too much, or more than the node has room for.
+        """Refuse (53200) a transaction that writes too much, or more than fits into memory.
 
         Callers that append to the buffer themselves call this.
         """
@@ -397,7 +397,7 @@ class Transaction:
         counts[key] = counts.get(key, 0) + count
 
     def mark(self) -> UndoMark:
-        """Return the present point."""
+        """Return a mark to which the transaction can be rolled back."""
         unchecked = self.unchecked.copy() if self.unchecked else None
         deferred = self.deferred.copy() if self.deferred else None
         return UndoMark(len(self.undo), len(self.held), len(self.cleared), unchecked, deferred)
@@ -451,7 +451,7 @@ class Transaction:
             self._enlarge()
 
     def forget_cleared(self) -> None:
-        """Commit nothing of storage that only this transaction has known, not even its end."""
+        """Drop the writes to storage that this transaction has both created and cleared."""
         prefixes = tuple(self.cleared)
         self.cleared.clear()
         self.writes = {k: write for k, write in self.writes.items() if not k.startswith(prefixes)}

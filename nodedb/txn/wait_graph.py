@@ -1,12 +1,12 @@
-"""Who waits for whom in a cluster whose processes all coordinate, from what each one reports.
+"""The cluster's wait-for graph under distributed coordination, built from each process's report.
 
-A process reports its transactions and the lines of its lock tables: its own, the book's, those of
-the groups that it leads. Here the lines become ``QueuedLock``s again whose owners are sessions, so
-that ``nodedb.kv.locks.waits`` words them as on one node.
+A process reports its transactions and the queues ("lines") of its lock tables: its own, the global
+lock server's, and those of the groups that it leads. Here the queues become ``QueuedLock``s again,
+whose owners are sessions, so that ``nodedb.kv.locks.waits`` describes them as on one node.
 
-Reports are of different moments: a cycle in them may never have stood. It does if each of its
-sessions was in the same numbered wait in an earlier round already, and had no lock on its way
-back then; for who waits lets go of nothing (PROTOCOL rule 79).
+The reports are taken at different moments, so a cycle in them may never have existed. It does exist
+if each of its sessions was already in the same numbered wait in an earlier round, and was not
+releasing a lock then, because a waiting session releases nothing (PROTOCOL rule 79).
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ class ReportedTransaction(msgspec.Struct, frozen=True, gc=False, array_like=True
 
 
 class ReportedPlace(msgspec.Struct, frozen=True, gc=False, array_like=True):
-    """A place in a line. ``number`` is its request's; 0: it is only kept, and waits for nothing."""
+    """A place in a queue. ``number`` is its request's; 0 if it is only reserved."""
 
     owner: int
     mode: int
@@ -88,7 +88,7 @@ def reported_line(lock: QueuedLock, *, is_there: bool = False) -> ReportedLine:
 
 
 class ReportedOwner:
-    """A session; its process id is 0 if nobody has reported it. Implements ``LockOwner``."""
+    """A session; its process id is 0 if no process has reported it. Implements ``LockOwner``."""
 
     def __init__(self, transaction: ReportedTransaction, node_id: int = 0) -> None:
         self.transaction = transaction
@@ -213,7 +213,7 @@ class WaitGraph:
     def _firm_edges(self, among: Collection[int]) -> dict[int, dict[int, LockRequest]]:
         """Return the waits that going to the front of a queue would not end.
 
-        These are all waits for rows, and those for holders. An entry of the book holds its lock
+        These are all waits for rows, and those for holders. A global lock request holds its lock
         there and in some processes while it waits in others: that is only a place in the queue.
         Where it only keeps a place, it will have to wait for the holders.
         """
@@ -250,7 +250,7 @@ def is_row_key(key: bytes) -> bool:
 def _waits_in(lock: QueuedLock) -> Iterator[tuple[LockRequest, LockOwner]]:
     """Yield who waits for whom, holders first.
 
-    Not for one in line before it who wants the same: that one waits for no more than it does.
+    An earlier request for the same mode is left out, because it waits for nothing more.
     """
     ahead: dict[tuple[int, bool], list[LockOwner]] = {}
     for request in lock.queue:

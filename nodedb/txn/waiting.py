@@ -34,10 +34,10 @@ class QueueDeadlock(DeadlockDetected):
 
 
 class ClusterWaits(Protocol):
-    """What all processes know of locks together, where each one coordinates."""
+    """What the processes know about lock waits together, under distributed coordination."""
 
     def note_wait(self) -> None:
-        """See to it that a deadlock is found which somebody in a table here may have closed."""
+        """Make sure that a deadlock is found if a wait in this process has closed a cycle."""
 
     async def graph(self) -> WaitGraph:
         """Return who waits for whom, as far as processes answer."""
@@ -49,11 +49,11 @@ class ClusterWaits(Protocol):
         """Return for how long this process's sessions have waited for rows, by process id."""
 
     async def written(self, lockers: list[tuple[bytes, int, int]]) -> set[bytes]:
-        """Return the keys of (key, life, transaction) that may be written, and not only locked."""
+        """Return the keys of (key, epoch, transaction) that may be written, and not only locked."""
 
 
 class LockWaits:
-    """Waits for the locks of one table."""
+    """The waits in one lock table."""
 
     def __init__(self, locks: LockTable, timers: Timers, clock: Clock) -> None:
         self.locks = locks
@@ -61,9 +61,9 @@ class LockWaits:
         self.clock = clock
         self.cluster: ClusterWaits | None = None
         self.tables: list[Callable[[], Iterable[LockTable]]] = [lambda: (locks,)]
-        """Give the tables of this process in which sessions wait, but for those of rows."""
+        """Functions that return the lock tables in which sessions wait, except those for rows."""
         self.releasing: Counter[int] = Counter()
-        """The sessions that have let go of something which the book may still show."""
+        """The sessions that have released a lock which the global lock server may still show."""
 
     def join(self, cluster: ClusterWaits) -> None:
         """Leave the search for deadlocks to the cluster."""
@@ -71,7 +71,7 @@ class LockWaits:
         self.locks.on_wait = self.note_wait
 
     def note_wait(self) -> None:
-        """Note that somebody has begun to wait in a table of this process."""
+        """Note that a transaction has begun to wait in a lock table of this process."""
         if self.cluster is not None:
             self.cluster.note_wait()
 
@@ -134,7 +134,7 @@ class LockWaits:
             raise error
 
     def _give_up(self, owner: LockOwner, error: BaseException) -> None:
-        """Leave the queue for an error, which learns what was waited for."""
+        """Leave the queue because of an error, and add to the error what was waited for."""
         request = owner.waiting
         if request is not None and isinstance(error, SqlError) and not error.where:
             error.where = context_of(request, self.locks.names)
@@ -158,7 +158,7 @@ class LockWaits:
         waiter = locks.enqueue(owner, resource, mode, purpose=purpose, now_us=self.clock.wall_us())
         request = owner.waiting
         if request is None:
-            return  # Somebody else was the victim of the deadlock, and has let go of it already.
+            return  # Another transaction was the deadlock's victim, and has released the lock.
         if isinstance(resource, bytes | tuple):
             send_notices()  # Not for a table: DDL that has waited is run again, with its notices.
         timers: list[Timer] = []

@@ -55,7 +55,7 @@ class WrittenRows:
         """By table and node."""
 
     def of(self, table_id: int) -> dict[str, int]:
-        """Return a table's counts, to be raised by whoever writes: "insert", "update", "delete"."""
+        """Return a table's counts, which writers increment: "insert", "update", "delete"."""
         found = self._counts.get(table_id)
         if found is None:
             found = self._counts[table_id] = dict.fromkeys(_KINDS, 0)

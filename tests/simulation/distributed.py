@@ -39,7 +39,8 @@ from tests.simulation.workloads import LISTS, Attempt, Clients, Snapshot
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from nodedb.txn.distributed import Level, Place
+    from nodedb.txn.participants import Level
+    from nodedb.txn.places import Place
 
 LEASE_TRIES = 40
 
@@ -69,7 +70,7 @@ class DistributedMember(MovingMember):
 
     def _allocate_noted(self, count: int = 1) -> int:
         first = super()._allocate_noted(count)
-        if self.manager.is_distributed:
+        if self.manager.coordination.is_distributed:
             self.world.note_given(first, count)
         return first
 
@@ -92,7 +93,7 @@ class OwnStatements(Statements):
     """Begins transactions where their clients are."""
 
     async def begin(self, level: Level) -> KeyedTransaction:
-        if not self._node.manager.is_distributed:
+        if not self._node.manager.coordination.is_distributed:
             return await super().begin(level)
         await admit(self._node)
         return OwnTransaction(self._node, level)
@@ -176,7 +177,7 @@ class LivingClients(MovingClients):
         return [
             node
             for node in Clients.servers(self)
-            if node.manager.is_distributed
+            if node.manager.coordination.is_distributed
             and node.node_id in known
             and known[node.node_id].state == "active"
         ]

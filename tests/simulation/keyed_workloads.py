@@ -6,9 +6,10 @@ from typing import TYPE_CHECKING, Any
 
 from nodedb.kv.keys import index_prefix, prefix_range, vshard_of
 from nodedb.kv.locks.table import ROW_KEY_SHARE
-from nodedb.txn.distributed import Level
+from nodedb.txn.participants import Level
 from tests.lib.raft_checks import Violation
 from tests.serializability.list_append import KEYS
+from tests.simulation import key_value
 from tests.simulation.workloads import LISTS, Attempt, Clients, Lists, put
 
 if TYPE_CHECKING:
@@ -94,7 +95,7 @@ class UnknownWriter(Attempt):
         self.key = STRANGERS + self.chance.randrange(8).to_bytes(4, "big")
 
     async def begin(self) -> Any:
-        transaction = await self.node.router.coordinator.begin(self.level)
+        transaction = await key_value.begin(self.node.router.coordinator, self.level)
         # Another node's oracle gives the name if this one has ceased to coordinate.
         self.node.world.given[transaction.id] = self.node.node_id
         return transaction

@@ -16,12 +16,12 @@ from nodedb.kv.keys import index_prefix
 from nodedb.kv.leader.leaseholder import Leaseholder
 from nodedb.kv.log_commands import CommitSteps
 from nodedb.runtime.waiter import Runner
-from nodedb.txn.distributed import Coordinator, DistributedTransaction, Level
 from nodedb.txn.last_agent_commit import LastAgentCommit
 from nodedb.txn.refusals import conflict
 from nodedb.txn.timestamp_batches import BatchedTimestamps, TimestampBatch
 from tests.simulation import transaction_canaries as mistakes
 from tests.simulation.calls import answer_plainly, raise_bugs
+from tests.simulation.key_value import KeyValueCoordinator, KeyValueTransaction
 from tests.simulation.transactions import (
     DATA_GROUPS,
     HastyWorld,
@@ -35,6 +35,8 @@ if TYPE_CHECKING:
 
     from nodedb.kv.leader.pending import Pending
     from nodedb.kv.request import OnAnswer
+    from nodedb.txn.coordinator import Coordinator
+    from nodedb.txn.participants import Level
 
 LIVENESS: Final = 1 << 32
 TURN_SECONDS: Final = 0.01
@@ -55,12 +57,12 @@ class SteppedGroup(WatchedGroup):
         return slices
 
 
-class LivingTransaction(DistributedTransaction):
+class LivingTransaction(KeyValueTransaction):
     epoch = LIVENESS
 
     async def commit(self, check_epoch: Any = None) -> int:
         chance = self.id >> 18
-        if self._writes and chance % 2:
+        if self.writes and chance % 2:
             group_id = DATA_GROUPS[chance % len(DATA_GROUPS)]
             self.put((group_id, _UNLOCKED + self.id.to_bytes(8, "big")), b"x", 0)
         return await super().commit(check_epoch)
@@ -70,7 +72,7 @@ class OptimisticTransaction(LivingTransaction):
     """Only looks where others lock, and commits if its keys are still as they were."""
 
     async def _lock_in(self, group_id: int, keys: Any, _wait_seconds: float) -> r.Locked:
-        (answer,) = await self._all([(group_id, r.Look(tuple(key for key, _ in keys)))])
+        (answer,) = await self.ask_all([(group_id, r.Look(tuple(key for key, _ in keys)))])
         assert isinstance(answer, r.Locked)
         return answer
 
@@ -80,19 +82,19 @@ class OptimisticTransaction(LivingTransaction):
         return await super().scan(*arguments)
 
     async def commit(self, _check_epoch: Any = None) -> int:
-        if any(key not in self._writes.get(g, ()) for key, g in self.places.items()):
+        if any(key not in self.writes.get(g, ()) for key, g in self.places.items()):
             raise conflict()  # Nothing would keep a key as it is that is not written.
-        if not self._writes:
+        if not self.writes:
             return 0
-        writes = {group_id: list(each.values()) for group_id, each in self._writes.items()}
+        writes = {group_id: list(each.values()) for group_id, each in self.writes.items()}
         preconditions: dict[int, r.ExpectedValues] = {group_id: [] for group_id in DATA_GROUPS}
         for key, group_id in self.places.items():
             preconditions[group_id].append((key, self.known[key][1]))
-        return await LastAgentCommit(self._coordinator, self, writes, preconditions)
+        return await LastAgentCommit(self.coordinator, self, writes, preconditions)
 
 
-class LivingCoordinator(Coordinator):
-    async def begin(self, level: Level) -> DistributedTransaction:
+class LivingCoordinator(KeyValueCoordinator):
+    async def begin(self, level: Level) -> KeyValueTransaction:
         timestamp = await self.timestamp(10.0)
         kind = LivingTransaction if (timestamp >> 18) % 5 else OptimisticTransaction
         return kind(self, timestamp, level)
@@ -211,7 +213,7 @@ class PreconditionsUnchecked(Leaseholder):
 class NoCatchingUp(LivingCoordinator):
     """Reads at the timestamp that was asked for last, by whomever (rule 5)."""
 
-    async def begin(self, level: Level) -> DistributedTransaction:
+    async def begin(self, level: Level) -> KeyValueTransaction:
         recent = self._timers.batches.recent
         transaction = await super().begin(level)
         transaction.snapshot = recent or transaction.snapshot

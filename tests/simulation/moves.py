@@ -34,10 +34,10 @@ from nodedb.runtime.waiter import Interrupts
 from nodedb.server.member.data_groups import DataGroups
 from nodedb.server.member.leadership import DataLeadership
 from nodedb.server.member.serving import Serving, make_liveness
-from nodedb.txn.distributed import Level
 from nodedb.txn.local_groups import NotLocal
 from nodedb.txn.manager import TransactionManager
 from nodedb.txn.mvcc_gc import GarbageCollector, Horizon, LeaderVersions
+from nodedb.txn.participants import Level
 from nodedb.txn.timestamps import leader_has_changed
 from sql.errors import SerializationFailure
 from tests.lib.raft_checks import Violation
@@ -67,7 +67,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from nodedb.kv.leader.leaseholder import Leaseholder
-    from nodedb.txn.distributed import Place
+    from nodedb.txn.places import Place
     from nodedb.txn.router import Router
     from tests.simulation.world import World
 
@@ -134,7 +134,7 @@ class MovingMember(PlacementMember):
         )
         self.serving = Serving(leadership, self.liveness, self.manager)
         self.horizon = Horizon()
-        self.horizon.liveness = self.liveness
+        self.horizon.follow(self.liveness)
         self.leadership = leadership
         return leadership
 
@@ -145,7 +145,10 @@ class MovingMember(PlacementMember):
 
     async def _ask(self, group_id: int, request: r.Request) -> r.Answer:
         """Ask a group, in the name of a transaction of this very node."""
-        if isinstance(request, (r.Lock, r.Prepare, r.Commit)) and not self.manager.is_distributed:
+        if (
+            isinstance(request, (r.Lock, r.Prepare, r.Commit))
+            and not self.manager.coordination.is_distributed
+        ):
             name = request.transaction_id
             if self.world.given.get(name) != self.node_id:
                 raise Violation(f"node {self.node_id} was not given the name {name}, and uses it")
@@ -203,7 +206,7 @@ class MovingMember(PlacementMember):
 
 
 class Statements:
-    """Begins transactions at a node, as ``nodedb.txn.distributed.Coordinator`` does."""
+    """Begins transactions at a node, as ``nodedb.txn.coordinator.Coordinator`` does."""
 
     def __init__(self, node: MovingMember) -> None:
         self._node = node
@@ -228,7 +231,7 @@ class Statements:
 class KeyedTransaction:
     """A transaction of sessions, for clients that name keys; the groups they name mean nothing.
 
-    Its methods are those of ``nodedb.txn.distributed.DistributedTransaction``.
+    Its methods are those of ``nodedb.txn.participants.Participants``.
     """
 
     locked_groups = ()
@@ -246,7 +249,7 @@ class KeyedTransaction:
         self._transaction.is_gateway = is_gateway
         self._transaction.is_snapshot = level is not Level.READ_COMMITTED
         self._transaction.is_validated = level is Level.SERIALIZABLE
-        self.id = self._node.router.participants_of(self._transaction).id
+        self.id = self._node.router.coordination.participants_of(self._transaction).id
         self._store = self._manager.statement_store(self._transaction)
         self._writes: dict[int, dict[bytes, tuple[int, bytes, bytes]]] = {}
 
@@ -301,7 +304,7 @@ class KeyedTransaction:
         placed = _placed(places)
         while left := await self._store.routed.lock_keys(placed, mode):
             await self._store.acquire(left[0][0], mode)
-        part = self._node.router.participants_of(self._transaction)
+        part = self._node.router.coordination.participants_of(self._transaction)
         self._node.world.paths["plain lock"] += bool(part.terms)
         versions = [part.known[key] for key, _ in placed]
         if self._transaction.is_snapshot and max(versions)[0] > self.snapshot:

@@ -62,5 +62,5 @@ class OracleHost:
             self._term = core.term
             oracle = TimestampOracle(max(self._window(), pack_timestamp(1)))
             self._timestamps = LocalTimestamps(oracle, self._replicator, self._clock, self._timers)
-            self._timestamps.is_replicated = True
+            self._timestamps.waits_for_window = True
         return self._timestamps

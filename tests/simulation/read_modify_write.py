@@ -15,9 +15,9 @@ from nodedb.kv.keys import index_prefix
 from nodedb.kv.leader.leaseholder import Leaseholder
 from nodedb.kv.leader.read_modify_write import NEVER_HELD, completed
 from nodedb.storage.row_codec import decode_stored, encode_stored
-from nodedb.txn.distributed import DistributedTransaction
 from nodedb.txn.last_agent_commit import LastAgentCommit
 from tests.lib.raft_checks import Violation
+from tests.simulation.key_value import KeyValueTransaction
 from tests.simulation.last_agent_commits import LIVENESS, HastyLastAgentWorld, LastAgentWorld
 from tests.simulation.workloads import GROUPS, Attempt, Clients, Lists, put
 
@@ -31,16 +31,16 @@ COUNTER: Final = index_prefix(110, 1) + b"counter"
 ADD_TO_FIRST: Final = ((0, 64),)
 
 
-class EditingTransaction(DistributedTransaction):
+class EditingTransaction(KeyValueTransaction):
     """Its one write is the operand of a read-modify-write."""
 
     epoch = LIVENESS
 
     async def commit(self, _check_epoch: Any = None) -> int:
-        ((group_id, writes),) = self._writes.items()
+        ((group_id, writes),) = self.writes.items()
         preconditions: dict[int, r.ExpectedValues] = {group_id: [(COUNTER, NEVER_HELD)]}
         written = {group_id: list(writes.values())}
-        return await LastAgentCommit(self._coordinator, self, written, preconditions, ADD_TO_FIRST)
+        return await LastAgentCommit(self.coordinator, self, written, preconditions, ADD_TO_FIRST)
 
 
 class Increment(Attempt):
@@ -50,7 +50,7 @@ class Increment(Attempt):
         super().__init__(clients, client, node)
         self.place = self.chance.choice(GROUPS), COUNTER
 
-    async def work(self, transaction: DistributedTransaction) -> None:
+    async def work(self, transaction: KeyValueTransaction) -> None:
         ((_, payload),) = await transaction.lock([self.place])
         await self.think()
         put(transaction, self.place, encode_stored((_count_in(payload) + 1,)))
@@ -59,11 +59,11 @@ class Increment(Attempt):
 class EditedIncrement(Increment):
     """Leaves that to the leader."""
 
-    async def begin(self) -> DistributedTransaction:
+    async def begin(self) -> KeyValueTransaction:
         coordinator = self.node.coordinator
         return EditingTransaction(coordinator, await coordinator.timestamp(10.0), self.level)
 
-    async def work(self, transaction: DistributedTransaction) -> None:
+    async def work(self, transaction: KeyValueTransaction) -> None:
         put(transaction, self.place, encode_stored((1,)))
 
     def over(self) -> None:

@@ -24,11 +24,11 @@ from nodedb.kv.leader.lock_grants import LockGrants
 from nodedb.kv.leader.served_group import LeaderHost, NewestTimestamp
 from nodedb.kv.locks.table import ROW_MODES, ROW_UPDATE, LockTable
 from nodedb.runtime.waiter import Interrupts, Waiter
+from nodedb.txn.coordinator import Coordinator
 from nodedb.txn.deadlocks import Deadlocks
-from nodedb.txn.distributed import Coordinator, Level
 from nodedb.txn.liveness.calls import in_background
 from nodedb.txn.local_groups import LocalGroups
-from nodedb.txn.participants import Participants
+from nodedb.txn.participants import Level, Participants
 from nodedb.txn.rows.leader_locks import LeaderLocks
 from nodedb.txn.transaction import Transaction
 from nodedb.txn.waiting import LockWaits

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from cluster.metadata.command import WantVshards
-from nodedb.txn.distributed import Level
+from nodedb.txn.participants import Level
 from tests.lib.raft_checks import Violation
 from tests.lib.small_cluster import Task
 from tests.simulation.keyed_workloads import place_of

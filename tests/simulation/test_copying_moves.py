@@ -13,8 +13,8 @@ from nodedb.kv import move_requests as m
 from nodedb.kv import request as r
 from nodedb.kv.leader.copying_group import CopyingGroup
 from nodedb.kv.leader.moving_group import MovingGroup
-from nodedb.txn.distributed import Level
 from nodedb.txn.local_groups import LocalGroups
+from nodedb.txn.participants import Level
 from nodedb.txn.relocation import Relocation
 from tests.lib.small_cluster import Task
 from tests.simulation.keyed_workloads import place_of

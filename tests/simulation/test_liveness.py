@@ -8,8 +8,8 @@ import pytest
 
 from cluster.metadata.data import DISTRIBUTED_VERSION
 from nodedb.kv import request as r
-from nodedb.txn.distributed import Level
 from nodedb.txn.liveness import leases
+from nodedb.txn.participants import Level
 from tests.lib.raft_checks import Violation
 from tests.lib.small_cluster import Task
 from tests.simulation.distributed import DistributedMember, DistributedWorld

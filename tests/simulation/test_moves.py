@@ -8,7 +8,7 @@ import pytest
 
 from cluster.metadata.command import WantVshards
 from nodedb.kv.keys import vshard_of
-from nodedb.txn.distributed import Level
+from nodedb.txn.participants import Level
 from tests.lib.raft_checks import Violation
 from tests.lib.small_cluster import Task
 from tests.simulation.move_canaries import CANARIES, Careless

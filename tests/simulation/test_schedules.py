@@ -18,16 +18,17 @@ from nodedb.kv.leader.moving_group import MovingGroup
 from nodedb.kv.locks.table import ROW_UPDATE
 from nodedb.kv.log_commands import FinishPrepared, encode_log_command
 from nodedb.kv.vshard_fences import CopyNotes, VshardFences
-from nodedb.txn.distributed import Level
+from nodedb.txn.participants import Level
 from tests.lib.raft_checks import Violation
 from tests.lib.small_cluster import Task
+from tests.simulation import key_value
 from tests.simulation.keyed_workloads import place_of
 from tests.simulation.moves import OLD_VERSION
 from tests.simulation.scene import Scene, X, Y, append, wait_for
 
 if TYPE_CHECKING:
     from nodedb.kv.leader.pending import Pending
-    from nodedb.txn.distributed import DistributedTransaction
+    from tests.simulation.key_value import KeyValueTransaction
 
 NEW = X + b"new"
 """A key of the same vshard."""
@@ -36,7 +37,7 @@ NEW = X + b"new"
 def late_commit(scene: Scene) -> None:
     """A commit brings a timestamp along, as older nodes do, and is late."""
     name = scene.begin().id
-    brought = scene.node.router.fresh_timestamp()
+    brought = scene.node.router.coordination.fresh_timestamp()
     request = r.Commit(name, 0, name, name, [(place_of(X), X, b"x")], timestamp=brought)
     snapshot = scene.begin(Level.REPEATABLE_READ)
     scene.do(scene.appending(b"y", Y).commit())
@@ -107,9 +108,9 @@ def long_commit_loses_coordinator(scene: Scene) -> None:
     scene.expect_nothing_left()
 
 
-def _stranger(scene: Scene, *, is_long: bool = False) -> DistributedTransaction:
+def _stranger(scene: Scene, *, is_long: bool = False) -> KeyValueTransaction:
     """Return a transaction that writes to group 2, and of which nobody who moves knows."""
-    transaction = scene.do(scene.node.router.coordinator.begin(Level.READ_COMMITTED))
+    transaction = scene.do(key_value.begin(scene.node.router.coordinator, Level.READ_COMMITTED))
     transaction.put((2, NEW), b"s", place_of(NEW))
     transaction.is_long = is_long
     return transaction

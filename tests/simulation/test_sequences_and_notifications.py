@@ -59,7 +59,11 @@ class SharingMember(DistributedMember):
             self.repeat("client", 0.1, partial(self._begin, work))
 
     def _begin(self, work: Any) -> None:
-        if self.world.is_busy and self.manager.is_distributed and self.liveness.may_serve:
+        if (
+            self.world.is_busy
+            and self.manager.coordination.is_distributed
+            and self.liveness.may_serve
+        ):
             Runner(work(), raise_bugs).step()
 
     async def _draw(self) -> None:

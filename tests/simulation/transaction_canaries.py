@@ -18,7 +18,8 @@ from nodedb.kv.leader.leaseholder import Leaseholder
 from nodedb.kv.log_commands import ForgetOutcomes, Intent
 from nodedb.kv.replication.replicator import Replicator
 from nodedb.runtime.waiter import Runner, Waiter
-from nodedb.txn.distributed import Coordinator, DistributedTransaction, Level
+from nodedb.txn.two_phase_commit import TwoPhaseCommit
+from tests.simulation.key_value import KeyValueCoordinator, KeyValueTransaction
 from tests.simulation.node import make_replicator
 from tests.simulation.oracle_host import OracleHost
 from tests.simulation.transactions import (
@@ -32,6 +33,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from nodedb.kv.leader.pending import Pending
+    from nodedb.txn.participants import Level
     from tests.simulation.node import SimulatedMember
 
 
@@ -221,7 +223,7 @@ class DeposedOracle(OracleHost):
         return await super().take(count)
 
 
-class StockedTimestamps(Coordinator):
+class StockedTimestamps(KeyValueCoordinator):
     """Asks for the next timestamp ahead of its use (rule 5)."""
 
     def __init__(self, *arguments: Any) -> None:
@@ -236,26 +238,26 @@ class StockedTimestamps(Coordinator):
         return taken
 
 
-class ReadGroupsLeftOut(DistributedTransaction):
+class ReadGroupsLeftOut(KeyValueTransaction):
     """Commits without the groups that it has only read (rule 8)."""
 
-    def _concerned(self) -> list[int]:
-        return sorted({*self._writes, *self.lock_leases})
+    def concerned(self) -> list[int]:
+        return sorted({*self.writes, *self.lock_leases})
 
 
-class EarlyTimestamp(DistributedTransaction):
+class EarlyTimestamp(TwoPhaseCommit):
     """Takes the commit timestamp before all have prepared."""
 
-    async def _prepare_all(self, groups: list[int], primary: int) -> int:
+    async def prepare_all(self, groups: list[int], primary: int) -> int:
         try:
             timestamp = await self._coordinator._allocate()
         except r.Unanswered:
-            return await super()._prepare_all(groups, primary)
-        await super()._prepare_all(groups, primary)
+            return await super().prepare_all(groups, primary)
+        await super().prepare_all(groups, primary)
         return timestamp
 
 
-class BoundIgnored(DistributedTransaction):
+class BoundIgnored(TwoPhaseCommit):
     """Commits at or below what a leader has prepared it above."""
 
     async def _commit_timestamp(self, groups: list[int], bound: int) -> int:
@@ -278,11 +280,11 @@ class HearsayWorld(HastyWorld):
     member_type = Hearsay
 
 
-class DecisionDropped(DistributedTransaction):
+class DecisionDropped(TwoPhaseCommit):
     """Has the decision forgotten before the others have confirmed it (rule 20)."""
 
     async def _finish(self, groups: list[int], primary: int, outcome: int) -> None:
-        await self._coordinator.until_served(primary, r.Forget((self.id,)), 10.0)
+        await self._coordinator.until_served(primary, r.Forget((self._participants.id,)), 10.0)
         await super()._finish(groups, primary, outcome)
 
 
@@ -311,26 +313,33 @@ def _with_oracle(kind: type[OracleHost]) -> type[TransactionWorld]:
     return CanaryWorld
 
 
-def _with_coordinator(kind: type[Coordinator]) -> type[TransactionWorld]:
+def _with_coordinator(kind: type[KeyValueCoordinator]) -> type[TransactionWorld]:
     class CanaryWorld(HastyWorld):
         coordinator_type = kind
 
     return CanaryWorld
 
 
-def _with_transaction(kind: type[DistributedTransaction]) -> type[TransactionWorld]:
-    class CanaryCoordinator(Coordinator):
-        async def begin(self, level: Level) -> DistributedTransaction:
+def _with_transaction(kind: type[KeyValueTransaction]) -> type[TransactionWorld]:
+    class CanaryCoordinator(KeyValueCoordinator):
+        async def begin(self, level: Level) -> KeyValueTransaction:
             return kind(self, await self.timestamp(10.0), level)
 
     return _with_coordinator(CanaryCoordinator)
 
 
-class DecisionDroppedWorld(_with_transaction(DecisionDropped)):  # type: ignore[misc]
+def _with_commit(kind: type[TwoPhaseCommit]) -> type[TransactionWorld]:
+    class CanaryTransaction(KeyValueTransaction):
+        two_phase_commit = kind
+
+    return _with_transaction(CanaryTransaction)
+
+
+class DecisionDroppedWorld(_with_commit(DecisionDropped)):  # type: ignore[misc]
     group_type = DecisionForgotten
 
 
-class BoundIgnoredWorld(_with_transaction(BoundIgnored)):  # type: ignore[misc]
+class BoundIgnoredWorld(_with_commit(BoundIgnored)):  # type: ignore[misc]
     member_type = Hearsay
 
 
@@ -365,7 +374,7 @@ CANARIES: Final[dict[str, type[TransactionWorld]]] = {
     "deposed oracle answers": _with_oracle(DeposedOracle),
     "timestamps in stock": _with_coordinator(StockedTimestamps),
     "read groups left out": _with_transaction(ReadGroupsLeftOut),
-    "timestamp before the prepares": _with_transaction(EarlyTimestamp),
+    "timestamp before the prepares": _with_commit(EarlyTimestamp),
     "commits below a prepare": BoundIgnoredWorld,
     "decision dropped early": DecisionDroppedWorld,
 }

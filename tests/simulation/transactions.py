@@ -38,8 +38,9 @@ from nodedb.kv.log_commands import (
 )
 from nodedb.kv.recent_writes import ReadSet
 from nodedb.kv.replica_digest import replica_digest
-from nodedb.txn.distributed import Coordinator, Level
+from nodedb.txn.participants import Level
 from tests.lib.raft_checks import Violation
+from tests.simulation.key_value import KeyValueCoordinator
 from tests.simulation.node import SimulatedMember
 from tests.simulation.oracle_host import OracleHost
 from tests.simulation.workloads import Clients
@@ -50,6 +51,7 @@ if TYPE_CHECKING:
 
     from cluster.metadata.command import Command
     from nodedb.storage.engine import Engine
+    from nodedb.txn.coordinator import Coordinator
 
 DATA_GROUPS = (1, 2, 3)
 TICK_SECONDS = 0.25
@@ -235,7 +237,7 @@ class TransactionWorld(World):
     group_type: type[WatchedGroup] = WatchedGroup
     oracle_type: type[OracleHost] = OracleHost
     leaseholder_type: type[Leaseholder] = Leaseholder
-    coordinator_type: type[Coordinator] = Coordinator
+    coordinator_type: type[KeyValueCoordinator] = KeyValueCoordinator
     clients_type: type[Clients] = Clients
 
     def __init__(self, seed: int, size: int = 0) -> None:

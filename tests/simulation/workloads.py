@@ -22,7 +22,7 @@ import msgspec
 from nodedb.kv.keys import index_prefix, vshard_of
 from nodedb.kv.locks.table import ROW_SHARE_LOCK
 from nodedb.runtime.waiter import Runner
-from nodedb.txn.distributed import Level
+from nodedb.txn.participants import Level
 from sql.errors import (
     CannotConnectNow,
     DeadlockDetected,
@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
     from random import Random
 
-    from nodedb.txn.distributed import DistributedTransaction
+    from tests.simulation.key_value import KeyValueTransaction
     from tests.simulation.node import SimulatedMember
     from tests.simulation.transactions import TransactionMember, TransactionWorld
 
@@ -117,7 +117,7 @@ class Clients:
         pause = self.chance.expovariate(self.pauses_per_second)
         self.world.time.later(pause, lambda: self._go_on(attempt.client))
 
-    def transactions_of(self, node: SimulatedMember) -> list[DistributedTransaction]:
+    def transactions_of(self, node: SimulatedMember) -> list[KeyValueTransaction]:
         """Return what a node works on."""
         return [a.transaction for a in self.running if a.node is node and a.transaction]
 
@@ -220,7 +220,7 @@ class Attempt:
         self.began = clients.world.time.now
         self.ended_at = NEVER
         self.outcome = ""
-        self.transaction: DistributedTransaction | None = None
+        self.transaction: KeyValueTransaction | None = None
         self.commit_timestamp = 0
         self.is_committing = False
 
@@ -232,7 +232,7 @@ class Attempt:
     def level(self) -> Level:
         return Level.READ_COMMITTED
 
-    async def work(self, transaction: DistributedTransaction) -> None:
+    async def work(self, transaction: KeyValueTransaction) -> None:
         raise NotImplementedError
 
     async def think(self) -> None:
@@ -243,7 +243,7 @@ class Attempt:
     def start(self) -> None:
         Runner(self._run(), self._ended).step()
 
-    async def begin(self) -> DistributedTransaction:
+    async def begin(self) -> KeyValueTransaction:
         return await self.node.coordinator.begin(self.level)
 
     async def _run(self) -> None:
@@ -295,14 +295,14 @@ class Attempt:
 
 
 def own_and(
-    transaction: DistributedTransaction, group_id: int, items: list[tuple[bytes, bytes]]
+    transaction: KeyValueTransaction, group_id: int, items: list[tuple[bytes, bytes]]
 ) -> list[tuple[bytes, bytes]]:
     """Return scanned rows together with what the transaction has written itself."""
     prefix_writes = transaction._writes.get(group_id, {})
     return sorted({**dict(items), **{k: w[2] for k, w in prefix_writes.items()}}.items())
 
 
-def put(transaction: DistributedTransaction, place: tuple[int, bytes], payload: bytes) -> None:
+def put(transaction: KeyValueTransaction, place: tuple[int, bytes], payload: bytes) -> None:
     transaction.put(place, payload, vshard_of(place[1][6:]))
 
 
@@ -331,7 +331,7 @@ class Lists(Attempt):
     def level(self) -> Level:
         return Level.READ_COMMITTED if self.is_weak else self.clients.level
 
-    async def work(self, transaction: DistributedTransaction) -> None:
+    async def work(self, transaction: KeyValueTransaction) -> None:
         plan = self.clients.plan
         for slot, is_read in self.steps:
             await self.think()
@@ -351,7 +351,7 @@ class Lists(Attempt):
     def _place(self, key: int) -> tuple[int, bytes]:
         return GROUPS[key % KEYS % len(GROUPS)], LISTS + key.to_bytes(4, "big")
 
-    async def read(self, transaction: DistributedTransaction, key: int) -> None:
+    async def read(self, transaction: KeyValueTransaction, key: int) -> None:
         place = self._place(key)
         if self.clients.shape == "rows":
             values = [value for _, value in await self._rows(transaction, key)]
@@ -363,7 +363,7 @@ class Lists(Attempt):
             self.reads.append((transaction.snapshot, seen))
         self.done.append(seen)
 
-    async def _rows(self, transaction: DistributedTransaction, key: int) -> list[tuple[int, int]]:
+    async def _rows(self, transaction: KeyValueTransaction, key: int) -> list[tuple[int, int]]:
         """Read a list kept as one row for each value, the transaction's own ones included."""
         group_id, prefix = self._place(key)
         items = await transaction.scan(group_id, prefix, prefix + b"\xff" * 5, 1000)
@@ -373,7 +373,7 @@ class Lists(Attempt):
             if k.startswith(prefix)
         ]
 
-    async def _append(self, transaction: DistributedTransaction, append: Append) -> None:
+    async def _append(self, transaction: KeyValueTransaction, append: Append) -> None:
         group_id, encoded = self._place(append.key)
         if self.clients.shape == "rows":
             rows = await self._rows(transaction, append.key)
@@ -399,7 +399,7 @@ class LastRead(Lists):
         self.is_weak = False
         self._key = key
 
-    async def work(self, transaction: DistributedTransaction) -> None:
+    async def work(self, transaction: KeyValueTransaction) -> None:
         await self.read(transaction, self._key)
 
 
@@ -412,7 +412,7 @@ class Numbered(Attempt):
         self.mutex = GROUPS[mutex[-1]], MUTEXES + mutex
         self.numbers = GROUPS[0], NUMBERS + mutex
 
-    async def work(self, transaction: DistributedTransaction) -> None:
+    async def work(self, transaction: KeyValueTransaction) -> None:
         await transaction.begin_statement()
         await transaction.lock([self.mutex])
         await self.think()
@@ -425,7 +425,7 @@ class Numbered(Attempt):
         if self.chance.random() < 0.3:
             put(transaction, self.mutex, own)
 
-    async def read(self, transaction: DistributedTransaction) -> list[int]:
+    async def read(self, transaction: KeyValueTransaction) -> list[int]:
         """Return the numbers there are."""
         await transaction.begin_statement()
         group_id, prefix = self.numbers
@@ -439,7 +439,7 @@ class Numbered(Attempt):
 class Watcher(Numbered):
     """Looks twice under the lock: nothing may have changed, if it is told that it held."""
 
-    async def work(self, transaction: DistributedTransaction) -> None:
+    async def work(self, transaction: KeyValueTransaction) -> None:
         await transaction.begin_statement()
         await transaction.lock([self.mutex], ROW_SHARE_LOCK)
         before = await self.read(transaction)
@@ -461,7 +461,7 @@ class Everywhere(Attempt):
     places = tuple((group_id, EQUALS + group_id.to_bytes(4, "big")) for group_id in GROUPS)
     lock_counts = 1, 3
 
-    async def work(self, transaction: DistributedTransaction) -> None:
+    async def work(self, transaction: KeyValueTransaction) -> None:
         await transaction.begin_statement()
         await transaction.lock(self.places[: self.chance.choice(self.lock_counts)])
         await self.think()
@@ -478,7 +478,7 @@ class Snapshot(Attempt):
     def level(self) -> Level:
         return Level.REPEATABLE_READ
 
-    async def work(self, transaction: DistributedTransaction) -> None:
+    async def work(self, transaction: KeyValueTransaction) -> None:
         payloads = await transaction.read(Everywhere.places)
         if len(set(payloads)) != 1:
             raise Violation(f"{self}: half a transaction: {payloads}")

@@ -89,7 +89,7 @@ class SlotHolds:
         if slot.node_id == self._replicator.node_id:
             return slot.name in self.held and self.is_of(self.held[slot.name], slot)
         _, since = self._seen.get(slot.name, (0, self._replicator.now()))
-        is_elsewhere = slot.node_id > 0 and self._transactions.is_replicated
+        is_elsewhere = slot.node_id > 0 and self._transactions.coordination.shares_metadata
         return is_elsewhere and self._replicator.now() - since < seconds
 
     def is_of(self, hold: SlotHold, slot: ReplicationSlot) -> bool:
@@ -135,7 +135,10 @@ class SlotHolds:
         def renewed(slot: ReplicationSlot | None) -> ReplicationSlot | None:
             if slot is None or not self.is_of(hold, slot):
                 return slot
-            if hold.confirmed <= slot.confirmed and not self._transactions.is_replicated:
+            if (
+                hold.confirmed <= slot.confirmed
+                and not self._transactions.coordination.shares_metadata
+            ):
                 return slot
             return replace(slot, confirmed=max(slot.confirmed, hold.confirmed))
 
@@ -169,7 +172,7 @@ class SlotHolds:
     async def catch_up(self) -> None:
         """Wait until this process knows all that has happened to slots before the call."""
         for attempts_left in reversed(
-            range(ATTEMPTS_MAX if self._transactions.is_replicated else 0)
+            range(ATTEMPTS_MAX if self._transactions.coordination.shares_metadata else 0)
         ):
             if await self._try(Batch(()), attempts_left):
                 return

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from nodedb.kv.metadata.state import MetadataState
-    from nodedb.txn.running import RunningTransactions
+    from nodedb.txn.manager import TransactionManager
     from nodedb.txn.transaction import Transaction
     from sql.catalog.changes import CatalogOverlay
     from sql.catalog.descriptor import AnyDescriptor, Table
@@ -40,7 +40,7 @@ decode_replacement: Final = msgspec.msgpack.Decoder(StorageReplacement).decode
 
 
 async def write_replacements(
-    manager: RunningTransactions,
+    manager: TransactionManager,
     metadata: MetadataState,
     overlay: CatalogOverlay,
     transaction: Transaction,

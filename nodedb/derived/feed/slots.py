@@ -17,8 +17,8 @@ from nodedb.derived.feed.holds import ALL_DATABASES, SlotHolds, lost_slot, missi
 from nodedb.derived.feed.lsn import lsn_of, timestamp_of
 from nodedb.derived.feed.reading import ChangeFeed
 from nodedb.derived.feed.retention import SlotRetention
+from nodedb.txn.concurrent import interruptible
 from nodedb.txn.liveness.calls import in_background
-from nodedb.txn.participants import interruptible
 from sql.ddl.newer import TOOLS_VERSION
 from sql.errors import (
     ConfigurationLimitExceeded,

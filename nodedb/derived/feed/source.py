@@ -11,9 +11,8 @@ from typing import TYPE_CHECKING, Final
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from nodedb.kv import request as r
 from nodedb.kv.journal_requests import JournalPage, ReadChunks, ReadJournal
-from nodedb.txn.distributed import gather
-from nodedb.txn.leader_requests import REQUEST_SECONDS
-from nodedb.txn.participants import interruptible
+from nodedb.txn.concurrent import gather, interruptible
+from nodedb.txn.coordinator import REQUEST_SECONDS
 from nodedb.txn.refusals import refusal_error, unreachable
 
 if TYPE_CHECKING:
@@ -51,7 +50,7 @@ class JournalSource:
         manager, closed = self.transactions, self._stale_reads.source
         began = manager.replicator.now()
         while True:
-            if manager.is_distributed:
+            if manager.coordination.needs_catch_up:
                 await manager.catch_up(interrupts)
                 return manager.recent_timestamp()
             if closed is None:
@@ -84,7 +83,9 @@ class JournalSource:
         """Wait until the catalog changes are applied here whose rows were read so far."""
         manager = self.transactions
         await manager.catch_up(interrupts)
-        while not manager.is_replicated and manager.replicator.in_flight(METADATA_GROUP):
+        while not manager.coordination.shares_metadata and manager.replicator.in_flight(
+            METADATA_GROUP
+        ):
             await self.pause(interrupts, POLL_SECONDS)
 
     async def read(
@@ -121,7 +122,7 @@ class JournalSource:
     async def _ask(self, group_id: int, request: JournalRequest) -> r.Answer:
         manager = self.transactions
         deadline = manager.replicator.now() + REQUEST_SECONDS
-        while manager.router is None or not manager.is_distributed:
+        while manager.router is None or not manager.coordination.is_distributed:
             replica, group = manager.replicator.replicas[FIRST_DATA_GROUP], manager.group
             if group_id == FIRST_DATA_GROUP and not replica.is_installing:
                 if isinstance(request, ReadChunks):

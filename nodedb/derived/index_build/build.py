@@ -205,7 +205,9 @@ class IndexBuild:
             except SqlError as error:
                 self._check_epoch()
                 # A group has changed its leader: the table's lock stands, and the record tells.
-                is_disturbed = self._manager.is_distributed and isinstance(error, _LEADER_LOST)
+                is_disturbed = self._manager.coordination.has_global_locks and isinstance(
+                    error, _LEADER_LOST
+                )
                 if not is_disturbed:
                     self._on_failure(error)
         if self.failure is not None:
@@ -213,7 +215,7 @@ class IndexBuild:
 
     def _check_epoch(self) -> None:
         """Raise Stopped if the table's lock was lost with the epoch that held it."""
-        if self._manager.is_distributed and self._manager.epoch != self._epoch:
+        if self._manager.coordination.has_global_locks and self._manager.epoch != self._epoch:
             raise Stopped
 
     def _on_failure(self, error: SqlError) -> None:
@@ -382,7 +384,7 @@ class IndexBuild:
 
     def _stretch(self, record: BuildRecord) -> OrderedStretch | None:
         """Return the next rows to take in the index's order; None: they go in their own."""
-        if record.row_count < UNORDERED_ROWS or self._manager.router is not None:
+        if record.row_count < UNORDERED_ROWS or not self._manager.coordination.has_one_log:
             return None
         access, index_id = self._target()
         codec = codec_of(access.table)

@@ -17,7 +17,7 @@ from nodedb.kv.locks.table import ACCESS_SHARE
 from sql.catalog.descriptor import Table
 
 if TYPE_CHECKING:
-    from nodedb.txn.running import RunningTransactions
+    from nodedb.txn.manager import TransactionManager
     from sql.catalog.snapshot import CatalogSnapshot
 
 
@@ -56,7 +56,7 @@ def _is_alike(parent: Table, before: Table) -> bool:
 class DetachWatch:
     """Gives the locks, in one process."""
 
-    def __init__(self, transactions: RunningTransactions, catalog: CatalogSnapshot) -> None:
+    def __init__(self, transactions: TransactionManager, catalog: CatalogSnapshot) -> None:
         self._transactions = transactions
         self._before = catalog
 

@@ -80,9 +80,9 @@ async def wait_for_lockers(
 async def _writers(
     manager: TransactionManager, question: WhoWrites, interrupts: Interrupts
 ) -> list[Writer]:
-    if not manager.is_distributed:
-        return writers_here(manager.locks, question.table_id)
-    answers = await manager.table_locks.ask_everybody(question, list[Writer], interrupts)
+    answers = await manager.coordination.ask_coordinators(
+        question, list[Writer], interrupts, lambda: writers_here(manager.locks, question.table_id)
+    )
     return [writer for answer in answers for writer in answer]
 
 
@@ -91,7 +91,7 @@ async def _waiting_for(
 ) -> set[int]:
     """Return those of the writers' sessions that wait for the builder, or behind others who do."""
     sessions = {process_id for process_id, _ in writers}
-    if manager.is_distributed:
+    if manager.coordination.has_global_locks:
         return sessions & await interrupts.wait(started(manager.lock_waits.who_waits_for(builder)))
     return {each for each in sessions if manager.locks.waits_for(str(each), str(builder))}
 

@@ -146,7 +146,7 @@ class SchemaChanges:
     def _resume_all(self) -> None:
         if self._is_stopping:
             return
-        if self._services.transactions.is_distributed:
+        if self._services.transactions.coordination.has_global_locks:
             self._run(self._adopt_all(), self._on_adopted)
             return
         for index_oid, record in all_builds(self._services.transactions.group).items():
@@ -275,11 +275,8 @@ class SchemaChanges:
 
     async def all_rows(self, interrupts: Interrupts) -> list[Row]:
         """Return those of all processes."""
-        manager = self._services.transactions
-        if not manager.is_distributed:
-            return self.rows()
-        answers = await manager.table_locks.ask_everybody(
-            ListBuilds(), list[_ProgressRow], interrupts
+        answers = await self._services.transactions.coordination.ask_coordinators(
+            ListBuilds(), list[_ProgressRow], interrupts, self.rows
         )
         return [row for answer in answers for row in answer]
 

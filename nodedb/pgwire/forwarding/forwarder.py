@@ -131,7 +131,7 @@ class Forwarder:
             if self._may_run_here():
                 break
             self._note_seen()
-            if self._is_at_home and not self._transactions.is_distributed:
+            if self._is_at_home and self._transactions.coordination.runs_sessions_at_leader:
                 self._leave_home()
             batch = await self._collect()
             if batch is None:
@@ -179,7 +179,7 @@ class Forwarder:
         block = session.block
         if block.state == "failed" or block.is_touched:
             return True  # It is of this node; if it has lost the group, its statement says so.
-        if self._transactions.is_distributed:
+        if not self._transactions.coordination.runs_sessions_at_leader:
             return False
         # For a moment nobody may, or the groups sleep: statements that need rows see to it.
         leadership = session.leadership
@@ -191,7 +191,7 @@ class Forwarder:
     def _prefers_replicas(self) -> bool:
         """Tell whether a session that may be served here would rather not ask the leaders."""
         return (
-            self._transactions.is_distributed
+            not self._transactions.coordination.runs_sessions_at_leader
             and type(self._session.settings.read_level) is not Strong
         )
 
@@ -265,7 +265,7 @@ class Forwarder:
 
     async def _enters_newest(self, batch: ClientBatch) -> bool:
         """Have a single statement run here as of now, if this node soon can."""
-        if self._transactions.is_distributed:
+        if not self._transactions.coordination.runs_sessions_at_leader:
             if not self._session.leadership.may_serve:
                 return False
             self._come_home()
@@ -281,7 +281,8 @@ class Forwarder:
     def _choose(self, batch: ClientBatch) -> Choice | None:
         leader_address = self._session.leadership.leader_address
         has_leader = leader_address not in (None, self._silent_address)
-        if (liveness := self._session.node.liveness) is not None and liveness.is_on:
+        liveness = self._session.node.liveness
+        if liveness is not None and not self._transactions.coordination.runs_sessions_at_leader:
             has_leader = liveness.knows_leader
         return local_reads.choose_as_of(self._session, batch, has_leader=has_leader)
 
@@ -648,7 +649,7 @@ class Forwarder:
             return
         leadership = session.leadership
         try:
-            if self._transactions.is_distributed or leadership.may_serve:
+            if not self._transactions.coordination.runs_sessions_at_leader or leadership.may_serve:
                 self._come_home()
                 self._forget_interrupt()
                 return

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from nodedb.kv.keys import REQUEST_STORAGE_ID, index_prefix, prefix_range
 from nodedb.pgwire.errors import FatalError
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.session.peers import message as f
@@ -28,11 +27,10 @@ async def is_settled_here(
     if request is None:
         return False
     transactions = context.node.transactions
-    if transactions.is_distributed:
-        try:
-            await transactions.settle(*prefix_range(index_prefix(REQUEST_STORAGE_ID, 1)))
-        except LeaderChanged as error:
-            raise NotServed("this process was barred") from error
+    try:
+        await transactions.coordination.settle_requests()
+    except LeaderChanged as error:
+        raise NotServed("this process was fenced") from error
     answer = transactions.find_request(request.origin, request.number, request.since)
     if answer:
         recorded = f.decode_recorded(answer)

@@ -149,7 +149,11 @@ class Scheduler:
         transaction = manager.begin(node.take_process_id(), Interrupts())
         stop_count = self._stop_count
         try:
-            if manager.is_distributed and node.liveness is not None and not self._is_alone:
+            if (
+                not manager.coordination.runs_sessions_at_leader
+                and node.liveness is not None
+                and not self._is_alone
+            ):
                 await node.liveness.ask_all(SCHEDULER_REST, b"")
                 self._check_leading(stop_count)
                 self._is_alone = True

@@ -25,7 +25,9 @@ from nodedb.server.member.moving import VshardMover
 from nodedb.server.member.transaction_heartbeats import TransactionHeartbeats
 from nodedb.server.member.wait_calls import WaitCalls
 from nodedb.txn.before_v9.requests import RequestSweep
-from nodedb.txn.distributed import Coordinator
+from nodedb.txn.coordination.before_v9.central import CentralCoordination
+from nodedb.txn.coordination.distributed import DistributedCoordination
+from nodedb.txn.coordinator import Coordinator
 from nodedb.txn.local_groups import LocalGroups
 from nodedb.txn.router import Router
 from nodedb.txn.routing import Routing
@@ -37,6 +39,7 @@ if TYPE_CHECKING:
     from nodedb.kv.metadata.state import MetadataState
     from nodedb.runtime.timers import Timers
     from nodedb.server.member.member import ClusterMember
+    from nodedb.txn.coordination.protocol import Coordination
     from nodedb.txn.manager import TransactionManager
 
 _LOGGER: Final = logging.getLogger("nodedb.groups")
@@ -75,7 +78,7 @@ class DataGroups:
         local = LocalGroups(self._newest, closed)
         self.leaseholders = local.leaders
         own = member, transactions, metadata
-        self._fencing = Fencing(*own)
+        self._fencing = Fencing(member, metadata)
         self._decided = DecidedChanges(*own)
         self.calls = GroupCalls(*own, local.leaders, self._fencing, self._decided)
         self.timestamps = GroupTimestamps(*own, self.calls)
@@ -129,7 +132,9 @@ class DataGroups:
         if self._metadata.cluster.is_distributed and not (
             manager.leader_term or manager.is_committing
         ):
-            manager.is_distributed = True
+            self._switch_to(DistributedCoordination(manager, self.router))
+            self._fencing.retire()
+            self.gateway_statements.retire()
             WaitCalls(self._member, self.router).attach()
             KeyChangeCalls(liveness, self._metadata, self.router).attach()
             liveness.on_fenced.append(self._fence_epoch)
@@ -141,8 +146,14 @@ class DataGroups:
         for leader in list(self.leaseholders.values()):
             leader.release_epoch(epoch)
 
+    def _switch_to(self, coordination: Coordination) -> None:
+        """Change the kind of coordination. Nothing else in a running process does."""
+        assert not self._transactions.leader_term
+        assert not self._transactions.is_committing
+        self._transactions.use(coordination)
+
     def _begin_routing(self) -> None:
-        self._transactions.route_by(self.router)
+        self._switch_to(CentralCoordination(self._transactions, self.router))
         self._fencing.attach(self.router)
         self._decided.attach(self.router)
         self.timestamps.attach(self.router)
@@ -165,7 +176,7 @@ class DataGroups:
             self._await_second_group()
         if self._transactions.router is None:
             return
-        if not self._transactions.is_distributed:
+        if not self._transactions.coordination.is_distributed:
             self._await_epochs()
         self.replicas.tick()
         for leaseholder in self.leaseholders.values():

@@ -59,7 +59,7 @@ class DecidedChanges:
             return r.Refused(r.NOT_SERVED)
         decisions = self._metadata.cluster.decisions
         outcome = self._router.decisions.outcome_of_change(request.transaction_id, decisions)
-        if outcome == r.UNDECIDED or not self._transactions.is_distributed:
+        if outcome == r.UNDECIDED or self._transactions.coordination.runs_sessions_at_leader:
             return r.Ended(outcome)
         try:
             return r.Ended(await self._settle(request.transaction_id))
@@ -83,7 +83,7 @@ class DecidedChanges:
 
     async def _await_definitions(self) -> None:
         """Wait until all live processes have the catalog that the committed rows depend on."""
-        if self._transactions.is_distributed:
+        if not self._transactions.coordination.runs_sessions_at_leader:
             await self._member.liveness.all_applied(self._metadata.cluster.catalog_order.index)
 
     def _finish_changes(self) -> None:

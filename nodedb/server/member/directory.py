@@ -82,7 +82,7 @@ class GroupDirectory:
 
     def is_everywhere(self, group_id: int) -> bool:
         """Tell whether every process must have a replica of a group."""
-        return group_id <= FIRST_DATA_GROUP or not self._metadata.cluster.is_distributed
+        return group_id <= FIRST_DATA_GROUP or not self._metadata.cluster.places_replicas
 
     def is_member(self, group_id: int) -> bool:
         """Tell whether this process should have a replica of a group."""

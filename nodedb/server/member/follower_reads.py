@@ -127,7 +127,7 @@ class FollowerReads:
         router, replicas = self._transactions.router, self._replicator.replicas
         return (
             router is not None
-            and self._transactions.is_distributed
+            and self._transactions.coordination.is_distributed
             and len(self._metadata.cluster.nodes) > 1
             and all(group_id in replicas for group_id in router.routing.groups)
         )

@@ -96,7 +96,7 @@ class Booking:
     # As the metadata leader
 
     def _start_server(self) -> None:
-        if self._liveness.is_on:
+        if self._transactions.coordination.has_global_locks:
             global_server = self._locks.global_server = GlobalLockServer(
                 self._metadata.cluster.applied_index,  # Each leader starts with a new entry.
                 self._timers,
@@ -182,8 +182,7 @@ class Booking:
             case q.ProposeCommand():
                 return await self._propose(question.command)
             case q.IsDeciding():
-                router = self._transactions.router
-                return router is not None and router.decisions.is_deciding(question.transaction_id)
+                return self._transactions.coordination.is_deciding(question.transaction_id)
             case q.WhoWrites():
                 await self._liveness.applied(question.index)
                 return writers_here(self._transactions.locks, question.table_id)

@@ -87,7 +87,7 @@ class GroupCalls(GroupRequests):
 
     def ask(self, group_id: int, request: r.Request) -> Awaitable[r.Answer]:
         """Have a group's leader answer. Awaiting it raises Unanswered."""
-        if self._transactions.is_distributed:
+        if self._transactions.coordination.is_distributed:
             if isinstance(request, READS) and (read := self._replica_reads.ask(group_id, request)):
                 return read
             return super().ask(group_id, request)

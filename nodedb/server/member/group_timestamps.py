@@ -60,7 +60,9 @@ class GroupTimestamps:
     def allocate(self) -> Awaitable[int]:
         """Request a fresh timestamp. Awaiting the result may raise Unanswered."""
         return (
-            self._batches.allocate() if self._transactions.is_distributed else self._allocate_one()
+            self._batches.allocate()
+            if self._transactions.coordination.is_distributed
+            else self._allocate_one()
         )
 
     # Distributed coordination

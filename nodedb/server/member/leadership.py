@@ -244,11 +244,7 @@ class DataLeadership:
             and self._meta.is_leader
             # A node must not lead while its transactions still assume one data group, or one
             # coordinator (``nodedb.server.member.data_groups``).
-            and (
-                self._transactions.router is not None
-                or not self._metadata.cluster.has_several_groups
-            )
-            and (self._transactions.is_distributed or not self._metadata.cluster.epochs_version)
+            and self._transactions.coordination.matches(self._metadata.cluster)
         )
 
     def followed_leader(self) -> int:
@@ -342,7 +338,7 @@ class DataLeadership:
             callback()
         self.notify()
         # Nothing is left prepared, so every decision has taken effect (PROTOCOL rule 20).
-        if metadata.cluster.decisions and manager.router is None:
+        if metadata.cluster.decisions and manager.coordination.has_one_log:
             manager.forget_decisions(metadata.cluster.decisions)
 
     def _leads_in(self, term: int) -> bool:

@@ -103,7 +103,7 @@ class LeadershipTransfers:
         if (
             len(self._transactions.locks)
             and not is_late
-            and not self._metadata.cluster.is_distributed
+            and not self._metadata.cluster.places_replicas
         ):
             return
         for group_id, successor in led:

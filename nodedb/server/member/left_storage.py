@@ -48,7 +48,7 @@ class LeftStorage:
 
     def tick(self) -> None:
         """Look at the groups in which something may have been left."""
-        if self._router.running.is_distributed and not self._is_sweeping:
+        if not self._is_sweeping:
             in_background(self._sweep_all())
 
     async def _sweep_all(self) -> None:
@@ -80,7 +80,7 @@ class LeftStorage:
 
     async def _clear(self, group_id: int, left: set[_Index]) -> None:
         router = self._router
-        await router.settle(*RECORDS)  # Which also brings the catalog up to date.
+        await router.coordination.settle(*RECORDS)  # Which also brings the catalog up to date.
         # An index with a record may have writers still, and is cleared when they have ended.
         left = left - defined_indexes(self._metadata) - all_clears(router.running.group).keys()
         next_id = self._metadata.catalog.next_id

@@ -143,6 +143,7 @@ class ClusterMember:
         self.incarnation = entrance.incarnation
         self.directory = GroupDirectory(replicator, metadata)
         self.tasks = BackgroundTasks("member")
+        self._transactions = transactions
         self.leadership = DataLeadership(replicator, transactions, metadata, self.address_of)
         self.liveness = make_liveness(
             transactions,
@@ -331,7 +332,7 @@ class ClusterMember:
             is_known = self.node_id in self._metadata.cluster.nodes
             has_leader = self.serving.may_serve or (
                 self.serving.leader_address is not None
-                and not self._metadata.cluster.is_distributed
+                and self._transactions.coordination.matches(self._metadata.cluster)
             )
             if has_catalog and is_known and has_leader and meta.leader_id:
                 if self._votes_as_it_should() or self._replicator.now() > restart_deadline:
@@ -579,7 +580,7 @@ class ClusterMember:
                     if any(peer == data_successor for _, peer in successors)
                     else successor
                 )
-            if group_id != METADATA_GROUP and self._metadata.cluster.is_distributed:
+            if group_id != METADATA_GROUP and self._metadata.cluster.places_replicas:
                 self.placing.hand_over(group_id, successor, DRAIN_PATIENCE_SECONDS)
             else:
                 self._replicator.transfer_leadership(group_id, successor)

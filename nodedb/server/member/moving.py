@@ -66,9 +66,7 @@ class VshardMover:
         if leadership.leader_term and leadership.may_serve:
             self._is_moving = True
             work = (
-                self._move_by_copy(before)
-                if cluster.is_distributed
-                else self._move_by_transaction()
+                self._move_by_copy(before) if cluster.moves_by_copy else self._move_by_transaction()
             )
             Runner(work, self._end_step).step()
 
@@ -107,7 +105,7 @@ class VshardMover:
         self._is_moving = False
         if error is not None:
             relocation.refusal = str(error)
-        if relocation.refusal and self._metadata.cluster.is_distributed:
+        if relocation.refusal and self._metadata.cluster.moves_by_copy:
             pause = FULL_PAUSE_SECONDS if isinstance(error, DiskFull) else MOVE_PAUSE_SECONDS
             self._move_at = self._replicator.now() + pause
         heard(error)

@@ -185,7 +185,7 @@ class NewestReads:
         (PROTOCOL rules 37, 39, 44).
         """
         manager = self._transactions
-        if manager.router is not None or not self._leadership.may_serve:
+        if not manager.coordination.has_one_log or not self._leadership.may_serve:
             return _NO_POINT
         timestamp = manager.timestamps.sample()
         group = manager.group

@@ -93,7 +93,7 @@ class NotifyCalls:
 
     def attach(self) -> None:
         """Start sending and receiving."""
-        self._hub.announcer = self
+        self._liveness.when_started(self._become_announcer)
         self._liveness.on_leader_call(NOTIFY, self._send_round)
         self._liveness.on_call(NOTIFY_DELIVER, self._hear)
         self._liveness.on_leader_call(NOTIFY_LAST, self._find_last)
@@ -101,10 +101,9 @@ class NotifyCalls:
         self._liveness.before_serving.append(self._catch_up)
         self._liveness.on_fenced.append(lambda _node_id, _epoch: self._check_sender())
 
-    @property
-    def is_on(self) -> bool:
-        """Tell whether sessions listen in their own processes."""
-        return self._liveness.is_on
+    def _become_announcer(self) -> None:
+        """Take over from the hub, now that sessions listen in their own processes."""
+        self._hub.announcer = self
 
     def news_of(
         self, database_id: int, process_id: int, notifications: list[tuple[str, str]]

@@ -116,10 +116,10 @@ class ReplicaPlacer:
     def step(self) -> None:
         """Take the next step in each group led here."""
         now = self._replicator.now()
-        if self._metadata.cluster.is_distributed and self._is_calm(now):
+        if self._metadata.cluster.places_replicas and self._is_calm(now):
             return
         nodes = self._nodes()
-        if self._publish is not None and self._metadata.cluster.is_distributed:
+        if self._publish is not None and self._metadata.cluster.places_replicas:
             self._publish(self._planner.plan(nodes))
         news = nodes, self.directory.board.version
         is_at_rest = not self._replicator.raft.has_awake and not self.is_handing_over
@@ -130,7 +130,7 @@ class ReplicaPlacer:
             if replica.core.is_leader and not self.is_handing_over:
                 self._step_group(group_id, replica, nodes)
         self._follow_data()
-        if self._metadata.cluster.is_distributed:
+        if self._metadata.cluster.places_replicas:
             self._follow_plan()
         elif not self.is_handing_over:
             self._spread_leaders(nodes)
@@ -168,7 +168,7 @@ class ReplicaPlacer:
         for group_id in self._metadata.cluster.groups:
             voters = directory.configuration_of(group_id).voters
             # Under distributed coordination a group with enough voters does not need this node.
-            is_safe = self._metadata.cluster.is_distributed and len(voters) >= min(
+            is_safe = self._metadata.cluster.places_replicas and len(voters) >= min(
                 _SAFE_VOTERS, odd(replication_factor(self._metadata.cluster))
             )
             if own not in voters and not is_safe:
@@ -227,12 +227,12 @@ class ReplicaPlacer:
             # not promote a learner that the record lacks.
             recorded = cluster.groups[group_id].replicas if group_id in cluster.groups else ()
             matches = {peer: index for peer, index in matches.items() if peer in recorded}
-        if cluster.is_distributed and len(core.configuration.voters) == 1:
+        if cluster.places_replicas and len(core.configuration.voters) == 1:
             # A sole voter commits before it sends, so under load no learner ever gets close to its
             # current commit index. Compare with that of the last step.
             commit_index = self._committed.get(group_id) or commit_index
         copies = replication_factor(cluster)
-        is_first = cluster.is_distributed and group_id == FIRST_DATA_GROUP
+        is_first = cluster.places_replicas and group_id == FIRST_DATA_GROUP
         if is_first and copies < _SAFE_VOTERS and group_id not in cluster.vshard_groups():
             # Every process has this group anyway, and the metadata leader must lead it too.
             copies = _SAFE_VOTERS
@@ -282,7 +282,7 @@ class ReplicaPlacer:
         self, group_id: int, successor: int, patience_seconds: float = TRANSACTIONS_SECONDS_MAX
     ) -> None:
         """Transfer a group once its lock holders have finished. Call this until it is done."""
-        if self._hand_over is None or not self._metadata.cluster.is_distributed:
+        if self._hand_over is None or not self._metadata.cluster.places_replicas:
             self.transfer(group_id, successor)
         else:
             self._hand_over(group_id, successor, patience_seconds)

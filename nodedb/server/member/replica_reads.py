@@ -70,9 +70,10 @@ class ReplicaReads:
         """Return the answer, or empty bytes if the local replica cannot give it."""
         del peer
         pair, request = _asked.decode(payload)
-        router = self._transactions.router
-        if router is None:
+        if self._transactions.coordination.has_one_log:
             return b""
+        router = self._transactions.router
+        assert router is not None
         self._member.follower_reads.take_pair(pair)
         try:
             answer = router.local.answer(pair.group_id, r.decode_request(request))

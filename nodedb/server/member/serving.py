@@ -56,28 +56,38 @@ class Serving:
         self._liveness = liveness
         self._transactions = transactions
         self._waiting: list[Waiter[None]] = []
+        self._lease: DataLeadership | Liveness = leadership
+        """The source of the lease under which statements begin."""
+        liveness.when_started(self._use_epoch_lease)
         liveness.on_lease.append(self._notify)
         liveness.on_end.append(self._notify)
+
+    def _use_epoch_lease(self) -> None:
+        self._lease = self._liveness
 
     @property
     def may_serve(self) -> bool:
         """Tell whether this process may begin a strong statement right now."""
-        return self._liveness.may_serve if self._liveness.is_on else self._leadership.may_serve
+        return self._lease.may_serve
 
     @property
     def has_lease(self) -> bool:
         """Tell the same as ``may_serve``, without renewing a lease."""
-        return self._liveness.has_lease if self._liveness.is_on else self._leadership.has_lease
+        return self._lease.has_lease
 
     @property
     def leader_term(self) -> int:
         """The epoch or leader term in which this process coordinates, or 0 if it does not."""
-        return self._transactions.epoch if self._liveness.is_on else self._leadership.leader_term
+        return (
+            self._transactions.epoch
+            if self._lease is self._liveness
+            else self._leadership.leader_term
+        )
 
     @property
     def leader_address(self) -> str | None:
         """The address to which batches are forwarded, if any."""
-        return None if self._liveness.is_on else self._leadership.leader_address
+        return None if self._lease is self._liveness else self._leadership.leader_address
 
     @property
     def may_serve_stale(self) -> bool:
@@ -87,11 +97,13 @@ class Serving:
     @property
     def awaited(self) -> str:
         """What a waiting statement needs to reach: the metadata leader, or the coordinator."""
-        return METADATA_LEADER if self._liveness.is_on else self._leadership.awaited
+        return METADATA_LEADER if self._lease is self._liveness else self._leadership.awaited
 
     def changed(self) -> Waiter[None]:
         """Return a waiter that is done, in a later iteration, once something may have changed."""
-        waiter: Waiter[None] = Waiter() if self._liveness.is_on else self._leadership.changed()
+        waiter: Waiter[None] = (
+            Waiter() if self._lease is self._liveness else self._leadership.changed()
+        )
         self._waiting = [each for each in self._waiting if not each.done]
         self._waiting.append(waiter)
         return waiter

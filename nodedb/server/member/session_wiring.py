@@ -55,7 +55,9 @@ def join_sessions(
     ).attach()
     Booking(member, sessions).attach()
     left_storage = LeftStorage(groups.router, sessions.metadata)
-    member.tasks.repeat("left storage", SWEEP_SECONDS, left_storage.tick)
+    liveness.when_started(
+        lambda: member.tasks.repeat("left storage", SWEEP_SECONDS, left_storage.tick)
+    )
     # This must run first, because the other callbacks make sessions forget what they held.
     liveness.on_end.insert(0, partial(_end_attached_sessions, sessions))
     for hooks in (leadership.on_begin, leadership.on_end, liveness.on_begin, liveness.on_end):

@@ -195,7 +195,7 @@ class LiveClusterView:
 
     def space_shortage(self) -> str | None:
         """Return why some group can take no more rows; None if only local free space counts."""
-        return self._directory.space_shortage() if self._metadata.cluster.is_distributed else None
+        return self._directory.space_shortage() if self._metadata.cluster.places_replicas else None
 
     def used_percents(self) -> dict[int, int]:
         """Return how full each store is, in percent. Only the metadata leader is up to date."""

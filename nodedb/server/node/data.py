@@ -136,7 +136,7 @@ class NodeData:
     def _groups_at_start(self, started: Started) -> set[int]:
         """Return the groups that this node had; others are opened when it hears of them."""
         cluster = self.metadata.cluster
-        if cluster.is_distributed:
+        if cluster.places_replicas:
             return set(filter(self.has_log, cluster.groups))
         if cluster.groups or not started.identity.is_bootstrap_node:
             return set(cluster.groups)

@@ -435,7 +435,7 @@ class NodeServer:
             pass_no_step if self._faults is None else self._faults.pass_step,
         )
         join_sessions(sessions, self._scheduler, member, groups)
-        self.data.horizon.liveness = member.liveness
+        self.data.horizon.follow(member.liveness)
         groups.start()
         if self._faults is not None:
             self._faults.transfer = member.placing.transfer

@@ -238,7 +238,7 @@ class NodeServices(Generic[SessionT]):
         """Whether this node serves rows; see ``forward_by``."""
         self.forwarded_leadership: Leadership = self.leadership
         self.liveness: Liveness | None = None
-        """Of a member of a cluster; in use where ``transactions.is_distributed``."""
+        """Of a member of a cluster; in use under distributed coordination."""
         self.stale_reads = StaleReads(transactions.group, metadata)
         self.forwarding: Forwarding | None = None
         self.forwarded_sessions: dict[int, SessionT] = {}

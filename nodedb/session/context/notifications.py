@@ -69,10 +69,6 @@ class ChannelUser(Protocol):
 class Announcer(Protocol):
     """The way to the listeners of all processes (``nodedb.server.member.notify_calls``)."""
 
-    @property
-    def is_on(self) -> bool:
-        """Tell whether sessions listen in their own processes."""
-
     def news_of(
         self, database_id: int, process_id: int, notifications: list[tuple[str, str]]
     ) -> CommitNews:
@@ -224,7 +220,7 @@ class NotificationHub:
         pending.reserved_bytes = wanted
         if used > self._backlog_bytes_max * _WARNING_SHARE and waiting:
             self._warn(session, used / self._backlog_bytes_max)
-        if self.announcer is not None and self.announcer.is_on:
+        if self.announcer is not None:
             pending.is_announced = True
             sent = session.database_id, session.process_id, list(pending.notifications)
             session.block.announce = self.announcer.news_of(*sent)

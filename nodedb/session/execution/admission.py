@@ -54,7 +54,9 @@ async def new_context(
         # COPY has the plan of an INSERT, but no values for it.
         has_values = len(parameters) >= len(plan.bound.parameters)
         await lock_relations(session, plan, parameters if has_values else None)
-    if session.node.transactions.is_distributed and _needs_timestamp(session, transaction, plan):
+    if session.node.transactions.coordination.needs_catch_up and _needs_timestamp(
+        session, transaction, plan
+    ):
         if plan is not None and plan.reads_rows_and_catalog:
             await _catch_up_between_changes(session, transaction)
         else:
@@ -219,7 +221,7 @@ async def lock_relations(
     ``parameters`` are known does not lock the partitions that these rule out.
     """
     if plan.site is ExecutionSite.HERE and not (
-        session.leadership.leader_term or session.node.transactions.is_distributed
+        session.leadership.leader_term or session.node.transactions.coordination.has_global_locks
     ):
         return False  # The locks are the leader's; one here would tie the block to this node.
     has_waited, reach, relations = False, plan.plan.reach, plan.lock_relations

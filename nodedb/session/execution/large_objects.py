@@ -8,14 +8,13 @@ from typing import TYPE_CHECKING
 from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.session.execution import admission
-from nodedb.txn.rows.routed_keys import RoutedKeys
-from nodedb.txn.rows.store import StatementStore
 from sql.executor.large_objects import ObjectRows
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from nodedb.session.context.context import SessionContext
+    from nodedb.txn.rows.store import StatementStore
     from sql.catalog.large_objects import ObjectStore
 
 
@@ -51,16 +50,14 @@ async def snapshot_rows(
     timestamp = (caller or await _next_store(session)).timestamp
     manager, transaction = session.node.transactions, session.block.transaction
     assert transaction is not None
-    router, command = manager.router, transaction.command
-    routed = None if router is None else RoutedKeys(router, transaction, timestamp, command)
-    store = StatementStore(manager, transaction, timestamp, command, None, routed)
+    store = manager.coordination.store_at(transaction, timestamp)
     return ObjectRows(tables, store, session.checkpoint), timestamp
 
 
 async def _next_store(session: SessionContext) -> StatementStore:
     transaction = session.block.ensure_transaction(session.query_start)
     manager = session.node.transactions
-    if manager.is_distributed and not session.block.read_timestamp:
+    if not session.block.read_timestamp:
         await manager.catch_up(session.interrupts)
     await admission.wait_until_served(session)
     session.block.has_snapshot = True

@@ -124,7 +124,11 @@ async def _fetch(session: Session, codec: TableCodec, key: Row) -> Row | None:
     manager, transaction = session.node.transactions, session.block.transaction
     assert manager.router is not None
     assert transaction is not None
-    if manager.is_distributed and not transaction.is_snapshot and session.trace is None:
+    if (
+        manager.coordination.needs_catch_up
+        and not transaction.is_snapshot
+        and session.trace is None
+    ):
         routing, encoded = manager.router.routing, codec.rows.key(key)
         version, vshard = routing.version, codec.vshard(encoded, key)
         asked: Waiter[r.Answer | None] = Waiter()

@@ -158,7 +158,7 @@ def suited_plan(
         return suited
     # Leaders of an earlier cluster version have no change logs, and stale reads need no leader.
     if context.store.is_routed and (
-        session.is_stale_read or not session.node.transactions.is_distributed
+        session.is_stale_read or not session.node.transactions.coordination.has_change_logs
     ):
         return suited
     context.cache[ENGINE] = SessionEngine(workers, session.interrupts)

@@ -44,9 +44,9 @@ class FastStatement(OwnMethods):
         "_format",
         "_formats",
         "_found",
-        "_is_distributed",
         "_latency",
         "_load",
+        "_locks_rows_at_leaders",
         "_missed",
         "_monotonic",
         "_prepared",
@@ -83,7 +83,7 @@ class FastStatement(OwnMethods):
         self.plan = plan
         self._snapshot = session.node.metadata.catalog
         self._search_path_version = session.settings.search_path_version
-        self._is_distributed = session.node.transactions.is_distributed
+        self._locks_rows_at_leaders = session.node.transactions.coordination.locks_rows_at_leaders
         self._started = 0.0
         self._times = session.block.times
         self.row_count = 0
@@ -148,7 +148,8 @@ class FastStatement(OwnMethods):
             self._snapshot is self.node.metadata.catalog
             and self._search_path_version == self.session.settings.search_path_version
             and self._prepared.plan is self.plan
-            and self._is_distributed == self.node.transactions.is_distributed
+            and self._locks_rows_at_leaders
+            == self.node.transactions.coordination.locks_rows_at_leaders
         )
 
     def is_current(self) -> bool:

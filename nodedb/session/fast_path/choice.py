@@ -57,12 +57,12 @@ def fast_path_of(session: Session, prepared: PreparedStatement) -> FastStatement
             return FastRollback(session, prepared, "ROLLBACK")
         return None
     point, route = plan.plan.point, plan.plan.route
-    is_distributed = node.transactions.is_distributed
+    locks_at_leaders = node.transactions.coordination.locks_rows_at_leaders
     if route is not None and plan.is_read_only and plan.checked_privileges:
-        read = RoutedRead if is_distributed else FastPartitionRead
+        read = RoutedRead if locks_at_leaders else FastPartitionRead
         return read(session, prepared, plan, route.sample)
     if route is not None and plan.checked_privileges:
-        kind = _write_class(route.sample.kind, is_distributed=is_distributed)
+        kind = _write_class(route.sample.kind, locks_at_leaders=locks_at_leaders)
         return PartitionWrite(session, prepared, plan, kind)
     if point is None or point.needs_foreign_keys or not plan.checked_privileges:
         return None
@@ -71,11 +71,13 @@ def fast_path_of(session: Session, prepared: PreparedStatement) -> FastStatement
     if point.kind == "insert" and (point.make_row is None or point.make_row_async is not None):
         return None
     if point.kind == "get":
-        return (RoutedRead if is_distributed else FastRead)(session, prepared, plan, point)
-    return _write_class(point.kind, is_distributed=is_distributed)(session, prepared, plan, point)
+        return (RoutedRead if locks_at_leaders else FastRead)(session, prepared, plan, point)
+    return _write_class(point.kind, locks_at_leaders=locks_at_leaders)(
+        session, prepared, plan, point
+    )
 
 
-def _write_class(kind: str, *, is_distributed: bool) -> type[FastWrite]:
-    if is_distributed:
+def _write_class(kind: str, *, locks_at_leaders: bool) -> type[FastWrite]:
+    if locks_at_leaders:
         return RoutedWrite
     return FastInsert if kind == "insert" else FastChange

@@ -165,7 +165,7 @@ class FastWrite(FastStatement):
     def _queue(self, transaction: Transaction, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         """Wait for a row that another transaction has locked; ``finish`` goes on with it."""
         taken, manager = self._taken, self.manager
-        if self.session.block.state == "implicit" or manager.is_distributed:
+        if self.session.block.state == "implicit" or manager.coordination.locks_rows_at_leaders:
             self.fall_back(transaction)
             return None
         # Who sees an old snapshot mostly fails then, which the ordinary path words.

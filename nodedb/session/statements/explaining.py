@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
     from nodedb.session.context.context import SessionContext
     from nodedb.session.context.prepared import Portal
-    from nodedb.txn.participants import Traffic
+    from nodedb.txn.traffic import Traffic
     from sql.functions.context import ExecutionContext
     from sql.planner import PhysicalPlan
     from sql.types.base import Datum

@@ -70,7 +70,7 @@ async def sample_table(
     cluster, view = node.metadata.cluster, node.cluster
     places: dict[int, list[int]] = {}
     for group_id in sorted({each.group_id for each in cluster.vshards}):
-        is_here = not cluster.is_distributed or node.node_id in view.replicas_of_group(group_id)
+        is_here = not cluster.places_replicas or node.node_id in view.replicas_of_group(group_id)
         place = node.node_id if is_here else view.leader_of_group(group_id)
         places.setdefault(place, []).append(group_id)
     samples = []
@@ -134,7 +134,7 @@ def _in_vshards(vshards: Iterable[int]) -> Callable[[bytes], bool]:
 
 async def vacuum_everywhere(node: NodeContext, interrupts: Interrupts, *, is_full: bool) -> None:
     """Collect garbage now, in every process where all coordinate; ``is_full``: shrink the files."""
-    if node.liveness is not None and node.metadata.cluster.is_distributed:
+    if node.liveness is not None and not node.transactions.coordination.runs_sessions_at_leader:
         payload = msgspec.msgpack.encode(_VacuumOrder(is_full))
         await interrupts.wait(started(node.liveness.ask_all(MAINTENANCE, payload)))
     else:

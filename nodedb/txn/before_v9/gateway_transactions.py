@@ -1,22 +1,19 @@
 """Gateway transactions: statements that nodes other than the coordinator run by themselves.
 
-One node coordinates the transactions of a cluster with several data groups, for it has the locks of
-tables and names. Most statements need none of that: they change rows by their keys, while nobody
-changes their tables. Such a statement can run at the node whose client has sent it, which asks the
-groups' leaders itself. It is a *gateway transaction*: the coordinator gives it a timestamp, which
-is its name and its snapshot, and with that says that definitions are settled and no table is locked
-against writers.
+Under central coordination one node coordinates, because it has the locks on tables and names. Most
+statements need none of those: they change rows by their keys while no DDL is running. Such a
+statement can run at its client's node, which asks the groups' leaders itself. It is a *gateway
+transaction*. The coordinator gives it a timestamp, which is its name and its snapshot, and thereby
+promises that no definition is changing and that no table is locked against writers.
 
-Before that ceases to be so, all gateway transactions that were let in are *barred*: each group's
-leader refuses whoever has a name up to a timestamp of now, and waits for those that are committing
-(``nodedb.kv.leader.coordinated_group``). Nobody is let in until the reason is gone; statements then
-run at the coordinator, as they do whenever a gateway transaction finds something in its way: a lock
-that is not free soon, a second group to write, a leader that has changed. Nothing of it has
-happened then.
+Before that promise ends, the coordinator *blocks* all gateway transactions that it has admitted.
+Each group's leader then refuses every name up to a fresh timestamp, and waits for those that are
+committing. No gateway transaction is admitted until the reason is gone, and statements run at the
+coordinator meanwhile. They also do so whenever a gateway transaction meets an obstacle: a lock that
+is not free soon, a second group to write, or a change of leader. It has had no effect then.
 
-Reasons to bar them: changes of definitions, from the first DDL statement of a transaction to its
-end; tables locked in a mode that writers conflict with; vshards that are being moved, whose writes
-have to be known.
+The reasons to block are DDL, from a transaction's first DDL statement to its end; a table lock that
+conflicts with writers; and a move of vshards, whose writes the coordinator has to know.
 """
 
 from __future__ import annotations
@@ -24,19 +21,21 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from nodedb.kv import request as r
-from nodedb.txn.distributed import REQUEST_SECONDS, gather, refusal_error
+from nodedb.txn.concurrent import gather
+from nodedb.txn.coordinator import REQUEST_SECONDS
+from nodedb.txn.refusals import refusal_error
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Sequence
 
-    from nodedb.txn.distributed import Coordinator
+    from nodedb.txn.coordinator import Coordinator
 
 GATEWAY_TRANSACTIONS_VERSION: Final = 3
 """The cluster version from which on all leaders know gateway transactions."""
 
 
 class GatewayTransactions:
-    """Whether the coordinator lets gateway transactions in. Means something only where that is."""
+    """Whether gateway transactions are admitted. Only the coordinator's instance matters."""
 
     def __init__(
         self,
@@ -49,7 +48,7 @@ class GatewayTransactions:
         self._cluster_version = cluster_version
         self._reasons: set[Hashable] = set()
         self._are_blocked = False
-        """No gateway transaction that was ever let in can do anything any more."""
+        """The leaders refuse every gateway transaction that was admitted so far."""
 
     @property
     def are_welcome(self) -> bool:
@@ -65,7 +64,7 @@ class GatewayTransactions:
         self._are_blocked = False
 
     async def block(self, reason: Hashable) -> None:
-        """Keep gateway transactions out until ``readmit``; nothing more comes of those let in.
+        """Admit no gateway transaction until ``readmit``, and stop those already admitted.
 
         Raises CannotConnectNow (57P03) when a group cannot be asked.
         """

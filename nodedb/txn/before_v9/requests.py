@@ -1,9 +1,9 @@
-"""What has become of clients' requests, where a transaction may concern several data groups.
+"""The recorded answers of forwarded requests, where a transaction may span several data groups.
 
-With one group the entry that commits a request records its answer (``nodedb.kv.completions``). Here
-the record is a row of the system's own, in the first data group, written by the request's
-transaction: wherever else that has rows, the decision stands in the log of the first group, and the
-next node that leads it finds decision and answer together (PROTOCOL rule 17).
+With one group, the entry that commits a request records its answer (``nodedb.kv.completions``).
+Here the request's transaction writes the record as a system row of the first data group. That makes
+the first group its primary, wherever its other rows are. So the next leader of that group finds the
+decision and the answer together (PROTOCOL rule 17).
 
     REQUEST_STORAGE_ID:4 | 1:2 | origin:8 | number:8        01, then the answer
 """
@@ -43,7 +43,7 @@ def _key(origin: int, number: int) -> bytes:
 
 
 def record(transaction: Transaction, completion: CompletionRecord) -> None:
-    """Have a transaction write down the answer of the request that it is all of."""
+    """Have a transaction write the answer of the request that it carries out."""
     key = _key(completion.origin, completion.number)
     transaction.put(key, _KNOWN + completion.answer, vshard_of(key[6:]))
 
@@ -64,9 +64,9 @@ def covers(group: DataGroup, since: int) -> bool:
 
 
 class RequestSweep:
-    """Removes the records that nobody asks for any more, by rounds over all of them.
+    """Removes the records that are too old to be asked for, in rounds over all of them.
 
-    A round passes what it cannot remove: young records, and tombstones that await collection.
+    A round skips what it cannot remove: young records, and tombstones that await collection.
     ``has_lease`` tells whether this process leads the metadata group and the first data group.
     """
 

@@ -64,8 +64,8 @@ class Liveness:
         self.node_id = node_id
         self.epoch = 0
         """This process's epoch, or 0. It is set before the process begins to serve in it."""
-        self.is_on = False
-        """Whether distributed coordination has started in this process."""
+        self._is_started = False
+        self._on_start: list[Callable[[], object]] = []
         self.before_serving: list[Callable[[int], Awaitable[None]]] = []
         """Awaited with each new epoch before it serves. If one raises SqlError, all run again."""
         self.on_begin: list[Callable[[], None]] = []
@@ -89,9 +89,18 @@ class Liveness:
         self._suspected_at: dict[int, float] = {}
         self._applying: list[tuple[int, Waiter[None]]] = []
 
+    def when_started(self, callback: Callable[[], object]) -> None:
+        """Call back once this process uses epochs, which it may do already."""
+        if self._is_started:
+            callback()
+        else:
+            self._on_start.append(callback)
+
     def start(self) -> None:
         """Start distributed coordination. This process must not be in a leader term now."""
-        self.is_on = True
+        self._is_started = True
+        for callback in self._on_start:
+            callback()
         self.on_call(LIVENESS, self._answer)
         self._host.on_begin.insert(0, self._start_server)
         self._host.on_end.append(self._stop_server)
@@ -127,7 +136,7 @@ class Liveness:
     def on_cycle(self) -> None:
         """Fence ended epochs and wake the callers of ``applied``, after a replication cycle."""
         cluster = self._host.cluster
-        if cluster.epochs_version != self._known_version and self.is_on:
+        if cluster.epochs_version != self._known_version and self._is_started:
             self.on_applied()
             before, self._known = self._known, dict(cluster.live_epochs)
             self._known_version = cluster.epochs_version

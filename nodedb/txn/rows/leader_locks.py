@@ -24,9 +24,10 @@ from nodedb.kv.ranged_dict import get_all
 from nodedb.kv.request_locks import Granted, Inspected, InspectKeys, TakeLocks
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.fibers import send_notices
-from nodedb.txn.distributed import Version, keys_by_group
-from nodedb.txn.leader_requests import PAUSE_SECONDS_MAX, PAUSE_SECONDS_MIN, REQUEST_SECONDS
-from nodedb.txn.participants import FreshLocks, RowWait, StrongerLock, interruptible
+from nodedb.txn.concurrent import interruptible
+from nodedb.txn.coordinator import PAUSE_SECONDS_MAX, PAUSE_SECONDS_MIN, REQUEST_SECONDS
+from nodedb.txn.participants import FreshLocks, RowWait, StrongerLock
+from nodedb.txn.places import Version, keys_by_group
 from nodedb.txn.refusals import refusal_error, unreachable
 from sql.errors import LockNotAvailable, SqlError
 

@@ -22,12 +22,12 @@ from nodedb.kv.leader.lock_grants import BATCH_KEYS_MIN
 from nodedb.kv.locks.table import ROW_KEY_SHARE, ROW_UPDATE, LockOwner
 from nodedb.kv.ranged_dict import get_all
 from nodedb.storage.long_values import HasLongValues
-from nodedb.txn.distributed import Version, gather, keys_by_group
+from nodedb.txn.concurrent import gather, interruptible
 from nodedb.txn.large_buffer import PAYLOAD
 from nodedb.txn.liveness.calls import started
 from nodedb.txn.local_groups import NotLocal
 from nodedb.txn.moves import OTHER_TABLE, follow, lost_track
-from nodedb.txn.participants import RowWait, interruptible
+from nodedb.txn.places import Version, keys_by_group
 from nodedb.txn.rows.leader_locks import LeaderLocks
 from nodedb.txn.table_codec import IndexCodec, TableCodec, Values, former_values
 from nodedb.txn.transaction import Transaction
@@ -37,6 +37,7 @@ if TYPE_CHECKING:
 
     from nodedb.kv.recent_writes import ReadSet
     from nodedb.runtime.waiter import Waiter
+    from nodedb.txn.participants import RowWait
     from nodedb.txn.router import Router
     from sql.executor.store import WaitPolicy
     from sql.types.base import Row
@@ -69,13 +70,15 @@ class RoutedKeys:
     ) -> None:
         self.router = router
         self.transaction = transaction
-        self.participants = transaction.participants or router.participants_of(transaction)
+        self.participants = transaction.participants or router.coordination.participants_of(
+            transaction
+        )
         self.timestamp = timestamp
         self.before_command = before_command
         self._locks = router.running.locks
         self.at_leaders = (
             LeaderLocks(router, transaction, self.participants)
-            if router.running.is_distributed
+            if router.running.coordination.locks_rows_at_leaders
             else None
         )
         """Where rows are locked if every process coordinates; what follows is for that case."""
@@ -185,7 +188,7 @@ class RoutedKeys:
         """Release what was taken since ``held`` had so many entries."""
         released = owner.held[mark:]
         self._locks.release_since(owner, mark)
-        self.router.unlock_rows(self.transaction, released)
+        self.router.coordination.unlock_rows(self.transaction, released)
 
     def has_left(self, key: bytes) -> bool:
         """Tell whether the row that was just waited for has left its key meanwhile."""
@@ -410,7 +413,7 @@ class RoutedKeys:
         if free:
             await self.router.relocation.enter(transaction, self.participants, free.values())
             group_of = self.router.routing.group_of
-            self.router.check_name(transaction)
+            self.router.coordination.check_name(transaction)
             wanted = keys_by_group((group_of(key, vshard), key) for key, vshard in free.items())
             locking = [self.participants.lock_keys(g, keys, mode) for g, keys in wanted.items()]
             await interruptible(gather(locking), transaction.interrupts)

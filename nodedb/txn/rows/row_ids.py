@@ -26,7 +26,7 @@ def take_rowids(store: RowView, count: int) -> int:
     """Return the first of so many row ids, which grow. Raises NotLocal."""
     if store.routed is None:
         return store.manager.timestamps.allocate_fresh(count)
-    return store.routed.router.take_rowids(count)
+    return store.routed.router.coordination.take_rowids(count)
 
 
 def rowid_nearby(store: RowView, codec: TableCodec) -> int:
@@ -34,8 +34,8 @@ def rowid_nearby(store: RowView, codec: TableCodec) -> int:
     assert store.routed is not None
     router, groups = store.routed.router, store.routed.participants.lock_leases
     if not groups or len(codec.table.clustering_key) > 1:
-        return router.take_rowids(1)
-    first = router.take_rowids(_ROWID_TRIES)
+        return router.coordination.take_rowids(1)
+    first = router.coordination.take_rowids(_ROWID_TRIES)
     for rowid in range(first, first + _ROWID_TRIES):
         if router.routing.group_at(vshard_of(codec.rows.key((rowid,))[6:])) in groups:
             return rowid

@@ -140,7 +140,7 @@ class RowView:
         keep the answer true until the transaction ends. Its timestamp is taken now, after they were
         granted (PROTOCOL rule 81); with lives by ``catch_up``.
         """
-        if self.routed is not None and self.manager.is_distributed:
+        if self.routed is not None and self.manager.coordination.needs_catch_up:
             return self._view(max(self.timestamp, self.routed.participants.checked_at), COMMAND_MAX)
         return self._view(self.fresh_timestamp(), COMMAND_MAX)
 
@@ -166,10 +166,10 @@ class RowView:
 
     async def catch_up(self) -> None:
         """Have the views below show all that is committed by now. 57P03."""
-        if self.routed is not None and self.manager.is_distributed:
+        if self.routed is not None and self.manager.coordination.needs_catch_up:
             router = self.routed.router
-            await router.catch_up(self.transaction.interrupts)
-            self.routed.participants.checked_at = router.fresh_timestamp()
+            await router.coordination.catch_up(self.transaction.interrupts)
+            self.routed.participants.checked_at = router.coordination.fresh_timestamp()
 
     def fresh_timestamp(self) -> int:
         """Return the newest timestamp that this process can read at without waiting."""
@@ -177,7 +177,7 @@ class RowView:
             return self.group.last_timestamp
         # A gateway transaction is given no other than its own, and knows those of what it has
         # locked.
-        return max(self.timestamp, self.routed.router.fresh_timestamp())
+        return max(self.timestamp, self.routed.router.coordination.fresh_timestamp())
 
     def _view(self, timestamp: int, before_command: int) -> Self:
         transaction, routed = self.transaction, self.routed

@@ -115,13 +115,15 @@ async def _insert(
     at = 0
     while (at := _insert_from(store, codec, makers, rows, at)) < len(rows):
         await store.acquire(*store.contended)
-        if store.routed is not None and store.manager.is_distributed:
+        if store.routed is not None and store.manager.coordination.locks_rows_at_leaders:
             await store.routed.lock_to_write(codec, makers, (), rows[at : at + 1])
 
 
 def _is_batch(store: RowView, rows: Sequence[Row]) -> bool:
     """Tell whether rows are worth a try of ``nodedb.txn.rows.row_batches``."""
-    return len(rows) >= BATCH_ROWS_MIN and (store.routed is None or store.manager.is_distributed)
+    return len(rows) >= BATCH_ROWS_MIN and (
+        store.routed is None or store.manager.coordination.locks_rows_at_leaders
+    )
 
 
 def _batches(store: RowView, codec: TableCodec, makers: dict[int, Any]) -> BatchWriter:
@@ -173,7 +175,7 @@ def _is_row_settled(store: RowView, codec: TableCodec, entry_key: bytes) -> bool
     row_key = store.row_key(codec, codec.decode_clustering(pointer))
     if row_key in store.transaction.writes or is_settled(store, row_key):
         return True
-    if store.routed is not None and store.manager.is_distributed:
+    if store.routed is not None and store.manager.coordination.locks_rows_at_leaders:
         store.routed.participants.give_back([entry_key])  # Who has the row may ask for it next.
     store.contended = row_key, ROW_SHARE_LOCK
     return False

@@ -6,13 +6,12 @@ from typing import TYPE_CHECKING, Final
 
 from cluster.ids import FIRST_DATA_GROUP
 from nodedb.kv import request as r
-from nodedb.txn.distributed import gather
+from nodedb.txn.concurrent import gather
 from nodedb.txn.timestamps import leader_has_changed
 
 if TYPE_CHECKING:
     from nodedb.kv.metadata.state import MetadataState
     from nodedb.server.member.member import ClusterMember
-    from nodedb.txn.manager import TransactionManager
     from nodedb.txn.router import Router
 
 FENCE_SECONDS: Final = 10.0
@@ -21,11 +20,9 @@ FENCE_SECONDS: Final = 10.0
 class Fencing:
     """Fences the data groups once in each leader term. Idle under distributed coordination."""
 
-    def __init__(
-        self, member: ClusterMember, transactions: TransactionManager, metadata: MetadataState
-    ) -> None:
+    def __init__(self, member: ClusterMember, metadata: MetadataState) -> None:
         self._member = member
-        self._transactions = transactions
+        self._is_retired = False
         self._metadata = metadata
         self._fenced: dict[int, int] = {}
         """For each group, the last leader term in which this node fenced it."""
@@ -35,9 +32,13 @@ class Fencing:
         self._router = router
         self._member.leadership.before_begin = self._fence_first
 
+    def retire(self) -> None:
+        """Do nothing from now on: epochs fence the coordinators."""
+        self._is_retired = True
+
     def is_due(self, group_id: int, leader_term: int) -> bool:
         """Tell whether a group must be fenced before this node locks or commits there."""
-        return not self._transactions.is_distributed and self._fenced.get(group_id, 0) < leader_term
+        return not self._is_retired and self._fenced.get(group_id, 0) < leader_term
 
     async def _fence_first(self, leader_term: int) -> None:
         """Fence the first data group, whose log records which client requests were carried out.
@@ -45,7 +46,7 @@ class Fencing:
         A request that changed the catalog may be only prepared there, because the metadata group
         decided it. Such requests are finished here.
         """
-        if self._transactions.is_distributed:
+        if self._is_retired:
             return
         await self.fence(FIRST_DATA_GROUP, leader_term)
         ask = self._router.coordinator.until_served

@@ -64,6 +64,7 @@ class GatewayStatements:
         transport: Transport,
     ) -> None:
         self._router = router
+        self._is_retired = False
         self._replicator = router.running.replicator
         self._leadership = leadership
         self._transport = transport
@@ -81,10 +82,14 @@ class GatewayStatements:
 
     # Asking
 
+    def retire(self) -> None:
+        """Neither ask for permits nor grant them from now on: every process coordinates."""
+        self._is_retired = True
+
     @property
     def is_open(self) -> bool:
         """Tell whether it is worth asking the coordinator for a permit."""
-        if self._router.running.is_distributed:
+        if self._is_retired:
             return False
         leader_id = self._replicator.replicas[FIRST_DATA_GROUP].core.leader_id
         return leader_id not in (0, self._replicator.node_id) and self._now() >= self._paused_until
@@ -144,11 +149,7 @@ class GatewayStatements:
         above that commit's timestamp would interpret the rows by the old catalog or routing.
         """
         router = self._router
-        if (
-            router.running.is_distributed
-            or router.decisions.is_changing
-            or not self._leadership.may_serve
-        ):
+        if self._is_retired or router.decisions.is_changing or not self._leadership.may_serve:
             return _NO_ENTRY
         timestamp = router.running.timestamps.sample(count)
         index = self._replicator.applied_index(METADATA_GROUP)

@@ -33,6 +33,7 @@ from nodedb.session.context.cluster_version import require_version
 from nodedb.session.context.reports import LoadReport
 from nodedb.session.statements.admin.node_reports import may_monitor, reports
 from nodedb.session.statements.admin.range_rows import report_load, rows_of
+from nodedb.txn.coordination.one_log import StandaloneCoordination
 from sql.errors import (
     ActiveSqlTransaction,
     CannotConnectNow,
@@ -162,7 +163,7 @@ def _goal(node: NodeContext) -> GroupGoal:
 
 def _check_second_group(node: NodeContext) -> None:
     """Refuse a second data group if the node or cluster cannot run with two. Raises 55000."""
-    if not node.transactions.is_replicated:
+    if isinstance(node.transactions.coordination, StandaloneCoordination):
         raise ObjectNotInPrerequisiteState(
             "a standalone node has one data group",
             hint="Start it as a member of a cluster, with --join.",
@@ -275,7 +276,7 @@ class Rebalancer:
 
     async def _plan(self, *, is_for_space: bool = False) -> None:
         node = self._node
-        if node.metadata.cluster.is_distributed:
+        if node.metadata.cluster.places_replicas:
             await self._spread(self._goal)
         found = [await report_load(node)]
         if node.colleagues is not None:
@@ -302,7 +303,7 @@ def _make_plan(node: NodeContext, found: list[LoadReport], *, is_for_space: bool
         split_bytes=int(split_mib) << 20, groups_min=goal.group_count, first_group=goal.first_group
     )
     leaders = _leaders(node)
-    stores = _stores(node, found) if cluster.is_distributed else Stores()
+    stores = _stores(node, found) if cluster.places_replicas else Stores()
     loads, moving_count = _loads(node, found), len(cluster.wanted)
     return plan(loads, leaders, cpu, moving_count, limits, stores=stores, is_for_space=is_for_space)
 
@@ -359,7 +360,7 @@ async def _order(node: NodeContext, command: BootstrapGroup | WantVshards | Batc
 async def _until_known(session: SessionContext) -> None:
     """Wait until all processes know of an order: an empty SHOW MIGRATIONS then means it is done."""
     liveness = session.node.liveness
-    if liveness is not None and liveness.is_on:
+    if liveness is not None and session.node.transactions.coordination.is_distributed:
         with suppress(CannotConnectNow, LeaderChanged):  # It stands all the same.
             await liveness.all_applied(session.node.metadata.cluster.applied_index)
 

@@ -39,7 +39,7 @@ async def end_sessions(session: SessionContext, database_id: int) -> None:
 
 async def _count(session: SessionContext, database_id: int) -> int:
     manager = session.node.transactions
-    if not manager.is_distributed:
+    if manager.coordination.runs_sessions_at_leader:
         return len(await _others(session, database_id))
     answers = await manager.table_locks.ask_everybody(
         CountSessions(), dict[int, int], session.interrupts

@@ -279,7 +279,7 @@ class SessionDdlEnvironment:
         Or got a dependent, under a weak lock of which the global lock manager knows nothing.
         """
         node, resource = self._session.node, claim.resource
-        if not (node.transactions.is_distributed and isinstance(resource, int)):
+        if not (node.transactions.coordination.has_global_locks and isinstance(resource, int)):
             return False
         return node.metadata.catalog.get(resource) is not self._seen.get(resource) or (
             claim.mode == ACCESS_EXCLUSIVE

@@ -19,7 +19,7 @@ Limits and differences: Template databases
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -31,7 +31,6 @@ from nodedb.session.execution import admission
 from nodedb.session.statements.ddl.named_values import NamedValues, PlainOids
 from nodedb.session.statements.ddl.owners_work import run_as_owner
 from nodedb.storage.long_values import LONG_LENGTH
-from nodedb.txn.global_locks.message import CATALOG_COMMIT
 from nodedb.txn.rows.loading import put_long, put_stored
 from nodedb.txn.rows.storage_copy import StorageCopy
 from sql.catalog.database_copy import DatabaseCopy
@@ -47,8 +46,6 @@ if TYPE_CHECKING:
     from nodedb.txn.rows.store import StatementStore
     from sql.catalog.descriptor import AnyDescriptor, Database
     from sql.ddl.environment import DdlEnvironment
-
-_PAUSE_SECONDS: Final = 0.002
 
 
 async def copy_database(
@@ -102,13 +99,7 @@ async def _hold(
                 await lock(Claim(table.id, ACCESS_SHARE))
         if not session.leadership.may_serve:
             await admission.wait_until_served(session)
-        if manager.is_distributed:
-            await manager.table_locks.take(transaction, CATALOG_COMMIT, ACCESS_SHARE)
-            await manager.catch_up(session.interrupts)
-            manager.table_locks.release(transaction, CATALOG_COMMIT, ACCESS_SHARE)
-        while manager.change_count and not manager.is_distributed:
-            await manager.pause(_PAUSE_SECONDS)
-            session.interrupts.check()
+        await manager.coordination.wait_for_ddl(transaction, session.interrupts)
         newest = session.node.metadata.catalog
         if newest is snapshot or contents(kept(newest), template.id) == originals:
             return originals, manager.statement_store(transaction).newest()

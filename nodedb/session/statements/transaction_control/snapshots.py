@@ -60,7 +60,7 @@ def _name(key: SnapshotKey) -> str:
 def export_snapshot(session: SessionContext, timestamp: int) -> str:
     """Export the running statement's snapshot until its transaction ends; return its name."""
     node, block, settings = session.node, session.block, session.settings
-    if node.transactions.is_distributed:
+    if not node.transactions.coordination.runs_sessions_at_leader:
         require_version(node, TOOLS_VERSION, "an exported snapshot")
     if block.in_subtransaction:
         raise ActiveSqlTransaction("cannot export a snapshot from a subtransaction")

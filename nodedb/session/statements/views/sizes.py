@@ -39,7 +39,7 @@ async def stored_bytes(
     source = session.node.stale_reads.source
     if (
         source is not None
-        and session.node.transactions.is_distributed
+        and not session.node.transactions.coordination.runs_sessions_at_leader
         and not session.is_stale_read
     ):
         await source.catch_up_to_moment((session.now() - session.query_start) / 1e6)

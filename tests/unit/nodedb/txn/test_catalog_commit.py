@@ -19,7 +19,7 @@ from nodedb.kv.metadata.changed import ChangeTimes
 from nodedb.runtime.waiter import Interrupts
 from nodedb.txn import prepared_rows
 from nodedb.txn.log_commit import LONG_ROWS
-from nodedb.txn.running import DECISIONS_MAX
+from nodedb.txn.manager import DECISIONS_MAX
 from sql.catalog.changes import Author, CatalogChange, CatalogOverlay
 from sql.catalog.descriptor import Column, Table
 from sql.ddl.bootstrap import bootstrap_catalog
@@ -324,7 +324,9 @@ def test_deposed_leaders_catalog_change_without_rows_is_refused() -> None:
 
 def test_a_decision_that_is_repeated_changes_nothing() -> None:
     cluster, leader = started()
-    change = CatalogCommand(change_of(leader, TABLE)(), leader.manager.fence, 77)
+    change = CatalogCommand(
+        change_of(leader, TABLE)(), leader.manager.coordination.catalog_fence, 77
+    )
     for _ in range(2):
         waiter = leader.replicator.propose(METADATA_GROUP, encode_command(change), change)
         cluster.wait_for(lambda w=waiter: w.done)

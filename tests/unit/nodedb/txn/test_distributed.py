@@ -6,9 +6,11 @@ from nodedb.kv import request as r
 from nodedb.kv.leader.served_group import NewestTimestamp
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Runner
+from nodedb.txn.coordinator import COMMIT_SECONDS, Coordinator
 from nodedb.txn.decisions import Decisions
-from nodedb.txn.distributed import COMMIT_SECONDS, Coordinator, DistributedTransaction, Level
+from nodedb.txn.participants import Level
 from sql.errors import SerializationFailure, StatementCompletionUnknown
+from tests.simulation.key_value import KeyValueTransaction
 from tests.unit.nodedb.txn.simulation import SimulatedNode, SimulatedTimers
 
 FUTURE = 500
@@ -44,7 +46,7 @@ class Groups:
 
     def commit(self) -> list[int | BaseException]:
         """Write to both groups; the list has the outcome once it is there."""
-        transaction = DistributedTransaction(self.coordinator, 100, Level.READ_COMMITTED)
+        transaction = KeyValueTransaction(self.coordinator, 100, Level.READ_COMMITTED)
         outcome: list[int | BaseException] = []
 
         async def run() -> None:
@@ -71,7 +73,7 @@ class Groups:
             return answer
 
         self.coordinator.ask = ask
-        transaction = DistributedTransaction(self.coordinator, 100, Level.READ_COMMITTED)
+        transaction = KeyValueTransaction(self.coordinator, 100, Level.READ_COMMITTED)
         errors: list[BaseException] = []
 
         async def run() -> None:

@@ -5,7 +5,7 @@ import pytest
 from nodedb.kv.locks.table import ROW_UPDATE
 from nodedb.kv.replication.replicator import LOG_DELAY_ITERATIONS
 from nodedb.runtime.waiter import Waiter
-from nodedb.txn.running import SIBLINGS_MIN
+from nodedb.txn.manager import SIBLINGS_MIN
 from tests.unit.nodedb.txn.simulation import SimulatedNode
 from tests.unit.nodedb.txn.test_store import PLAIN, Session
 

@@ -11,9 +11,12 @@ from nodedb.kv.leader.served_group import NewestTimestamp
 from nodedb.kv.locks.table import ACCESS_EXCLUSIVE, ROW_EXCLUSIVE
 from nodedb.runtime.errors import SurelyNotCommitted
 from nodedb.runtime.waiter import Interrupts
-from nodedb.txn.distributed import Coordinator, DistributedTransaction, Level
+from nodedb.txn.coordination.distributed import DistributedCoordination
+from nodedb.txn.coordinator import Coordinator
 from nodedb.txn.last_agent_commit import LastAgentCommit
+from nodedb.txn.participants import Level
 from sql.errors import CannotConnectNow, StatementCompletionUnknown
+from tests.simulation.key_value import KeyValueTransaction
 from tests.unit.nodedb.txn.simulation import SimulatedNode, SimulatedTimers
 
 NAME, ISSUED, FRESH, COMMITTED = 5, 10, 20, 30
@@ -34,7 +37,7 @@ class Script:
         timers, newest = SimulatedTimers(), NewestTimestamp()
         newest.observe(ISSUED)
         coordinator = Coordinator(self._ask, self._allocate, newest, timers, timers.monotonic)
-        participants = DistributedTransaction(coordinator, NAME, Level.READ_COMMITTED)
+        participants = KeyValueTransaction(coordinator, NAME, Level.READ_COMMITTED)
         participants.lock_leases = {1: 1, 2: 1}
         self.commit = LastAgentCommit(
             coordinator, participants, {1: [(0, b"a", b"x")], 2: [(0, b"b", b"x")]}
@@ -106,7 +109,8 @@ def test_a_request_from_before_the_term_is_renewed_and_keeps_its_age() -> None:
 def test_the_tables_of_an_unknown_commit_stay_locked_while_it_may_get_a_timestamp() -> None:
     script = Script(Commit=[None])
     manager, table_id = SimulatedNode().transactions, 16384
-    manager.router, manager.is_distributed = SimpleNamespace(coordinator=script.coordinator), True
+    router = SimpleNamespace(coordinator=script.coordinator)
+    manager.use(DistributedCoordination(manager, router))
     transaction = manager.begin(1, Interrupts())
     transaction.participants = script.participants
     assert manager.locks.try_acquire(transaction, table_id, ROW_EXCLUSIVE)

@@ -11,6 +11,7 @@ from nodedb.txn.mvcc_gc import (
     BATCH,
     CHUNK_KEYS,
     PAUSE_SECONDS,
+    REPLICATED_TTL_SECONDS_MIN,
     STEP_SECONDS,
     TIME_SHARE,
     GarbageCollector,
@@ -27,7 +28,7 @@ class Process:
     """Clock, schedule, and groups with endless history, on virtual time."""
 
     leader_term = 0
-    is_replicated = True
+    hurried_ttl_seconds = REPLICATED_TTL_SECONDS_MIN
 
     def __init__(self, group_count, version_seconds, ttl_seconds=600):
         self.group = SimpleNamespace(collection_round=0, unseen_timestamp=0, last_timestamp=0)
@@ -71,7 +72,7 @@ class WrittenGroup:
     """Versions under ascending keys, so that a round ends only by catching up with the writer."""
 
     leader_term = 0
-    is_replicated = True
+    hurried_ttl_seconds = REPLICATED_TTL_SECONDS_MIN
 
     def __init__(self, process, space, shared):
         self.process = process

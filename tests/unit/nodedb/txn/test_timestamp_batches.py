@@ -6,7 +6,7 @@ from typing import Any
 
 from nodedb.kv import request as r
 from nodedb.kv.leader.served_group import NewestTimestamp
-from nodedb.txn.leader_requests import LeaderRequests
+from nodedb.txn.coordinator import Coordinator
 from nodedb.txn.timestamp_batches import (
     AWAY_SECONDS,
     BEHIND_SECONDS,
@@ -26,7 +26,7 @@ class Way:
         self.following = 1
         self.index = self.applied = 0
         self.away: list[tuple[Any, r.GivenTimestamps]] = []
-        leaders = LeaderRequests(None, None, NewestTimestamp(), timers, timers.monotonic)
+        leaders = Coordinator(None, None, NewestTimestamp(), timers, timers.monotonic)
         self.batches = BatchedTimestamps(self, leaders, timers)
 
     def sample(self, _count: int) -> int:

@@ -38,7 +38,6 @@ from nodedb.session.context.system_defaults import written_defaults
 from nodedb.session.execution import admission
 from nodedb.session.statements.copy.backup.boundary import (
     archived_lines,
-    quiet_timestamp,
     reserved,
     settle,
 )
@@ -98,7 +97,9 @@ async def send_backup(session: SessionContext) -> Result:
         release=release_number(),
         timestamp=store.timestamp,
         schema_version=snapshot.schema_version,
-        catalog=encode_saved(catalog, values, base if now or manager.is_distributed else None),
+        catalog=encode_saved(
+            catalog, values, base if now or manager.coordination.has_global_locks else None
+        ),
         databases=tuple(database.name for database in catalog.all(Database)),
         tables=tuple(_name(catalog, table) for table in catalog.all(Table)),
         settings=_settings(session.node.metadata.cluster),
@@ -135,10 +136,7 @@ async def _lock_all(session: SessionContext) -> tuple[CatalogSnapshot, int]:
     while True:
         if not session.leadership.may_serve:
             await admission.wait_until_served(session)
-        now: int | None = 0
-        if manager.is_distributed:
-            await manager.table_locks.take(transaction, CATALOG_COMMIT, ACCESS_SHARE)
-        elif (now := quiet_timestamp(manager)) is None:
+        if (now := await manager.coordination.exclude_ddl(transaction)) is None:
             await manager.pause(_PAUSE_SECONDS)
             session.interrupts.check()
             continue

@@ -8,8 +8,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from cluster.ids import METADATA_GROUP
-from cluster.metadata.command import CatalogCommand
 from nodedb.derived.feed.holds import ALL_DATABASES
 from nodedb.kv.keys import PREFIX, SEQUENCE_STORAGE_ID, prefix_range, storage_prefix
 from nodedb.kv.locks.table import ACCESS_SHARE
@@ -19,7 +17,6 @@ from nodedb.txn.global_locks.message import CATALOG_COMMIT
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
-    from nodedb.txn.manager import TransactionManager
     from nodedb.txn.rows.store import StatementStore
 
 PAUSE_SECONDS: Final = 0.002
@@ -31,30 +28,19 @@ async def take_boundary(session: SessionContext) -> int:
     manager = session.node.transactions
     while True:
         await admission.wait_until_served(session)
-        if manager.is_distributed:
+        if manager.coordination.has_global_locks:
             await manager.table_locks.take(transaction, CATALOG_COMMIT, ACCESS_SHARE)
             await manager.catch_up(session.interrupts)
             manager.check_epoch(transaction)
             manager.table_locks.release(transaction, CATALOG_COMMIT, ACCESS_SHARE)
             return manager.recent_timestamp()
-        now = quiet_timestamp(manager)
+        now = await manager.coordination.exclude_ddl(transaction)
         if now is not None:
             now = now or manager.group.last_timestamp  # To read on is what frees space.
             await settle(session, now)
             return now
         await manager.pause(PAUSE_SECONDS)
         session.interrupts.check()
-
-
-def quiet_timestamp(manager: TransactionManager) -> int | None:
-    """Return one of this iteration, for the one coordinator; None: ask again, 0: there is none."""
-    in_flight = manager.replicator.in_flight(METADATA_GROUP)
-    is_changing = any(isinstance(value, CatalogCommand) for value in in_flight)
-    if is_changing or manager.change_count or manager.finishing_count:
-        return None
-    if manager.router is not None:
-        return 0
-    return manager.timestamps.sample() or (0 if manager.timestamps.is_disk_full else None)
 
 
 async def settle(session: SessionContext, timestamp: int) -> None:

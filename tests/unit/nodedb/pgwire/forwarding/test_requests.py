@@ -9,6 +9,7 @@ from cluster.metadata.oracle import pack_timestamp
 from nodedb.kv.completions import BYTES_MAX, KEPT_MS, CompletionRecord, CompletionTable
 from nodedb.kv.replication.replica import ReplicaLog
 from nodedb.runtime.waiter import Interrupts
+from nodedb.txn.coordination.one_log import SingleGroupCoordination
 from sql.errors import SerializationFailure
 
 UNKNOWN = "could not determine whether the transaction was committed"
@@ -215,7 +216,8 @@ def test_two_runs_that_commit_at_once_are_one(world: World) -> None:
 def test_the_next_leader_has_just_started(
     world: World, client: Client, text: str, tag: str, *, is_replicated: bool
 ) -> None:
-    world.node.transactions.is_replicated = is_replicated
+    if is_replicated:
+        world.node.transactions.use(SingleGroupCoordination(world.node.transactions))
     client.connection.receive(query(text))
     world.lose(1)
     world.node.group.completions.reset(world.node.group.last_timestamp + 1)

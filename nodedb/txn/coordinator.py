@@ -1,4 +1,4 @@
-"""Asking the groups' leaders and the oracle until they answer."""
+"""Sends requests to the groups' leaders and to the oracle, and repeats them until answered."""
 
 from __future__ import annotations
 
@@ -25,18 +25,24 @@ COMMIT_SECONDS: Final = 10.0
 PAUSE_SECONDS_MIN: Final = 0.01
 PAUSE_SECONDS_MAX: Final = 0.3
 FRESH_SECONDS: Final = 10.0
-"""A commit begins with a timestamp no older than that: abort marks are kept for a while only."""
+"""A commit starts from a timestamp no older than this, because abort records expire."""
 FORGET_SECONDS: Final = 1.0
-"""For so long decisions are gathered that their primary may forget: each request is an entry."""
+"""How long confirmed decisions are batched, because each ``Forget`` request is a log entry."""
 
 
-class LeaderRequests:
-    """One process's.
+class Coordinator:
+    """What the transactions of one process share to reach the leaders.
 
-    ``ask(group, request)`` reaches a group's leader; raises ``Unanswered`` when no answer came.
-    ``send(group, request, on_answer)`` does so without a coroutine; the answer is None then.
-    ``allocate`` gives a fresh timestamp of the oracle; raises ``Unanswered`` too.
+    ``ask(group, request)`` asks a group's leader once, and raises ``Unanswered`` if no answer
+    comes. ``send(group, request, on_answer)`` does the same without a coroutine, and reports no
+    answer as None. ``allocate`` gets a fresh timestamp from the oracle, and may raise
+    ``Unanswered`` too.
     """
+
+    long_keys = 50_000
+    """A transaction with more keys is long: a leader could not validate it within its lease."""
+    chunk_keys_max = 4096
+    """How many writes of a long transaction are staged at a time, in one request for each group."""
 
     def __init__(
         self,
@@ -56,7 +62,7 @@ class LeaderRequests:
         self.fresh_at = now()
         """When ``newest`` was last known to be a timestamp of the present."""
         self.is_silent: Callable[[int], bool] = lambda _: False
-        """Tells whether a group's leader has not answered for as long as anybody waits for one."""
+        """Tells whether a group's leader has been silent for longer than any request waits."""
         self._confirmed: dict[int, list[int]] = {}
 
     def _send_by_asking(self, group_id: int, request: r.Request, on_answer: OnAnswer) -> None:
@@ -90,7 +96,7 @@ class LeaderRequests:
             await self.pause(PAUSE_SECONDS_MAX)
 
     async def tell(self, group_id: int, request: r.Request) -> None:
-        """Have a request carried out whose answer says nothing new."""
+        """Have a request carried out, and ignore its answer."""
         await self.until_served(group_id, request, REQUEST_SECONDS)
 
     async def timestamp(self, seconds: float) -> int:
@@ -110,7 +116,7 @@ class LeaderRequests:
             pause = min(2 * pause, PAUSE_SECONDS_MAX)
 
     async def refresh(self) -> None:
-        """See to it that the newest timestamp known here is a fresh one. 57P03."""
+        """Make sure that the newest timestamp known here is a recent one. Raises 57P03."""
         if self.now() - self.fresh_at > FRESH_SECONDS:
             await self.timestamp(REQUEST_SECONDS)
 
@@ -119,7 +125,8 @@ class LeaderRequests:
     ) -> tuple[r.Answer, bool]:
         """Ask until a leader answers; also tells whether an earlier try may have been carried out.
 
-        After ``seconds``: CannotConnectNow (57P03), and 40003 if one may have committed something.
+        After ``seconds`` it raises CannotConnectNow (57P03), or 40003 if an unanswered try may have
+        committed the transaction.
         """
         deadline, pause = self.now() + seconds, PAUSE_SECONDS_MIN
         while True:
@@ -144,13 +151,13 @@ class LeaderRequests:
             pause = min(2 * pause, PAUSE_SECONDS_MAX)
 
     async def pause(self, seconds: float, unless: Waiter[None] | None = None) -> None:
-        """Let time pass; less if somebody completes a waiter."""
+        """Sleep, but no longer than until the waiter ``unless`` is completed."""
         waiter: Waiter[None] = unless or Waiter()
         self._timers.later(seconds, partial(_wake, waiter))
         await waiter
 
     def later(self, work: Coroutine[Any, None, None]) -> None:
-        """Have something done without waiting for it; if it fails the groups see to it."""
+        """Run work in the background. If it fails, the groups' leaders repair what is left."""
 
         def ended(error: BaseException | None) -> None:
             if isinstance(error, (AssertionError, TypeError)):
@@ -164,4 +171,4 @@ def _wake(waiter: Waiter[None]) -> None:
 
 
 _DECISIVE: Final = (r.Commit, r.Decide)
-"""What may have committed something when no answer comes."""
+"""The requests that may have committed a transaction although no answer came."""

@@ -1,0 +1,203 @@
+"""Distributed coordination: every process coordinates the transactions of its own clients.
+
+Snapshots, transaction names and row ids come from the oracle in batches
+(``nodedb.txn.timestamp_batches``). A row is locked only at its group's leader, and strong table
+locks come from the global lock manager (``nodedb.txn.global_locks``). A process may coordinate
+while it has an epoch (``nodedb.txn.liveness``), whichever process leads.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, TypeVar
+
+from cluster.ids import FIRST_DATA_GROUP
+from nodedb.kv import request as r
+from nodedb.kv.keys import REQUEST_STORAGE_ID, index_prefix, prefix_range
+from nodedb.kv.locks.table import ACCESS_SHARE
+from nodedb.runtime.waiter import Interrupts
+from nodedb.txn.concurrent import interruptible
+from nodedb.txn.coordination.routed import RoutedCoordination, level_of
+from nodedb.txn.coordinator import PAUSE_SECONDS_MIN, REQUEST_SECONDS
+from nodedb.txn.global_locks.message import CATALOG_COMMIT
+from nodedb.txn.local_groups import NotLocal
+from nodedb.txn.participants import Level, Participants
+from nodedb.txn.refusals import unreachable
+from nodedb.txn.rows.routed_keys import RoutedKeys
+from nodedb.txn.rows.store import StatementStore
+from nodedb.txn.timestamps import leader_has_changed
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Hashable, Sequence
+
+    from cluster.metadata.data import ClusterData
+    from nodedb.txn.global_locks.ddl_requests import CatalogQuestion
+    from nodedb.txn.transaction import Transaction
+
+_READ_COMMITTED: Final = Level.READ_COMMITTED
+_Answer = TypeVar("_Answer")
+
+
+class DistributedCoordination(RoutedCoordination):
+    """Several data groups from cluster version 9 on."""
+
+    is_distributed = True
+    runs_sessions_at_leader = False
+    has_global_locks = True
+    locks_rows_at_leaders = True
+    needs_catch_up = True
+    shares_sequences = True
+
+    def matches(self, cluster: ClusterData) -> bool:
+        """Return True, because a cluster never leaves this kind."""
+        del cluster
+        return True
+
+    # Snapshots
+
+    async def catch_up(self, interrupts: Interrupts) -> None:
+        """Get a new batch of timestamps, by a synchronous call if the oracle is in this process."""
+        router = self.router
+        if router.batches.renew():
+            return
+        try:
+            await interrupts.wait(router.batches.allocate().join())
+        except r.Unanswered:
+            await interruptible(router.coordinator.timestamp(REQUEST_SECONDS), interrupts)
+
+    def fresh_timestamp(self) -> int:
+        """Return the timestamp of the newest batch."""
+        return self.router.batches.recent
+
+    recent_timestamp = fresh_timestamp
+
+    def shown_timestamp(self) -> int:
+        """Return the newest timestamp that this process has heard of."""
+        return self.router.coordinator.newest.value
+
+    def take_snapshot(self, transaction: Transaction) -> int:
+        """Read at the newest batch's timestamp, or at the transaction's snapshot."""
+        participants, timestamp = self.participants_of(transaction), self.router.batches.recent
+        transaction.snapshot = transaction.snapshot or timestamp
+        if transaction.is_snapshot:
+            timestamp = transaction.snapshot
+            if participants.level is _READ_COMMITTED:
+                participants.level = level_of(transaction)
+        participants.snapshot = timestamp
+        return timestamp
+
+    async def settle(self, start: bytes, end: bytes) -> None:
+        """Wait for pending writes at the leader, and then for the local replica. Raises 57P03."""
+        await self.catch_up(Interrupts())
+        await self._wait_for_pending_writes(start, end)
+        leaders = self.router.coordinator
+        applied, _ = await leaders.until_served(FIRST_DATA_GROUP, r.AskApplied(), REQUEST_SECONDS)
+        assert isinstance(applied, r.AppliedUpTo)
+        deadline = leaders.now() + REQUEST_SECONDS
+        while self._manager.replicator.applied_index(FIRST_DATA_GROUP) < applied.index:
+            if leaders.now() > deadline:
+                raise unreachable(FIRST_DATA_GROUP, "this node's replica is behind")
+            await leaders.pause(PAUSE_SECONDS_MIN)
+
+    async def settle_requests(self) -> None:
+        """Wait for the records, which an earlier coordinator may have written a moment ago."""
+        await self.settle(*prefix_range(index_prefix(REQUEST_STORAGE_ID, 1)))
+
+    # Rows
+
+    def point_store(self, transaction: Transaction) -> StatementStore:
+        """Return the rows without asking the oracle, if the transaction has a name."""
+        router = self.router
+        if not self.participants_of(transaction).id:
+            raise NotLocal
+        if transaction.is_snapshot:
+            if not transaction.snapshot and not router.batches.renew():
+                raise NotLocal
+            return self.statement_store(transaction)
+        timestamp, command = router.coordinator.newest.value, transaction.command
+        routed = RoutedKeys(router, transaction, timestamp, command)
+        return StatementStore(self._manager, transaction, timestamp, command, None, routed)
+
+    def take_rowids(self, count: int) -> int:
+        """Take the row ids from the stock that came with the batches."""
+        if first := self.router.batches.take_rowids(count):
+            return first
+        raise NotLocal
+
+    def participants_of(self, transaction: Transaction) -> Participants:
+        """Name the transaction from the stock of names.
+
+        Its name stays 0 while the stock is empty, so that statements without rows need no oracle.
+        """
+        participants, router = transaction.participants, self.router
+        if participants is None:
+            participants = transaction.participants = Participants(
+                router.coordinator, router.batches.take_name(), _READ_COMMITTED, router.local
+            )
+        elif not (participants.id and participants.epoch):
+            participants.id = router.batches.take_name()  # It has done nothing yet.
+        participants.epoch = transaction.epoch
+        return participants
+
+    def check_name(self, transaction: Transaction) -> None:
+        """Refuse a transaction whose name is still 0."""
+        if not self.participants_of(transaction).id:
+            raise leader_has_changed()
+
+    # Locks
+
+    def unlock_rows(self, transaction: Transaction, released: Sequence[Hashable]) -> None:
+        """Release the row locks among the last entries of ``Transaction.held``."""
+        if transaction.participants is not None:
+            transaction.participants.give_back(released)
+
+    def restart(self, transaction: Transaction) -> None:
+        """Forget the read sets. The transaction keeps its locks at the leaders."""
+        if transaction.participants is not None:
+            transaction.participants.reads.clear()
+            transaction.participants.is_overtaken = False
+
+    def let_go(self, transaction: Transaction) -> None:
+        """Release the row locks at the leaders and all table locks."""
+        self.router.leave(transaction)
+        self._manager.table_locks.release_all(transaction)
+
+    def end(self, transaction: Transaction) -> None:
+        """Release the locks in this process, and tell the global lock server."""
+        manager = self._manager
+        manager.locks.release_all(transaction)
+        manager.table_locks.follow(transaction)
+
+    # DDL
+
+    async def decide_ddl(
+        self,
+        transaction: Transaction,
+        participants: Participants | None,
+        catalog_change: Callable[[], bytes | None],
+    ) -> int:
+        """Commit the change under the global lock that orders all catalog changes."""
+        ordered = self.router.decisions.ordered
+        assert ordered is not None
+        return await ordered.commit(transaction, participants, catalog_change)
+
+    async def exclude_ddl(self, transaction: Transaction) -> int | None:
+        """Take ``CATALOG_COMMIT`` in a shared mode."""
+        await self._manager.table_locks.take(transaction, CATALOG_COMMIT, ACCESS_SHARE)
+        return 0
+
+    async def wait_for_ddl(self, transaction: Transaction, interrupts: Interrupts) -> None:
+        """Catch up while no process can commit a catalog change."""
+        await self.exclude_ddl(transaction)
+        await self.catch_up(interrupts)
+        self._manager.table_locks.release(transaction, CATALOG_COMMIT, ACCESS_SHARE)
+
+    async def ask_coordinators(
+        self,
+        question: CatalogQuestion,
+        kind: type[_Answer],
+        interrupts: Interrupts,
+        answer_here: Callable[[], _Answer],
+    ) -> list[_Answer]:
+        """Ask all live processes, including this one."""
+        del answer_here
+        return await self._manager.table_locks.ask_everybody(question, kind, interrupts)

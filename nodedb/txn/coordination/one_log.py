@@ -1,0 +1,184 @@
+"""Standalone and single-group coordination: all rows are in one group, which this process leads.
+
+That group's log orders the commits, so a snapshot is simply the last applied timestamp, rows are
+read by synchronous calls, and all locks are in this process's lock table. The two kinds differ only
+in how they commit DDL and long transactions.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from cluster.ids import FIRST_DATA_GROUP
+from nodedb.kv.leader.closed_timestamps import is_settled
+from nodedb.kv.log_commands import Completing, FinishPrepared, LongWrites, RowWrites
+from nodedb.kv.recent_writes import ReadSet
+from nodedb.txn import log_commit
+from nodedb.txn.catalog_commit import commit_single_group_ddl
+from nodedb.txn.coordination.protocol import Coordination
+from nodedb.txn.large_buffer import PAYLOAD
+from nodedb.txn.mvcc_gc import HURRIED_TTL_SECONDS
+from nodedb.txn.prepared_rows import commit_single_group_in_chunks, is_long
+from nodedb.txn.rows.store import StatementStore
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from cluster.metadata.data import ClusterData
+    from nodedb.runtime.waiter import Interrupts, Waiter
+    from nodedb.txn.table_codec import TableCodec, Values
+    from nodedb.txn.transaction import Transaction
+
+SETTLE_SECONDS: Final = 0.001
+EVERY_KEY: Final = (b"", b"\xff" * 32)
+"""The span that stands for a bulk commit whose keys were not recorded."""
+
+
+class OneLogCoordination(Coordination):
+    """What standalone and single-group coordination have in common."""
+
+    has_one_log = True
+
+    def matches(self, cluster: ClusterData) -> bool:
+        """Tell whether the cluster still has one data group."""
+        return not (cluster.has_several_groups or cluster.epochs_version)
+
+    def shown_timestamp(self) -> int:
+        """Return the timestamp of the last applied commit."""
+        return self._group.last_timestamp
+
+    async def settle_at(self, timestamp: int, interrupts: Interrupts) -> None:
+        """Wait until no commit at or below the timestamp is still in flight."""
+        manager, group = self._manager, self._group
+        group.check_readable(timestamp)
+        while not is_settled(group, manager.replicator.in_flight(FIRST_DATA_GROUP), timestamp):
+            await manager.pause(SETTLE_SECONDS)
+            interrupts.check()
+
+    def statement_store(self, transaction: Transaction) -> StatementStore:
+        """Return the rows at the last applied commit, or at the transaction's snapshot."""
+        if transaction.snapshot:
+            timestamp = (
+                transaction.snapshot if transaction.is_snapshot else self._group.last_timestamp
+            )
+        else:
+            if transaction.is_snapshot:
+                transaction.began = self._manager.clock.monotonic()  # The snapshot's age counts.
+            timestamp = transaction.snapshot = self._group.last_timestamp
+            if transaction.is_validated:
+                transaction.reads = ReadSet()
+                self._watch(transaction)
+        return StatementStore(
+            self._manager, transaction, timestamp, transaction.command, transaction.reads, None
+        )
+
+    def _watch(self, transaction: Transaction) -> None:
+        """Remember the keys that are committed above a transaction's snapshot, to validate it."""
+        recent, group = self._manager.recent_writes, self._group
+        is_first = not recent.is_watched
+        recent.watch(transaction.id, transaction.snapshot)
+        if not is_first:
+            return
+        if group.amid_timestamp:
+            recent.note(group.amid_timestamp, (), [EVERY_KEY])
+        for proposed in self._manager.replicator.in_flight(group.group_id):
+            command = proposed.wrapped if isinstance(proposed, Completing) else proposed
+            if isinstance(command, RowWrites):
+                keys = [key for _, key, _ in command.writes]
+                recent.note(command.commit_timestamp, keys)
+            elif isinstance(command, (LongWrites, FinishPrepared)) and command.commit_timestamp:
+                recent.note(command.commit_timestamp, (), [EVERY_KEY])
+
+    def point_store(self, transaction: Transaction) -> StatementStore:
+        """Return the same rows as ``statement_store``, in fewer steps."""
+        if transaction.is_snapshot:
+            return self.statement_store(transaction)
+        timestamp = self._group.last_timestamp
+        transaction.snapshot = transaction.snapshot or timestamp
+        return StatementStore(self._manager, transaction, timestamp, transaction.command)
+
+    def store_at(self, transaction: Transaction, timestamp: int) -> StatementStore:
+        """Return the group's rows at a timestamp."""
+        return StatementStore(self._manager, transaction, timestamp, transaction.command)
+
+    def read_row(
+        self, transaction: Transaction | None, codec: TableCodec, key: bytes, clustering: Values
+    ) -> bytes | None:
+        """Read the row from the write buffer or from the group."""
+        if transaction is not None:
+            if transaction.is_snapshot:
+                if transaction.writes:
+                    self._manager.validate(transaction)
+                return self.statement_store(transaction).read_now(codec, key, clustering)
+            write = transaction.writes.get(key)
+            if write is not None:
+                return write[PAYLOAD] or None
+        return self._group.newest(key)
+
+    def has_row(self, key: bytes) -> bool:
+        """Look the key up in the group."""
+        return self._group.newest(key) is not None
+
+    async def prepare_commit(self, transaction: Transaction) -> None:
+        """Encode the writes of a long transaction."""
+        await log_commit.encode_long_writes(self._manager, transaction)
+
+    def commit_rows(self, transaction: Transaction) -> Waiter[int]:
+        """Propose the rows as one log entry."""
+        return log_commit.commit_rows(self._manager, transaction)
+
+    async def exclude_ddl(self, transaction: Transaction) -> int | None:
+        """Also take the moment's timestamp, unless the disk is too full to hand one out."""
+        if await super().exclude_ddl(transaction) is None:
+            return None
+        timestamps = self._manager.timestamps
+        return timestamps.sample() or (0 if timestamps.is_disk_full else None)
+
+    def recorded_answer(self, origin: int, number: int) -> bytes | None:
+        """Return the answer that the request's own log entry has recorded."""
+        return self._group.completions.find(origin, number)
+
+    def covers_requests(self, since: int) -> bool:
+        """Tell whether the recorded answers reach back to a timestamp."""
+        return self._group.completions.covers(since)
+
+
+class StandaloneCoordination(OneLogCoordination):
+    """A standalone node. One flush of its log commits entries of both groups atomically."""
+
+    shares_metadata = False
+    hurried_ttl_seconds = HURRIED_TTL_SECONDS
+
+    @property
+    def catalog_fence(self) -> int:
+        """Always 0, because there is no other leader."""
+        return 0
+
+    async def commit(self, transaction: Transaction) -> None:
+        """Commit the rows in one batch of the log, after their chunks if they are long."""
+        await log_commit.commit_standalone(self._manager, transaction, None)
+
+    async def commit_ddl(
+        self, transaction: Transaction, catalog_change: Callable[[], bytes | None]
+    ) -> int:
+        """Put the catalog change into the same batch of the log as the rows."""
+        return await log_commit.commit_standalone(self._manager, transaction, catalog_change)
+
+
+class SingleGroupCoordination(OneLogCoordination):
+    """A cluster with one data group. The metadata group is replicated separately from it."""
+
+    async def commit(self, transaction: Transaction) -> None:
+        """Commit the rows by one entry, or in chunks if they are long."""
+        if is_long(transaction):
+            await commit_single_group_in_chunks(self._manager, transaction)
+        else:
+            await log_commit.commit_in_one_batch(self._manager, transaction, None)
+
+    async def commit_ddl(
+        self, transaction: Transaction, catalog_change: Callable[[], bytes | None]
+    ) -> int:
+        """Prepare the rows, if there are any, and let the catalog change decide for both."""
+        if transaction.has_rows or transaction.completion is not None:
+            return await commit_single_group_ddl(self._manager, transaction, catalog_change)
+        return await log_commit.commit_in_one_batch(self._manager, transaction, catalog_change)

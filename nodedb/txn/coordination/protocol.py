@@ -1,0 +1,207 @@
+"""The interface that the four kinds of coordination implement."""
+
+from __future__ import annotations
+
+from abc import abstractmethod
+from typing import TYPE_CHECKING, TypeVar
+
+from cluster.ids import METADATA_GROUP
+from cluster.metadata.command import CatalogCommand
+from nodedb.txn.coordination_facts import CoordinationFacts
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Hashable, Sequence
+
+    from cluster.metadata.data import ClusterData
+    from nodedb.runtime.waiter import Interrupts, Waiter
+    from nodedb.txn.global_locks.ddl_requests import CatalogQuestion
+    from nodedb.txn.relocation_status import RelocationStatus
+    from nodedb.txn.router import Router
+    from nodedb.txn.rows.store import StatementStore
+    from nodedb.txn.running import RunningTransactions
+    from nodedb.txn.table_codec import TableCodec, Values
+    from nodedb.txn.transaction import Transaction
+
+_Answer = TypeVar("_Answer")
+
+
+class Coordination(CoordinationFacts):
+    """How this process coordinates transactions.
+
+    The defaults are those of a cluster in which the metadata leader is the only coordinator.
+    """
+
+    router: Router | None = None
+    """The way to the data groups, for code that only runs where keys are routed."""
+
+    def __init__(self, manager: RunningTransactions) -> None:
+        self._manager = manager
+        self._group = manager.group
+
+    @abstractmethod
+    def matches(self, cluster: ClusterData) -> bool:
+        """Tell whether this kind still fits the cluster. If not, a switch is due."""
+
+    # Snapshots
+
+    async def catch_up(self, interrupts: Interrupts) -> None:
+        """Make the next snapshots show all that was committed before this call. Raises 57P03."""
+
+    def recent_timestamp(self) -> int:
+        """Return a timestamp above all that were handed out before the last ``catch_up``."""
+        return self._manager.allocate_timestamp()
+
+    @abstractmethod
+    def shown_timestamp(self) -> int:
+        """Return a timestamp at or above every commit that this node has shown (rule 48)."""
+
+    async def settle(self, start: bytes, end: bytes) -> None:
+        """Wait until the local replica has all committed system rows of a key range."""
+
+    async def settle_at(self, timestamp: int, interrupts: Interrupts) -> None:
+        """Wait until a read at a timestamp that the oracle has reached sees all that it must.
+
+        Raises SnapshotTooOld (72000). Where keys are routed there is nothing to do, because each
+        read waits for the pending writes that it meets.
+        """
+
+    # Rows
+
+    @abstractmethod
+    def statement_store(self, transaction: Transaction) -> StatementStore:
+        """Return the rows as a statement that begins now sees them, as of the last ``catch_up``.
+
+        A transaction with one snapshot keeps that of its first statement.
+        """
+
+    @abstractmethod
+    def point_store(self, transaction: Transaction) -> StatementStore:
+        """Return the rows for a statement that needs only newest versions, or its old snapshot.
+
+        This takes no timestamp (rule 11). Raises NotLocal if ``catch_up`` has to come first.
+        """
+
+    @abstractmethod
+    def store_at(self, transaction: Transaction, timestamp: int) -> StatementStore:
+        """Return the rows at the timestamp of an earlier statement."""
+
+    @abstractmethod
+    def read_row(
+        self, transaction: Transaction | None, codec: TableCodec, key: bytes, clustering: Values
+    ) -> bytes | None:
+        """Return the only row that a query reads. Raises NotLocal if a leader has to be asked.
+
+        Reading the newest version in one step under a lease is as good as a snapshot, so it takes
+        no timestamp (PROTOCOL rules 6, 11).
+        """
+
+    # Locks. ``nodedb.txn.table_locks`` grants table locks under every kind.
+
+    async def block_gateway_transactions(self, transaction: Transaction) -> None:
+        """Block gateway transactions on other nodes until this transaction ends.
+
+        This is needed before DDL, and before a table lock that conflicts with writers.
+        """
+
+    @abstractmethod
+    def has_row(self, key: bytes) -> bool:
+        """Tell whether a key that a transaction has locked belongs to a committed row."""
+
+    def release_elsewhere(self, transaction: Transaction, released: Sequence[Hashable]) -> None:
+        """Release in other processes the locks that a rollback to a savepoint has released here."""
+
+    def restart(self, transaction: Transaction) -> None:
+        """Reset a transaction's state in the data groups before its statement is restarted."""
+
+    def let_go(self, transaction: Transaction) -> None:
+        """Release all locks of a transaction that has lost some of them and will be restarted."""
+
+    # Commit
+
+    @abstractmethod
+    async def prepare_commit(self, transaction: Transaction) -> None:
+        """Do what a long transaction needs before its commit. Raises OutOfMemory (53200)."""
+
+    @abstractmethod
+    def commit_rows(self, transaction: Transaction) -> Waiter[int]:
+        """Begin to commit a short transaction that has only written or locked rows."""
+
+    @abstractmethod
+    async def commit(self, transaction: Transaction) -> None:
+        """Commit a transaction of any length that does not change the catalog."""
+
+    @abstractmethod
+    async def commit_ddl(
+        self, transaction: Transaction, catalog_change: Callable[[], bytes | None]
+    ) -> int:
+        """Commit a catalog change and the transaction's rows atomically.
+
+        Returns the change's index in the metadata log, or 0 if there was nothing to change.
+        """
+
+    def keep_table_locks(self, transaction: Transaction, until: int) -> None:
+        """Keep the table locks of a commit of unknown outcome until a timestamp has passed."""
+
+    def end(self, transaction: Transaction) -> None:
+        """Release the locks of a transaction that has committed or rolled back."""
+        self._manager.locks.release_all(transaction)
+
+    # The DDL of other transactions
+
+    @property
+    def catalog_fence(self) -> int:
+        """The leader term."""
+        return self._manager.leader_term
+
+    async def exclude_ddl(self, transaction: Transaction) -> int | None:
+        """Find a moment at which no catalog change is half committed; None means try again.
+
+        The moment lasts for this event-loop iteration or, with global locks, until the caller
+        releases ``CATALOG_COMMIT``. Returns its timestamp, or 0 if there is none to be had.
+        """
+        del transaction
+        manager = self._manager
+        in_flight = manager.replicator.in_flight(METADATA_GROUP)
+        is_changing = any(isinstance(value, CatalogCommand) for value in in_flight)
+        return None if is_changing or manager.finishing_count else 0
+
+    async def wait_for_ddl(self, transaction: Transaction, interrupts: Interrupts) -> None:
+        """Wait until the next snapshot has the rows and the catalog of one moment."""
+
+    def is_deciding(self, transaction_id: int) -> bool:
+        """Tell whether this process is about to have the metadata group decide a transaction."""
+        del transaction_id
+        return False
+
+    # Forwarded requests that may be sent again (PROTOCOL rule 17)
+
+    async def settle_requests(self) -> None:
+        """Wait until the local replica has the records of all committed requests. Raises 40001."""
+
+    @abstractmethod
+    def recorded_answer(self, origin: int, number: int) -> bytes | None:
+        """Return the answer of a request that is known to have committed, else None."""
+
+    @abstractmethod
+    def covers_requests(self, since: int) -> bool:
+        """Tell whether a request that can only have committed above ``since`` would be known."""
+
+    # The process
+
+    async def ask_coordinators(
+        self,
+        question: CatalogQuestion,
+        kind: type[_Answer],
+        interrupts: Interrupts,
+        answer_here: Callable[[], _Answer],
+    ) -> list[_Answer]:
+        """Return the answer of each coordinator. The only coordinator calls ``answer_here``."""
+        del question, kind, interrupts
+        return [answer_here()]
+
+    def relocation_status(self) -> RelocationStatus | None:
+        """Say which vshards are being moved, or return None if this process does not know."""
+        return None
+
+    def end_leader_term(self) -> None:
+        """Stop what this process was doing for the data groups as the metadata leader."""
