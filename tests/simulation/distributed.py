@@ -1,11 +1,11 @@
-"""The world of ``tests.simulation.moves`` with lives: every node coordinates its own clients.
+"""The world of ``tests.simulation.moves`` under distributed coordination.
 
-Somebody always waits for some process, so those that fall silent are barred. Every third run begins
+Some process is always waited for, so those that fall silent are fenced. Every third run begins
 with one coordinator, and its version is raised amid the faults. A replica that leaves its group
 stays open here; ``tests.simulation.spreading`` removes them.
 
-Also watched (PROTOCOL rules 73, 80): no process has a lease in a life that has ended; nothing
-commits at a timestamp from after the end of its life; nothing is collected that a living
+Also watched (PROTOCOL rules 73, 80): no process has a lease in an epoch that has ended; nothing
+commits at a timestamp from after the end of its epoch; nothing is collected that a live
 transaction reads; no two transactions have one name.
 """
 
@@ -46,7 +46,7 @@ LEASE_TRIES = 40
 
 
 class DistributedMember(MovingMember):
-    """A process whose lives the world watches."""
+    """A process whose epochs the world watches."""
 
     world: DistributedWorld
 
@@ -57,7 +57,7 @@ class DistributedMember(MovingMember):
         self._give, self.manager.timestamps.give = self.manager.timestamps.give, self._give_noted
         self.metadata.on_cluster_change.append(partial(self.world.note_epochs, self))
         self.repeat("liveness", 0.2, partial(self.liveness.tick, self._is_live))
-        # Groups ask what has become of a cut; the rest of the book takes sessions.
+        # Groups ask for the outcome of a cutover; other global locks would need sessions.
         booking = Booking.__new__(Booking)
         booking._transactions, booking._liveness = self.manager, self.liveness
         self.liveness.on_call(CATALOG, booking._on_question)
@@ -100,7 +100,7 @@ class OwnStatements(Statements):
 
 
 class OwnTransaction(KeyedTransaction):
-    """One of a process's life."""
+    """A transaction that belongs to an epoch of its process."""
 
     def __init__(self, node: Any, level: Level) -> None:
         super().__init__(node, level)
@@ -208,7 +208,7 @@ class DistributedWorld(MovingWorld):
         self.epoch_of: dict[int, int] = {}
         """By the name of a transaction."""
         self.ended_at: dict[int, int] = {}
-        """The newest timestamp that was given when a life's end was first applied."""
+        """The newest timestamp that was given when an epoch's end was first applied."""
         self._living: set[int] = set()
 
     @property

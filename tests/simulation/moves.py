@@ -449,7 +449,7 @@ class MovingWorld(PlacementWorld, TransactionWorld):
             raise Violation(self.errors.texts[0])
 
     def check_entry(self, value: Any) -> None:
-        """Rule 83; with several groups that release does not know what pieces belong to."""
+        """Rule 83; with several groups that release does not know which transaction chunks belong to."""
         super().check_entry(value)
         self.paths["one-step commit"] += isinstance(value, RowWrites) and value.transaction_id > 0
         is_new = value.__struct_config__.tag not in OLD_ENTRY_TAGS or isinstance(value, RowsChunk)
