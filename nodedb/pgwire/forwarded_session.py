@@ -1,20 +1,21 @@
-"""The executor: runs, on the leader, the batches of a client that is connected to another node.
+"""Forwarded sessions: the coordinator runs the batches of a client connected to another node.
 
-It is a connection and a session like any other, but for what it stands between: its messages come
-in frames from the client's gateway, which has let the client in, and what it writes goes there in
-frames (``nodedb.session.peers.message``). So a client cannot tell who answers: formats, errors,
-notices and limits are those of the same code.
+A forwarded session has an ordinary connection and session. Only its transport differs: messages
+arrive in frames from the client's gateway, which has authenticated the client, and the output goes
+back in frames (``nodedb.session.peers.message``). The client cannot tell which node answers,
+because formats, errors, notices and limits come from the same code.
 
-What the session has open here (a transaction block, locks, cursors) dies with the stream; what of
-its state can move, the gateway has (``nodedb.session.state``).
+Whatever the session has open here (a transaction block, locks, cursors) ends with the stream. The
+gateway has a copy of all the state that can move (``nodedb.session.state``).
 
-A batch outside a block is refused when this node may not serve it, at its beginning or once its
-transaction has lost its leader, as long as nothing of it has left or lasts: the gateway then asks
-the next leader. It does not use the stream again, so the executor ends with it.
+A batch outside a block is refused if this node may not serve it, either at its start or when its
+transaction has lost its leader, provided that none of its answer was sent and none of its effects
+last. The gateway then asks the next leader. It does not use the stream again, so the forwarded
+session ends.
 
-A batch that has a ``RequestName`` commits at its end, when its answer is known: the entry that
-commits it records the answer too (``nodedb.kv.completions``). Sent a second time it is answered
-from there.
+A batch with a ``RequestName`` commits at its end, when its answer is known, and the commit's log
+entry records that answer (``nodedb.kv.completions``). If the batch is sent again, it is answered
+from the record.
 """
 
 from __future__ import annotations
@@ -46,13 +47,13 @@ FAULT_FORWARD: Final = "NODEDB_FAULT_FORWARD"
 """The environment variable that makes a node with ``--fault-injection`` forward to itself."""
 _READY_BYTES: Final = 6
 _NOTIFICATIONS_MAX: Final = 20
-"""With the gateway until the client has got them; one has up to 8 kB."""
+"""How many notifications, of up to 8 kB each, the gateway may hold undelivered."""
 RECORDED_BYTES_MAX: Final = 64 * 1024
-"""Of a longer answer only the fact is recorded."""
+"""If an answer is longer, only the fact of the commit is recorded."""
 
 
 class ForwardedSessions:
-    """All executors of a node. ``serve`` is the transport's handler of ``EXECUTE`` streams."""
+    """All forwarded sessions of a node. ``serve`` handles the transport's ``EXECUTE`` streams."""
 
     def __init__(self, node: SessionManager, settings: PgWireSettings) -> None:
         self._node = node
@@ -60,7 +61,7 @@ class ForwardedSessions:
         self._sessions: dict[ForwardedSession, None] = {}
 
     async def serve(self, _peer: Peer, payload: bytes, stream: Stream) -> None:
-        """Be the executor of one session until its gateway lets go of it, or it ends here."""
+        """Run one forwarded session until its gateway closes the stream or it ends here."""
         try:
             forwarded = ForwardedSession(self._node, self._settings, f.decode_prime(payload))
         except f.BadFrame as error:
@@ -75,12 +76,12 @@ class ForwardedSessions:
 
     @property
     def count(self) -> int:
-        """How many sessions of other nodes have an executor here."""
+        """The number of forwarded sessions."""
         return len(self._sessions)
 
     @property
     def busy_count(self) -> int:
-        """How many of them are amid a batch or a transaction block."""
+        """How many of them are in a batch or a transaction block."""
         return sum(forwarded.is_busy for forwarded in self._sessions)
 
     def close(self) -> None:
@@ -90,7 +91,7 @@ class ForwardedSessions:
 
 
 class ForwardedSession:
-    """One session's: the connection's io and gate, and the session's way to its client."""
+    """One forwarded session. It is its connection's I/O and gate, and its session's front end."""
 
     def __init__(self, node: SessionManager, settings: PgWireSettings, prime: f.Prime) -> None:
         self.session = node.open_forwarded(prime, self)
@@ -242,9 +243,9 @@ class ForwardedSession:
         self._end(recorded.data)
 
     def _completes(self) -> CompletionRecord | None:
-        """Return the record of the batch's commit; its first one, should it have several.
+        """Return the record for the batch's commit, or for the first if it has several.
 
-        What commits before the end of the batch has no answer yet: that it has is all one learns.
+        A commit before the end of the batch has no answer yet, so only its fact is recorded.
         """
         request, self._request = self._request, None
         if request is None:
@@ -292,7 +293,7 @@ class ForwardedSession:
     # The ends of batches
 
     def draft(self, connection: ForwardedConnection, fast_path: FastPath, template: object) -> None:
-        """Make the answer of the fast path."""
+        """Encode the fast path's answer without sending it."""
         self._is_direct = True
         try:
             connection.send_fast_path(fast_path, template)
@@ -349,11 +350,11 @@ class ForwardedSession:
 
     @property
     def is_home(self) -> bool:
-        """Executors forward nothing."""
+        """Always True: a forwarded session is not forwarded again."""
         return True
 
     async def admit(self) -> None:
-        """Let the connection have what came: it was looked at in ``_begin``."""
+        """Admit everything, because ``_begin`` has checked the batch."""
 
     async def recover(self, error: Exception) -> bool:
         """Refuse the batch in place of an error that only says that the leader has changed."""
@@ -363,7 +364,7 @@ class ForwardedSession:
             and block.may_repeat
             and block.lasting_count == self._lasting_count
         )
-        # The commit of a request whose fate is unknown here is known to the next leader.
+        # If the outcome of a named request is unknown here, the next leader knows it.
         is_known_there = isinstance(error, StatementCompletionUnknown) and block.completes
         if (
             (is_surely_not or is_known_there)
@@ -377,7 +378,7 @@ class ForwardedSession:
         return False
 
     def ends_at_flush(self) -> bool:
-        """Tell that it does not: a batch ends here where its gateway says. That hears of it."""
+        """Return False, since the gateway decides where a batch ends; tell it of the Flush."""
         self.connection.flush()
         self._send(f.TURN_FRAME)
         return False
@@ -386,7 +387,7 @@ class ForwardedSession:
         """Nothing waits here."""
 
     def let_go(self) -> None:
-        """Executors have nothing elsewhere."""
+        """Do nothing: a forwarded session has nothing open at other nodes."""
 
     # nodedb.session.context.node_services.FrontEnd
 
@@ -443,7 +444,7 @@ class ForwardedConnection(Connection):
     """A connection whose client is at another node."""
 
     is_ending = False
-    """The batch has been executed, and commits."""
+    """True while the batch commits, after it has been executed."""
 
     def __init__(self, forwarded: ForwardedSession, settings: PgWireSettings) -> None:
         self._forwarded = forwarded
@@ -459,7 +460,7 @@ class ForwardedConnection(Connection):
         self._forwarded.close()
 
     def make_gate(self, _session: FrontEndSession) -> Gate:
-        """Return the executor."""
+        """Return the forwarded session."""
         return self._forwarded
 
     def deliver_asynchronous(self) -> None:
@@ -489,7 +490,7 @@ class ForwardedConnection(Connection):
         super()._send_answer(self._forwarded.session, fast_path, template)  # type: ignore[arg-type]
 
     def _is_refused(self, fast_path: FastPath) -> bool:
-        """Tell that it is not: the answer waits at the client's node."""
+        """Return False, because it is the gateway that buffers the answer."""
         del fast_path
         return False
 
@@ -575,7 +576,7 @@ async def _opened(stream: Stream) -> Stream:
 
 
 def forward_to_itself(node: SessionManager, settings: PgWireSettings) -> None:
-    """Have a node by itself forward everything to executors of its own: for tests."""
+    """Make a standalone node forward everything to itself, for tests."""
     loopback = Loopback()
     forwarded_sessions = ForwardedSessions(node, settings)
     loopback.serve(ADDRESS, forwarded_sessions.serve)

@@ -1,23 +1,29 @@
-"""The gateway's side: batches that this node may not serve go to the leader's executor.
+"""Decides where each batch of a connection runs, and forwards those that cannot run here.
 
 A ``Forwarder`` is one connection's gate. At the beginning of each batch it decides::
 
     this node may serve rows        -> the connection runs the batch
     touches no rows (``batch``)     -> the connection runs it, whoever leads
     stale read allowed              -> the connection runs it, on this replica's state
-    a block is open at the executor -> it goes there, wherever the leader is by now
+    a block is open at another node -> it goes there, wherever the leader is by now
     otherwise                       -> it goes to the leader, within the budget of ``gateway.retry``
 
-What comes back is written to the client as it stands. The session's state is here between batches;
+The answer is passed to the client unchanged. Between batches the session's state is at the gateway;
 see ``nodedb.session.state``.
 
-When the leader is lost: what was surely not executed goes to the next leader, and so does what only
-reads, as long as the client has got none of the answer. A batch that commits by itself goes there
-too: its commit has recorded it, and the next leader answers from that or executes it. Of any other
-batch nobody knows whether it was committed: 40003. A block is lost with its leader: 40001, unless
-its COMMIT was on the way. A session that is pinned to its executor ends with it (57P01).
+If the leader is lost, the outcome depends on the batch:
 
-In a cluster with lives there is nobody to go to: a batch waits here for its process's lease.
+* A batch that surely was not executed, or only reads, goes to the next leader, provided that the
+  client has received none of its answer.
+* A batch that commits by itself goes there too. Its commit has recorded it, so the next leader
+  either answers from that record or executes it.
+* Any other batch may or may not have committed, and fails with 40003.
+* A transaction block is lost with its leader and fails with 40001, unless its COMMIT was on the
+  way.
+* A session that is pinned to its forwarded session ends with 57P01.
+
+Under distributed coordination nothing is forwarded. A batch waits here for the process's epoch
+lease.
 """
 
 from __future__ import annotations
@@ -63,9 +69,9 @@ COLLECT_BYTES_MAX: Final = 64 * 1024
 GRACE_SECONDS: Final = 0.05
 """If this node itself stood still, an answer may be waiting to be heard."""
 _FOR_THE_CONNECTION: Final = (m.Sync, m.Terminate, m.PasswordMessage)
-"""What is no part of a batch where it comes first."""
+"""Messages that belong to no batch if they come first."""
 _VAIN_TAGS: Final = frozenset((b"H", b"d", b"c", b"f"))
-"""What means nothing between batches: Flush, and the rest of a COPY that has failed."""
+"""Messages that mean nothing between batches: Flush, and the rest of a failed COPY."""
 _STATES: Final[dict[str, Literal["idle", "open", "failed"]]] = {
     "I": "idle",
     "T": "open",
@@ -86,11 +92,11 @@ class Forwarder:
         self._batch: ClientBatch | None = None
         self._event: Waiter[None] | None = None
         self._pinned = ""
-        """Why the session cannot leave its executor."""
+        """Why the session cannot leave its forwarded session; empty if it can."""
         self._is_block_lost = False
-        """The client believes to be in a block whose leader is no more."""
+        """True if the client believes it is in a block whose leader has been lost."""
         self._is_at_home = True
-        """Its locks, channels and temporary tables, if any, are at this node."""
+        """True if the session's locks, channels and temporary tables are at this node."""
         self._is_closed = False
         self._stale = local_reads.StaleBatches(self._session)
         self._has_seen_newest = False
@@ -105,9 +111,9 @@ class Forwarder:
 
     @property
     def is_home(self) -> bool:
-        """Tell whether the next batch may well be run here, so that trying is worth while.
+        """Tell whether the next batch will probably run here, so the fast path is worth trying.
 
-        Not after a batch that was to read in the past: ``admit`` has to take that back.
+        That is not so after a batch that read at a past timestamp, which ``admit`` has to reset.
         """
         if self._forwarding.is_closing or self._prefers_replicas():
             return False
@@ -144,10 +150,10 @@ class Forwarder:
         return await self._local.take_back(error)
 
     def ends_at_flush(self) -> bool:
-        """Tell whether the batch that runs here has only prepared statements up to now.
+        """Tell whether the batch that runs here has only prepared statements so far.
 
-        Drivers ask for the answer to that before they execute, and what they execute is to be a
-        batch of its own: one that nothing was answered to can be repeated when a leader is lost.
+        Drivers ask for that answer before they execute. The execution should be a batch of its own,
+        because only a batch with no answer yet can be repeated when a leader is lost.
         """
         raw = self._connection.decoder.since_mark()
         return raw is not None and only_prepares(raw)
@@ -159,7 +165,7 @@ class Forwarder:
             event.set_result(None)
 
     def let_go(self) -> None:
-        """Let go of the executor: the client is gone, or the session over."""
+        """Close the forwarded session, because the client is gone or the session is over."""
         self._is_closed = True
         self._unsubscribe()
         if self._listen_timer is not None:
@@ -181,7 +187,7 @@ class Forwarder:
             return True  # It is of this node; if it has lost the group, its statement says so.
         if not self._transactions.coordination.runs_sessions_at_leader:
             return False
-        # For a moment nobody may, or the groups sleep: statements that need rows see to it.
+        # No node may serve just now, or the groups are quiescent. Statements on rows handle that.
         leadership = session.leadership
         if self._is_at_home and leadership.leader_term and leadership.leader_address is None:
             self._has_seen_newest = True
@@ -225,7 +231,7 @@ class Forwarder:
         self._forget_interrupt()
 
     def _forget_interrupt(self) -> None:
-        """Spare a block that had nothing to lose the end of its leader's term, or of a life."""
+        """Spare a block that had nothing to lose from the end of a leader term or an epoch."""
         if isinstance(self._session.interrupts.pending, LeaderChanged):
             self._session.interrupts.clear()
 
@@ -316,7 +322,7 @@ class Forwarder:
                 self.on_link(self._link)
 
     def _servers_of(self, batch: ClientBatch) -> Leadership:
-        """Return who may answer a batch: this node too, once its replicas can."""
+        """Return the nodes that may answer a batch, this one included once its replicas can."""
         leadership = self._session.leadership
         if not batch.may_be_stale:
             return leadership
@@ -341,7 +347,7 @@ class Forwarder:
         await self._exchange(link, batch)
 
     async def _go_on(self, batch: ClientBatch) -> None:
-        """Have the executor that has the session's open block answer the batch."""
+        """Send the batch to the forwarded session that has the open block."""
         link = self._link
         try:
             if link is None:
@@ -353,7 +359,7 @@ class Forwarder:
             await self._exchange(link, batch)
 
     def _link_to(self, address: str) -> ForwardingLink:
-        """Return the stream to an executor, a new one where there is none."""
+        """Return the stream to the forwarded session at an address, opening it if necessary."""
         link = self._link
         if link is not None and link.address == address and not link.is_over:
             return link
@@ -366,7 +372,7 @@ class Forwarder:
         return link
 
     async def _ask(self, link: ForwardingLink, left_seconds: float) -> None:
-        """Make sure that the executor is there. Raises NotServed."""
+        """Make sure that the forwarded session responds. Raises NotServed."""
         if link.is_trusted and not link.is_over:
             return
         clock = self._forwarding.clock
@@ -462,7 +468,7 @@ class Forwarder:
         return False
 
     async def _wait(self, seconds: float | None = None) -> None:
-        """Wait for anything; a cancel request is passed on to the executor that runs the batch."""
+        """Wait for any event. A cancel request is passed on to the node that runs the batch."""
         event = self._event = Waiter()
         timer = None
         if seconds is not None:
@@ -495,7 +501,7 @@ class Forwarder:
             keep_parsed_of(self._session, batch)
 
     async def _end(self, end: f.BatchEnd) -> None:
-        """Give the client the turn, once this node has the catalog that the batch has made."""
+        """Send ReadyForQuery, once this node has the catalog that the batch has made."""
         session = self._session
         self._forwarding.batch_count += 1
         if end.catalog_index:
@@ -504,17 +510,17 @@ class Forwarder:
                 await self._forwarding.wait_for_catalog(end.catalog_index, session.interrupts)
         self._connection.end_batch(self._front, self._front.transaction_status)
 
-    # The loss of an executor
+    # The loss of a forwarded session
 
     async def _wait_for_question(self, batch: ClientBatch) -> None:
-        """Keep the bad news while the client has the turn: drivers take an error for an answer."""
+        """Delay the error until the client sends more, since drivers take it for an answer."""
         connection = self._connection
         while batch.is_clients_turn and connection.decoder.is_empty() and not connection.is_eof:
             connection.resume_input(is_needed=True)
             await self._wait()
 
     def _lost(self, link: ForwardingLink, batch: ClientBatch) -> None:
-        """Decide what becomes of a batch whose executor is lost. Raises, or leaves it unread."""
+        """Handle a batch whose forwarded session is lost: raise, or put it back in the input."""
         session = self._session
         if link.is_finished:
             # Its last words have been passed on: the session is over.
@@ -566,7 +572,7 @@ class Forwarder:
         raise LeaderChanged
 
     def _last_words(self, link: ForwardingLink) -> None:
-        """Pass on why the executor has ended the session, and end it."""
+        """Pass on the error with which the forwarded session has ended, and end this one."""
         while link.inbox:
             self._connection.out += link.inbox.popleft().data
         raise ConnectionLost("the session has ended")
@@ -579,7 +585,7 @@ class Forwarder:
     # Between batches
 
     def on_link(self, link: ForwardingLink) -> None:
-        """Look at what came from an executor, or at its end."""
+        """Handle frames from the forwarded session, or the end of its stream."""
         if self._batch is not None or self._event is not None:
             self.wake()
             return
@@ -610,7 +616,7 @@ class Forwarder:
         self._forwarding.timers.soon(self._ask_for_notifications)
 
     def _ask_for_notifications(self) -> None:
-        """Tell the executor that the client has got its notifications: there may be more."""
+        """Acknowledge the delivered notifications, so that more can be sent."""
         if self._link is not None:
             self._link.send(f.TAKEN, None)
 
@@ -666,7 +672,7 @@ class Forwarder:
         self._listen_elsewhere()
 
     def _listen_elsewhere(self) -> None:
-        """Have an executor at the leader for the channels listened to."""
+        """Keep a forwarded session at the leader for the channels that the client listens to."""
         session, leadership = self._session, self._session.leadership
         if self._is_closed or self._is_at_home or not session.channels or self._link is not None:
             return
@@ -674,7 +680,7 @@ class Forwarder:
             self._link_to(leadership.leader_address)
 
     def _listen_later(self) -> None:
-        """Look again soon whether somebody has to listen."""
+        """Check again soon whether the channels need a forwarded session."""
         if self._listen_timer is None and self._session.channels and not self._is_closed:
             self._listen_timer = self._forwarding.timers.later(
                 PAUSE_SECONDS_MAX, self._on_listen_timer

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 async def is_settled_here(
     connection: Gated, session: Session, batch: ClientBatch, link: ForwardingLink | None
 ) -> bool:
-    """Answer a repeated batch at the node that leads by now, this one; False: it may run."""
+    """Answer a repeated batch now that this node leads; return False if it has to be run."""
     request, context = batch.request, session.context
     if request is None:
         return False
@@ -48,7 +48,7 @@ async def is_settled_here(
 
 
 def keep_parsed_of(session: SessionContext, batch: ClientBatch) -> None:
-    """Have the prepared statements of a batch that was answered from a record."""
+    """Create the prepared statements of a batch that was answered from a record."""
     for name, (text, oids) in batch.named.items():
         if name and name not in session.prepared:
             keep_parsed(session, name, text, oids)
@@ -65,7 +65,7 @@ def outcome_unknown(link: ForwardingLink | None) -> StatementCompletionUnknown:
 
 
 def pinned_lost(reason: str) -> FatalError:
-    """Return the end of a session that cannot leave the executor that it has lost."""
+    """Return the fatal error for a session that has lost the node that it was pinned to."""
     error = AdminShutdown(
         "terminating connection because its leader was lost",
         detail=f"The session cannot go on at another node, for {reason}.",

@@ -34,8 +34,9 @@ NO_ROWS: Final[tuple[Row, ...]] = ()
 class FastStatement(OwnMethods):
     """One prepared statement of one session. Implements ``nodedb.session.context.api.FastPath``.
 
-    ``rows`` and ``tag`` hold the answer of the last ``run``, complete after ``finish`` where that
-    gave a waiter.
+    ``rows`` and ``tag`` hold the answer of the last ``run``. If that returned a waiter, they are
+    complete after ``finish``. BEGIN, COMMIT and ROLLBACK have no plan, and leave the fields of
+    ``_aim_at`` unset.
     """
 
     __slots__ = (
@@ -88,11 +89,11 @@ class FastStatement(OwnMethods):
         self._times = session.block.times
         self.row_count = 0
         self.key: tuple[Datum, ...] | None = None
-        """The primary key that the last run was about."""
+        """The primary key of the last run's row."""
         self._decode: Callable[..., tuple[Datum, ...]] = tuple
         self._formats: Sequence[int] | None = None
         self._format = session.settings.format
-        """How the parameters of the last run were read: in these formats, by these settings."""
+        """The settings with which ``_decode`` was made, for parameters in ``_formats``."""
         self._latency = session.node.latency
         self._load = session.node.load
         self._entry = counts_for(session, prepared.text)
@@ -114,7 +115,7 @@ class FastStatement(OwnMethods):
         self._missed = session.block.statistics.tally((key_id, SCANS, 0))
 
     def run(self, values: Sequence[bytes | None], formats: Sequence[int]) -> FastPathOutcome:
-        """Execute with parameters as they came; see ``run_with``."""
+        """Decode the parameters as the client sent them, and call ``run_with``."""
         session, prepared = self.session, self._prepared
         if session.prepared.get(prepared.name) is not prepared:
             return None
@@ -131,11 +132,11 @@ class FastStatement(OwnMethods):
         return self.run_with(parameters)
 
     def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
-        """Execute; True when it is done, a waiter while it commits, None when it declines."""
+        """Execute; return True when done, a waiter while waiting, or None to fall back."""
         raise NotImplementedError
 
     def finish(self, failure: BaseException | None = None) -> FastPathOutcome:
-        """Complete a commit whose waiter is done. Raises what it failed with."""
+        """Complete a commit whose waiter is done. Raises the commit's error."""
         session = self.session
         session.is_running = False
         session.block.finish_commit(failure)
@@ -143,7 +144,7 @@ class FastStatement(OwnMethods):
         return True
 
     def is_outdated(self) -> bool:
-        """Tell whether it goes on declining what one that is made anew would run."""
+        """Tell whether it will keep falling back where a newly made statement would run."""
         return self.plan is not None and not (
             self._snapshot is self.node.metadata.catalog
             and self._search_path_version == self.session.settings.search_path_version
@@ -153,7 +154,7 @@ class FastStatement(OwnMethods):
         )
 
     def is_current(self) -> bool:
-        """Tell whether this is still what its statement means, and nothing has to be timed."""
+        """Tell whether the plan is still valid, and no timeout or interrupt needs attention."""
         session = self.session
         settings = session.settings
         return (
@@ -165,7 +166,7 @@ class FastStatement(OwnMethods):
         )
 
     def start_clock(self) -> int:
-        """Start the clock; returns the statement's time."""
+        """Start timing the statement, and return its timestamp."""
         session = self.session
         monotonic, wall_us = self._monotonic, self._wall_us  # Not looked up as methods.
         self._started = monotonic()
@@ -175,7 +176,7 @@ class FastStatement(OwnMethods):
         return now
 
     def context_for(self, parameters: tuple[Datum, ...], now: int, began: int) -> Any:
-        """Return the session's reusable context: point functions keep nothing of it."""
+        """Return the session's reusable execution context. Point plans keep no part of it."""
         session = self.session
         context = session.point_context
         if (
@@ -193,7 +194,7 @@ class FastStatement(OwnMethods):
         return context
 
     def _note(self, row_count: int) -> None:
-        """Count what has just been executed: its time, its rows, now and then its vshard."""
+        """Record the statement's duration and row count, and now and then sample its vshard."""
         latency, entry, monotonic = self._latency, self._entry, self._monotonic
         seconds = monotonic() - self._started
         self._times.active_seconds += seconds
@@ -214,12 +215,12 @@ class FastStatement(OwnMethods):
             latency.fold()
 
     def _vshard(self) -> int:
-        """Return the vshard that the last run was about, -1 for none."""
+        """Return the vshard of the last run's row, or -1 if it had none."""
         key = self.key
         return -1 if key is None else self.codec.vshard(self.encode_key(key), key)
 
     def usable_transaction(self, block: Any) -> Transaction | None:
-        """Return an open block's transaction if statements may run in it without further ado."""
+        """Return the block's transaction if it is open, has no DDL and is of this epoch."""
         if block.state != "open":
             return None
         overlay = block.overlay
@@ -233,7 +234,7 @@ class FastStatement(OwnMethods):
         session = self.session
         if session.block.completes is not None:
             self._note(self.row_count)
-            return True  # It is committed with its answer, by who sends that.
+            return True  # The forwarded connection commits it together with its answer.
         waiter = session.block.commit_rows()
         if waiter is None:
             self._note(self.row_count)

@@ -1,17 +1,10 @@
-"""The fast path: prepared statements that run between two turns of the loop, without a coroutine.
+"""Chooses the fast path's class for a prepared statement.
 
-A client in a steady state sends the same few prepared statements over and over: a row read or
-written by its key, BEGIN, COMMIT. Each has a ``FastStatement``, bound to its session, that does all
-of it in one plain call. Two things are to be waited for: a commit, whose entry must be durable, and
-a row that another transaction has locked or another process leads. ``run`` returns a waiter then,
-and ``finish`` goes on once that is complete.
-
-The fast path declines (``run`` returns None) whenever something is out of the ordinary: a table
-that is locked, a timeout that must be armed, a changed catalog, a lease that has run out
-(asked in the turn that reads them: PROTOCOL rule 37), and almost everything that would raise. Then
-nothing has happened that the ordinary path would not do as well, which runs the statement again
-from the start and words its errors: there is one place that does. The exception is 40001 in a
-block, which under contention is nothing out of the ordinary.
+A statement falls back (``run`` returns None) whenever something is unusual: its table is locked, a
+timeout must be armed, the catalog has changed, or the lease has expired. The lease is checked in
+the same event-loop iteration that reads the rows (PROTOCOL rule 37). It also falls back instead of
+raising almost any error, so that only the general path words errors. The exception is 40001 in a
+block, which is common under contention.
 
 Source: PostgreSQL docs, "Extended Query".
 """
@@ -36,10 +29,10 @@ __all__ = ["FastStatement", "fast_path_of"]
 
 
 def fast_path_of(session: Session, prepared: PreparedStatement) -> FastStatement | None:
-    """Return a statement's fast path, None when it is of a kind that has none.
+    """Return a statement's fast path, or None if its kind has none.
 
-    Its plan has just been found to stand. It is good for as long as the catalog and the search path
-    stay what they are.
+    The caller has just checked that the plan is valid. The result stays valid for as long as the
+    catalog and the search path do not change.
     """
     node = session.node
     if session.settings.is_watched or node.tracer is not None:

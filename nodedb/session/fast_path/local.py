@@ -1,4 +1,4 @@
-"""The fast path's statements on one row that is at hand in this process."""
+"""The fast path's statements on one row that is stored in this process."""
 
 from __future__ import annotations
 
@@ -118,11 +118,11 @@ class FastWrite(FastStatement):
         self.written = self.manager.written.of(point.table.id)
         tally = session.block.statistics.tally(write_key(point.table, WRITE_KINDS[point.kind]))
         self.tallies = (tally,) if point.kind == "insert" else (tally, self._found)
-        """What a row that it writes adds one to."""
+        """The statistics counters that each written row increments."""
         self._taken: tuple[bytes, int] | None = None
-        """The row's key that the last run found locked, and how it has to lock that."""
+        """The row key that the last run found locked, and the lock mode that it needs."""
         self._waiting: tuple[Waiter[None], StatementStore, tuple[Datum, ...], bytes] | None = None
-        """For a row: until when, the rows as the statement sees them, its parameters, the key."""
+        """While it waits for a row: the waiter, the statement's view, its parameters, the key."""
         if not plan.bound.has_returning:
             self.columns = None
 
@@ -157,7 +157,7 @@ class FastWrite(FastStatement):
         return True
 
     def fall_back(self, transaction: Transaction) -> None:
-        """Leave no transaction of the statement's own behind."""
+        """Abandon the implicit transaction, if the statement has begun one."""
         if self.session.block.state == "implicit":
             transaction.is_active = False  # It is not counted: the statement runs again.
             self.session.block.abandon()
@@ -168,12 +168,12 @@ class FastWrite(FastStatement):
         if self.session.block.state == "implicit" or manager.coordination.locks_rows_at_leaders:
             self.fall_back(transaction)
             return None
-        # Who sees an old snapshot mostly fails then, which the ordinary path words.
+        # With an older snapshot the wait mostly ends in an error, which the general path reports.
         if taken is None or transaction.is_snapshot or not manager.checks.looks_again:
             return None
         key, mode = taken
         if manager.locks.try_acquire(transaction, key, mode):
-            return None  # It is its leader that has to be asked.
+            return None  # The key is free here, but its leader has to be asked.
         self.session.block.ensure_transaction(self.session.query_start)  # Its time limits.
         store = manager.statement_store(transaction)
         waiter = manager.lock_waits.queue(transaction, key, mode, purpose_of(self.point))
@@ -201,7 +201,7 @@ class FastWrite(FastStatement):
             or not self.usable_transaction(session.block)
         ):
             return None
-        # Of a row whose key has changed the statement knows the old one: it is not there any more.
+        # If the row's key has changed, the statement's condition on the old key finds nothing.
         is_gone = bool(manager.moves) and store.where_now(key, purpose_of(self.point)) != key
         count = 0 if is_gone else self._write(transaction, parameters, session.query_start)
         if count is None:
@@ -214,7 +214,7 @@ class FastWrite(FastStatement):
     def _write(
         self, transaction: Transaction, parameters: tuple[Datum, ...], now: int
     ) -> int | None:
-        """Return how many rows were written, None when nothing was and the fast path declines."""
+        """Return how many rows were written, or None if the statement must wait or fall back."""
         self._taken = None
         if not self.manager.locks.try_acquire(transaction, self.table_id, ROW_EXCLUSIVE):
             return None
@@ -257,7 +257,7 @@ class FastWrite(FastStatement):
         return 0
 
     def _write_row(self, store: StatementStore, context: Any) -> Row | None:
-        """Return the row written, () when there was none to write; None declines."""
+        """Return the row written, () if there was none, or None if a key is locked."""
         raise NotImplementedError
 
 

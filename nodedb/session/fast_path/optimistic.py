@@ -1,10 +1,13 @@
-"""The fast path's writes of one row outside a block, where several processes coordinate: no locks.
+"""Optimistic writes: one row, outside a block, without row locks, under distributed coordination.
 
-The row is read, unless it is a new one or its leader can edit it
-(``nodedb.kv.leader.read_modify_write``), and the commit says what it has presumed
-(``nodedb.txn.preconditions``). If that holds the statement has run in one moment, which is right at
-every isolation level. Otherwise nothing has happened, and it runs again with locks, in line with
-all others; so do its next executions, the more of them the more often that happens.
+The statement reads the row, unless it inserts a new one or the leader can do the read-modify-write
+(``nodedb.kv.leader.read_modify_write``). Its commit carries preconditions
+(``nodedb.txn.preconditions``), which the leader checks. If they hold, the statement has taken
+effect at one instant, which is correct at every isolation level.
+
+If they fail, nothing has happened, and the statement runs again with locks. Its next executions
+then lock too, and their number grows with each failure, so that a contended row is not tried
+optimistically over and over.
 """
 
 from __future__ import annotations
@@ -32,9 +35,9 @@ if TYPE_CHECKING:
 
 LOCKING_RUNS_MAX: Final = 256
 MODIFICATION_TEXT_MAX: Final = 4096
-"""Of a statement that is compiled as an edit, which nobody may interrupt."""
+"""The longest statement that is compiled as a modification, which cannot be interrupted."""
 ROW_BYTES_MAX: Final = 1 << 14
-"""Of what is presumed, which travels twice, and of what is written."""
+"""The limit for the row that is read, which travels twice, and for what is written."""
 
 
 def may_be_optimistic(write: FastWrite) -> bool:
@@ -47,7 +50,10 @@ def may_be_optimistic(write: FastWrite) -> bool:
 
 
 class OptimisticWrite:
-    """INSERT and edits are nothing but a commit, others a read and a commit; subclasses lock."""
+    """The optimistic attempts of one ``routed.RoutedWrite``, which passes itself as ``write``.
+
+    An INSERT or a modification is only a commit. Any other statement is a read and then a commit.
+    """
 
     __slots__ = (
         "_modification",
@@ -66,7 +72,7 @@ class OptimisticWrite:
         make = write.point.make_modification
         self._modification = make() if make and len(text) <= MODIFICATION_TEXT_MAX else None
         self.locking_runs = self._penalty = 0
-        """So many executions are still to lock, and so many after the next failure."""
+        """How many more executions take locks, and how many will after the next failure."""
         self.given: tuple[Datum, ...] = ()
         self._row_key = b""
         self.reading: Waiter[r.Answer | None] | None = None
@@ -95,7 +101,7 @@ class OptimisticWrite:
         return reading
 
     def finish(self, write: FastWrite, failure: BaseException | None) -> FastPathOutcome:
-        """Go on with the row that has come, or after the commit."""
+        """Continue when the row has arrived, or when the commit has ended."""
         session, reading, committing = write.session, self.reading, self.committing
         if committing is not None:
             self.committing = None
@@ -137,7 +143,7 @@ class OptimisticWrite:
         try:
             row = self._write_optimistically(write, transaction, payload, context)
         except SqlError:
-            row = None  # It may be of a row that is not the newest, or is waited for.
+            row = None  # The row may be outdated or locked, so the locking run decides.
         if row is None or transaction.byte_count > ROW_BYTES_MAX:
             write.fall_back(transaction)
             return self._lock_instead(write)

@@ -1,8 +1,8 @@
-"""The fast path's statements on one row where every process coordinates: the row may be elsewhere.
+"""The fast path under distributed coordination, where another process may lead the row's group.
 
-A read is one request to the row's leader. A write asks for its locks, which bring the newest
-versions along, and then is the plain call that it is on a node by itself. Each asks once: a leader
-that has changed, like all else out of the ordinary, is left to the ordinary path.
+A read is one request to the row's leader. A write requests its locks, whose grants carry the newest
+versions, and then makes the same synchronous call as on a standalone node. Each request is sent
+once. If the leader has changed, or anything else is unusual, the statement falls back.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 
 
 class RoutedRead(FastRead):
-    """SELECT of one row; without a snapshot it takes no timestamp (PROTOCOL rules 6, 11)."""
+    """SELECT of one row. Under READ COMMITTED it takes no timestamp (PROTOCOL rules 6, 11)."""
 
     __slots__ = ("_answer", "_is_partitioned", "_router", "_routing_version")
 
@@ -100,10 +100,11 @@ class RoutedRead(FastRead):
         return answer
 
     def finish(self, failure: BaseException | None = None) -> FastPathOutcome:
-        """Show the row that has come.
+        """Answer with the row that has arrived.
 
-        Outside a block the table was not locked meanwhile. But nobody writes by a new definition
-        before this process has applied it, or has lost its lease.
+        Outside a block the table was not locked during the request. That is safe, because no
+        transaction writes by a new table definition before this process has applied it or has lost
+        its lease.
         """
         session, answer = self.session, self._answer.value
         error = failure or self._answer.error if answer is None else None
@@ -145,7 +146,12 @@ class RoutedRead(FastRead):
 
 
 class RoutedWrite(FastWrite):
-    """A write that stops where it has asked for locks, and is begun again when they are there."""
+    """INSERT, UPDATE or DELETE of one row. It stops to wait for locks, and then starts over.
+
+    An INSERT requests the row's key and its unique entries together. An UPDATE or DELETE requests
+    the row first, and then the unique entries that change with it. Outside a block the statement is
+    first tried as an ``OptimisticWrite``.
+    """
 
     __slots__ = (
         "_asked",
@@ -167,7 +173,7 @@ class RoutedWrite(FastWrite):
         self._parameters: tuple[Datum, ...] = ()
         self._was_stopped = False
         self._row: Row | None = None
-        """The row whose keys were asked for: made again, it might have others."""
+        """The row whose keys were requested. Computed again, it might have other keys."""
         self._mode = 0 if point.kind == "insert" else blind_mode(point)
         self._purpose = purpose_of(point)
         self._encoded = b""
@@ -182,7 +188,7 @@ class RoutedWrite(FastWrite):
         cluster, leaders = self.node.metadata.cluster, optimistic.router.coordinator
         if (
             optimistic.locking_runs
-            or len(cluster.epochs) == 1  # It commits in all its groups by one flush.
+            or len(cluster.epochs) == 1  # A single process commits with one flush.
             or cluster.wanted
             or session.portals
             or session.has_on_commit_tables
@@ -201,7 +207,7 @@ class RoutedWrite(FastWrite):
         return optimistic.find(self, context)
 
     def _lock_keys(self, store: StatementStore, gone: Sequence[Row], come: Sequence[Row]) -> bool:
-        """Ask for the keys that change as a row goes and comes; False: that is to be awaited."""
+        """Request the keys that change with the row; return False if that has to be awaited."""
         places = store.places_to_write(self.codec, self.makers, gone, come)
         self._locking = store.begin_lock(places, ROW_UPDATE)
         if self._locking is None:
@@ -210,7 +216,7 @@ class RoutedWrite(FastWrite):
         return False
 
     def _queue(self, transaction: Transaction, parameters: tuple[Datum, ...]) -> FastPathOutcome:
-        """Wait for the locks that were asked for; decline if it is something else."""
+        """Wait for the locks that were requested; fall back if the write stopped otherwise."""
         locking = self._locking
         if locking is None:
             self.fall_back(transaction)
@@ -222,13 +228,13 @@ class RoutedWrite(FastWrite):
         return locking
 
     def finish(self, failure: BaseException | None = None) -> FastPathOutcome:
-        """Complete a commit, or write the row whose locks have come."""
+        """Continue with the locks that were granted, an optimistic write, or the commit."""
         wait, self._asked = self._asked, None
         if wait is not None:
             session = self.session
             session.interrupts.unwatch(None)
             if failure is not None:
-                wait.call.error, failure = failure, None  # Whoever goes on waiting takes it back.
+                wait.call.error, failure = failure, None  # The next wait withdraws the request.
             assert session.block.point_store is not None
             locking = session.block.point_store.take_row(wait)
             if locking is not None:
@@ -303,7 +309,7 @@ class RoutedWrite(FastWrite):
         return new or old if is_written else None
 
     def _lock_row(self, store: StatementStore, key: Row) -> bool:
-        """Ask for the row, unless it has to be looked at first; False: that is to be awaited."""
+        """Request the row, unless it must be read first; False if that has to be awaited."""
         session = self.session
         transaction = session.block.transaction
         assert transaction is not None

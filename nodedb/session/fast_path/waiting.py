@@ -46,7 +46,7 @@ async def execute(
 ) -> FastPathAnswer | None:
     """Bind, execute and sync one statement: a point read or write, BEGIN or COMMIT.
 
-    The same as the ordinary path without its portal; None before anything has happened when the
+    The same as the general path without its portal; None before anything has happened when the
     statement is of another kind. Errors are raised as there, and the front end recovers from them
     in the same way.
     """
@@ -82,7 +82,7 @@ async def execute(
     except TakesLong:
         result = None
     if result is None:
-        # Its table may have changed while it waited: the ordinary path plans again.
+        # Its table may have changed while it waited: the general path plans again.
         session.block.is_handed_over = state == "idle"
         return None
     session.row_count += int(result.tag.rpartition(" ")[2])

@@ -1,13 +1,16 @@
-"""Keys in several data groups, as one statement reads and locks them.
+"""How one statement reads and locks keys that are spread over several data groups.
 
-What a statement means is decided by ``nodedb.txn.rows.store.StatementStore``, by plain calls on a
-group and a lock table. This stands for both. A key whose group is led in this process is at hand.
-Others are because they were asked for: before a batch of rows is written, all keys that this takes
-are locked at their leaders, in one request for each group, and what those say of the newest
-versions is final until the transaction ends. A key that turns out to be needed as well stops the
-batch as one that somebody else has locked would, and is asked for by itself.
+The logic of a statement is written as synchronous calls on one data group and one lock table
+(``nodedb.txn.rows.row_view``). ``RoutedKeys`` stands in for both. It reads a key directly if this
+process leads the key's group. Other keys must have been fetched beforehand: before a batch of rows
+is written, all the keys that it needs are locked at their leaders, with one request for each group.
+The answers carry the newest versions, which stay final until the transaction ends.
 
-Which group has a key: ``vshard_of`` its distribution key, by the routing table.
+If the batch turns out to need one more key, it stops as it would at a key that another transaction
+has locked, and that key is requested separately.
+
+A key's vshard is ``vshard_of`` its distribution key, and the routing table gives the vshard's
+group.
 """
 
 from __future__ import annotations
@@ -45,12 +48,12 @@ if TYPE_CHECKING:
 ShardedKey = tuple[bytes, int]
 """A key and its vshard."""
 AHEAD_KEYS: Final = 64
-"""So many keys of a batch are tried after a wait: the next one may be taken too."""
+"""After a wait only this many further keys are tried, because the next may be taken too."""
 _NO_KEYS: Final[frozenset[bytes]] = frozenset()
 
 
 class RoutedKeys:
-    """One statement's: as of ``timestamp``, with what commands before ``before_command`` wrote."""
+    """One statement's keys, as of ``timestamp`` and the commands before ``before_command``."""
 
     __slots__ = (
         "_ahead",
@@ -81,18 +84,18 @@ class RoutedKeys:
             if router.running.coordination.locks_rows_at_leaders
             else None
         )
-        """Where rows are locked if every process coordinates; what follows is for that case."""
+        """Takes row locks under distributed coordination. The next fields serve only that."""
         self.settled: frozenset[bytes] = _NO_KEYS
-        """Keys that nobody was changing when they were looked at, since the last wait."""
+        """Keys that no transaction was changing when they were inspected, since the last wait."""
         self._found = -1
         """``Granted.found`` of the last wait."""
         self._ahead: tuple[deque[ShardedKey], int] | None = None
-        """What a batch has still to lock, and in which mode."""
+        """The keys that a batch has still to lock, and the mode."""
 
     # Places
 
     def row_place(self, codec: TableCodec, clustering: Values) -> ShardedKey:
-        """Return a row's key and vshard, noted where its distribution key is not all of it."""
+        """Return a row's key and vshard; remember the vshard if the whole key does not give it."""
         key = codec.rows.key(clustering)
         vshard = codec.vshard(key, clustering)
         if codec.vshard_positions:
@@ -103,7 +106,7 @@ class RoutedKeys:
         return key, vshard
 
     def row_places(self, codec: TableCodec, rows: Sequence[Row]) -> list[ShardedKey]:
-        """Do the same for many rows."""
+        """Like ``row_place``, for many rows."""
         if len(rows) < BATCH_KEYS_MIN or codec.vshard_positions:
             return [self.row_place(codec, codec.clustering_of(row)) for row in rows]
         keys = codec.keys_of(rows)
@@ -113,21 +116,21 @@ class RoutedKeys:
         return self.router.routing.group_of(key, self.participants.vshard_of(key), timestamp)
 
     def reads_beside(self, key: bytes) -> ReadSet | None:
-        """Return what a serializable transaction has read in a key's group, else None."""
+        """Return the read set for a key's group; None unless SERIALIZABLE."""
         return self.participants.reads_in(self._group_of(key))
 
-    # Plain calls
+    # Synchronous calls
 
     def newest_version(self, key: bytes) -> tuple[int, bytes | None]:
-        """Return (commit timestamp, payload) of a key that was locked, or looked at."""
+        """Return (commit timestamp, payload) of a key that was locked or inspected."""
         return self.participants.known.get(key) or self.participants.seen.get(key, (0, None))
 
     def newest(self, key: bytes) -> bytes | None:
-        """Return the payload of the same; None: absent, or unknown."""
+        """Return the payload of such a key; None if it is absent or unknown."""
         return self.newest_version(key)[1]
 
     def read_now(self, key: bytes, vshard: int) -> bytes | None:
-        """Return a row at the transaction's snapshot, without one the newest. Raises NotLocal."""
+        """Return a row as of the snapshot, or the newest under READ COMMITTED. Raises NotLocal."""
         participants, transaction = self.participants, self.transaction
         # Under KEY SHARE others may change the row.
         version = (
@@ -140,7 +143,7 @@ class RoutedKeys:
                 participants.absent = None
                 return None
             if transaction.is_gateway:
-                raise NotLocal  # Where rows are is known for sure at the coordinator.
+                raise NotLocal  # Only the coordinator knows for sure where rows are.
             return self.router.newest(key, vshard)
         group_id = self.router.routing.group_at(vshard, self.timestamp)
         if (reads := participants.reads_in(group_id)) is not None:
@@ -160,7 +163,7 @@ class RoutedKeys:
         )
 
     def try_acquire(self, owner: LockOwner, key: bytes, mode: int) -> bool:
-        """Lock a key if nobody stands in the way, and nobody has to be asked."""
+        """Lock a key if that needs neither a wait nor a request."""
         if self.at_leaders is not None:
             return self.participants.modes.get(key, 0) >= mode or self.at_leaders.try_plainly(
                 key, self.participants.vshard_of(key), mode
@@ -171,7 +174,7 @@ class RoutedKeys:
         )
 
     def claim(self, owner: LockOwner, key: bytes) -> bool:
-        """Do the same for an exclusive lock."""
+        """Like ``try_acquire``, for an exclusive lock."""
         return self.try_acquire(owner, key, ROW_UPDATE)
 
     def _lock_locally(self, key: bytes, vshard: int, mode: int) -> bool:
@@ -185,13 +188,13 @@ class RoutedKeys:
         )
 
     def release_since(self, owner: LockOwner, mark: int) -> None:
-        """Release what was taken since ``held`` had so many entries."""
+        """Release the locks taken since ``owner.held`` had ``mark`` entries."""
         released = owner.held[mark:]
         self._locks.release_since(owner, mark)
         self.router.coordination.unlock_rows(self.transaction, released)
 
     def has_left(self, key: bytes) -> bool:
-        """Tell whether the row that was just waited for has left its key meanwhile."""
+        """Tell whether the row that was just waited for has changed its key meanwhile."""
         left = self.participants.left
         return key in left and self._found >= 0 and left[key][-1][0] > self._found
 
@@ -202,7 +205,7 @@ class RoutedKeys:
     # Requests
 
     async def acquire(self, key: bytes, mode: int, purpose: str) -> None:
-        """Lock a key: in its leader's line, or first in that of the one coordinator."""
+        """Lock a key at its leader; under central coordination, at the coordinator first."""
         transaction, vshard = self.transaction, self.participants.vshard_of(key)
         if self.at_leaders is None:
             if not self._locks.try_acquire(transaction, key, mode):
@@ -222,7 +225,7 @@ class RoutedKeys:
             await self.at_leaders.try_all(wanted, mode, in_order=True)
 
     def begin_free(self, places: Sequence[ShardedKey], mode: int) -> Waiter[None] | None:
-        """Begin to lock keys as far as they are free; None: they are locked already."""
+        """Start locking keys, up to the first that is taken; None if all are locked now."""
         locks, modes = self.at_leaders, self.participants.modes
         assert locks is not None
         wanted: dict[bytes, int] = {}
@@ -232,7 +235,7 @@ class RoutedKeys:
         return started(locks.try_all(wanted, mode, in_order=True)) if wanted else None
 
     async def wait_for_present(self, wait: RowWait) -> None:
-        """Wait for the one row of a statement, which is given back if it turns out to be gone."""
+        """Wait for a statement's only row, and release the lock if the row is gone."""
         transaction, (key,) = self.transaction, wait.request.keys
         assert self.at_leaders is not None
         mark = len(transaction.held)
@@ -245,7 +248,7 @@ class RoutedKeys:
             self.participants.absent = key, transaction.command
 
     async def successor(self, key: bytes, since: int) -> bytes | None:
-        """Ask the leaders which key a row has for this statement that had this one earlier."""
+        """Ask the leaders for the present key of the row that had ``key`` at ``since``."""
         assert self.at_leaders is not None
         asked: set[bytes] = set()
         current: bytes | None = key
@@ -257,7 +260,7 @@ class RoutedKeys:
         return current
 
     async def check_followed(self, places: Iterable[ShardedKey]) -> None:
-        """Raise 40001 if rows that were read, and then locked, may have left their keys unnoted."""
+        """Raise 40001 if rows read and then locked may have changed keys without a record."""
         participants = self.participants
         if max(participants.left_since, self.router.routing.last_cutover) > self.timestamp:
             for key, _ in places:
@@ -289,7 +292,7 @@ class RoutedKeys:
             elif (
                 (version := known.get(key)) is not None
                 and version[0] <= self.timestamp
-                and modes[key] > ROW_KEY_SHARE  # Under which others may change the row.
+                and modes[key] > ROW_KEY_SHARE  # KEY SHARE lets others change the row.
             ):
                 found[key] = version[1]
                 if (
@@ -321,11 +324,11 @@ class RoutedKeys:
     async def lock_unseen(
         self, codec: TableCodec, clustering: Values, mode: int, *, is_alone: bool = False
     ) -> Row | None:
-        """Lock a row before it was read, and return it as this statement sees it.
+        """Lock a row without reading it first, and return it as this statement sees it.
 
-        None: it is not there, or others are in its way or have changed it, and it has to be looked
-        at before anything is done about that. ``is_alone``: the statement reads nothing else; where
-        each has its own snapshot, it may as well have begun after such a change.
+        Return None if the row is absent, or if another transaction holds or has changed it. The
+        caller must then read it in the usual way. ``is_alone`` says that the statement reads
+        nothing else, so that under READ COMMITTED it may as well have begun after such a change.
         """
         place = self.row_place(codec, clustering)
         key, transaction = place[0], self.transaction
@@ -356,10 +359,10 @@ class RoutedKeys:
     async def lock_keys(
         self, places: Iterable[ShardedKey], mode: int, wait: WaitPolicy = "wait"
     ) -> list[ShardedKey]:
-        """Lock keys as far as nobody stands in the way.
+        """Lock keys without waiting for other transactions; return those not locked.
 
-        Rows are waited for one after the other, by the caller: so the first that is not free ends
-        it, unless none is waited for. Returns what was not locked.
+        With the policy "wait" it stops at the first key that is taken, because the caller waits for
+        rows one after the other. With the other policies it tries all keys.
         """
         if self.at_leaders is None:
             return await self._lock_twice(places, mode, wait)
@@ -375,7 +378,7 @@ class RoutedKeys:
         return left
 
     def _lacking(self, places: list[ShardedKey], mode: int) -> list[ShardedKey]:
-        """Return those of some keys that are not locked in a mode."""
+        """Return the keys that are not yet locked in ``mode``."""
         modes = self.participants.modes
         if len(places) < BATCH_KEYS_MIN:
             return [place for place in places if modes.get(place[0], 0) < mode]
@@ -393,7 +396,7 @@ class RoutedKeys:
     async def _lock_twice(
         self, places: Iterable[ShardedKey], mode: int, wait: WaitPolicy
     ) -> list[ShardedKey]:
-        """Lock keys in the table of the one coordinator, and then at their leaders."""
+        """Lock keys in the central coordinator's lock table, and then at their leaders."""
         transaction, locks = self.transaction, self._locks
         modes = self.participants.modes
         free: dict[bytes, int] = {}
@@ -420,7 +423,7 @@ class RoutedKeys:
         return left
 
     async def look(self, places: Sequence[ShardedKey], *, to_insert: bool = True) -> None:
-        """Look at keys that are not locked: whether there is something decides what is done."""
+        """Fetch the newest versions of unlocked keys, whose presence decides what happens next."""
         known = self.participants.known
         unknown = [(k, v) for k, v in places if k not in known]
         if self.at_leaders is not None and unknown:
@@ -437,7 +440,7 @@ class RoutedKeys:
             )
 
     async def _note_settled(self, keys: set[bytes], lockers: list[tuple[bytes, int, int]]) -> None:
-        """Ask the processes of those who have locked rows whether they have written them too."""
+        """Ask the coordinators of the lock holders whether they have also written the rows."""
         self.settled |= keys
         if lockers := [each for each in lockers if self.newest(each[0]) is not None]:
             waits, settled = self.router.running.lock_waits.cluster, self.settled
@@ -457,7 +460,7 @@ class RoutedKeys:
     def places_to_write(
         self, codec: TableCodec, makers: dict[int, Any], gone: Sequence[Row], come: Sequence[Row]
     ) -> list[ShardedKey]:
-        """Return the keys, of rows and of unique entries, that change as rows go and come."""
+        """Return the row keys and unique entries that change if ``come`` replaces ``gone``."""
         if (
             gone
             and come
@@ -477,19 +480,19 @@ class RoutedKeys:
     async def lock_to_write(
         self, codec: TableCodec, makers: dict[int, Any], gone: Sequence[Row], come: Sequence[Row]
     ) -> None:
-        """Have these keys at hand: locked, or else looked at."""
+        """Lock the keys of ``places_to_write``, and inspect those that are taken."""
         places = self.places_to_write(codec, makers, gone, come)
         if left := await self.lock_keys(places, ROW_UPDATE):
             await self.look(left)
         if not gone and codec.filled_indexes:
-            # An entry that is taken is worth waiting for if somebody changes its row.
+            # An entry in use is worth waiting for if another transaction is changing its row.
             entries = [key for key, _ in places if not key.startswith(codec.rows.prefix)]
             pointers = filter(None, map(self.newest, entries))
             await self.look([self.row_place(codec, codec.decode_clustering(p)) for p in pointers])
 
 
 def _differing(gone: list[ShardedKey], come: list[ShardedKey]) -> list[ShardedKey]:
-    """Return what is in one of both only, in order."""
+    """Return the keys that are in only one of the two lists, in order."""
     if not gone or not come:
         return gone or come
     both = set(gone).intersection(come)
@@ -499,7 +502,7 @@ def _differing(gone: list[ShardedKey], come: list[ShardedKey]) -> list[ShardedKe
 def _unique_places(
     codec: TableCodec, index: IndexCodec, makers: dict[int, Any], rows: Sequence[Row]
 ) -> list[ShardedKey]:
-    """Return the keys that an index's entries of rows must be alone under."""
+    """Return the keys of an index that must be unique for these rows."""
     if not (index.is_unique or index.is_deferrable):
         return []
     is_plain = len(rows) >= BATCH_KEYS_MIN and index.is_unique and index.columns is not None

@@ -1,12 +1,12 @@
-"""Many rows are written without a step for each, where nothing about them is out of the ordinary.
+"""Writes a batch of rows with bulk operations, provided that no row needs special handling.
 
-Each method does for a batch what ``nodedb.txn.rows.store.StatementStore`` does for row after row,
-or returns False with nothing written and nothing locked: a key is taken or locked, a row's key
-changes, an index's expression fails, an index is deferrable or being built. The caller then goes
-row by row, which finds out who is waited for, and which row is at fault.
+Each method does for a batch what ``nodedb.txn.rows.row_writes`` does row by row. It returns False,
+with nothing written or locked, if a key is in use or locked, a row's key changes, an index
+expression fails, or an index is deferrable or under construction. The caller then goes row by row,
+and so finds the transaction to wait for or the row at fault.
 
-With ``routed`` the rows are in several data groups, and the caller has asked their leaders for the
-locks of the unique keys. Without, all are in the first one.
+With ``routed`` the rows are in several data groups, and the caller has already asked the leaders
+for the locks on the unique keys. Without it all rows are in the first data group.
 """
 
 from __future__ import annotations
@@ -33,13 +33,13 @@ if TYPE_CHECKING:
 BATCH_ROWS_MIN: Final = 8
 """Fewer rows are as quick one by one."""
 TOKEN_ROWS_MAX: Final = 128
-"""Rows of a table with an inverted index that are written in one turn."""
+"""In a table with an inverted index, this many rows are written per loop iteration."""
 _NO_ROWS_FAULT: Final = ("40", "53", "55", "57")
 """Classes of errors that another try would not raise again: deadlocks, limits, cancellations."""
 
 
 class RowChange:
-    """What one row's change does to keys: those that go, then those that come."""
+    """The keys that a change of one row deletes (``gone``) and then writes (``come``)."""
 
     __slots__ = ("come", "gone")
 
@@ -49,7 +49,7 @@ class RowChange:
 
 
 async def portions(pause: Callable[[], Awaitable[None]], count: int) -> AsyncIterator[slice]:
-    """Cut up rows that may have hundreds of entries each; others run in between."""
+    """Yield slices of rows that may have hundreds of entries each, pausing between them."""
     for start in range(0, count, TOKEN_ROWS_MAX):
         if start:
             await pause()
@@ -57,7 +57,7 @@ async def portions(pause: Callable[[], Awaitable[None]], count: int) -> AsyncIte
 
 
 class _Writes(NamedTuple):
-    """Keys of one index, and what they get; ``is_unique``: a writer has to lock them."""
+    """Keys of one index with their new payloads. Unique keys have to be locked."""
 
     keys: list[bytes]
     payloads: list[bytes]
@@ -95,13 +95,16 @@ class BatchWriter:
         if entries is None:
             return False
         come = [_Writes(keys, list(map(codec.encode, rows)), vshards, is_unique=True), *entries]
-        # Where nobody else may read the table, nobody locks its rows: a table just emptied or
-        # rewritten is filled without a million locks.
+        # Under an exclusive table lock no row locks are needed, so a table that was just emptied or
+        # rewritten is filled without a million of them.
         is_alone = self._manager.locks.holds(self._transaction, codec.table.id, ACCESS_EXCLUSIVE)
         return self._write(come, is_alone=is_alone)
 
     def enter(self, index: IndexCodec, rows: Sequence[Row], *, is_alone: bool = False) -> bool:
-        """Write one index's entries of rows that nobody changes; ``is_alone``: nor any other."""
+        """Write one index's entries for rows that no transaction is changing.
+
+        ``is_alone`` says that no other row of the table is being changed either.
+        """
         if index.is_deferrable:
             return False
         vshards = self._codec.vshards_of(self._codec.keys_of(rows), rows)
@@ -109,12 +112,12 @@ class BatchWriter:
         return entries is not None and self._write(entries, is_alone=is_alone)
 
     def put_entries(self, index: IndexCodec, entries: KeyBatch) -> bool:
-        """Do the same with entries that are made already; of a unique index none has a null."""
+        """Like ``enter``, for ready-made entries. Those of a unique index contain no NULL."""
         keys, payloads, vshards = entries
         return self._write([_Writes(list(keys), list(payloads), list(vshards), index.is_unique)])
 
     def put_tokens(self, index: IndexCodec, rows: Sequence[Row]) -> None:
-        """Write an inverted index's entries of rows that nobody changes; raises as it comes."""
+        """Like ``enter``, for an inverted index. Errors of its expression are raised."""
         keys = self._codec.keys_of(rows)
         changes = [
             token_changes(index, self._makers, None, new) for new in zip(keys, rows, strict=True)
@@ -128,7 +131,7 @@ class BatchWriter:
         news: Sequence[Row] | None,
         vshards: list[int],
     ) -> list[_Writes] | None:
-        """Return an inverted index's writes as rows go, come or both; None if it fails for one."""
+        """Return an inverted index's writes for these rows; None if it fails for one."""
         keys = self._codec.keys_of(news or olds or ())
         before, after = (
             [None] * len(keys) if rows is None else list(zip(keys, rows, strict=True))
@@ -251,7 +254,7 @@ class BatchWriter:
         return [each for each in (shared, unique) if each.keys]
 
     def _write(self, everything: Sequence[_Writes], *, is_alone: bool = False) -> bool:
-        """Lock the unique keys, see that those that come are free, and buffer all."""
+        """Lock the unique keys, check that the new ones are free, and buffer everything."""
         manager, transaction, routed = self._manager, self._transaction, self._routed
         locks, mark = manager.locks, len(transaction.held)
         for keys, payloads, _, is_unique in everything:
@@ -278,7 +281,7 @@ def _token_writes(
     row_keys: list[bytes],
     vshards: list[int],
 ) -> list[_Writes]:
-    """Return the writes for what goes and comes with each row."""
+    """Return the writes for the tokens that each row loses and gains."""
     assert index.tokens is not None
     writes = _Writes([], [], [], is_unique=False)
     for (gone, come), key, vshard in zip(changes, row_keys, vshards, strict=True):
@@ -289,7 +292,7 @@ def _token_writes(
 
 
 def _are_local(routed: RoutedKeys, keys: list[bytes], *, to_insert: bool) -> bool:
-    """Tell whether keys differ and are locked; ``to_insert``: and are free, as below."""
+    """Tell whether keys are distinct and locked, and with ``to_insert`` also unused."""
     if len(set(keys)) < len(keys) or not routed.holds_all(keys, ROW_UPDATE):
         return False
     return not to_insert or not (
@@ -298,7 +301,7 @@ def _are_local(routed: RoutedKeys, keys: list[bytes], *, to_insert: bool) -> boo
 
 
 def _are_free(manager: RunningTransactions, transaction: Transaction, keys: list[bytes]) -> bool:
-    """Tell whether no key has a row, nor was written by this transaction."""
+    """Tell whether none of the keys has a row or was written by this transaction."""
     group = manager.group
     if transaction.has_written(keys):
         return False

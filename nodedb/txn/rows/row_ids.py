@@ -1,6 +1,6 @@
-"""The hidden keys of rows in tables without a primary key: timestamps, so each comes once.
+"""Row ids, the hidden keys of tables without a primary key.
 
-A part of ``nodedb.txn.rows.store.StatementStore``.
+They are timestamps from the oracle, so each is unique in the cluster.
 """
 
 from __future__ import annotations
@@ -23,14 +23,17 @@ _ROWID_TRIES: Final = 16
 
 
 def take_rowids(store: RowView, count: int) -> int:
-    """Return the first of so many row ids, which grow. Raises NotLocal."""
+    """Return the first of ``count`` consecutive new row ids. Raises NotLocal."""
     if store.routed is None:
         return store.manager.timestamps.allocate_fresh(count)
     return store.routed.router.coordination.take_rowids(count)
 
 
 def rowid_nearby(store: RowView, codec: TableCodec) -> int:
-    """Return a row id; if it can be, one that adds no group to the commit. Raises NotLocal."""
+    """Return a row id, if possible one that adds no participant to the commit.
+
+    Raises NotLocal.
+    """
     assert store.routed is not None
     router, groups = store.routed.router, store.routed.participants.lock_leases
     if not groups or len(codec.table.clustering_key) > 1:

@@ -1,9 +1,12 @@
-"""One statement's view of single rows: read as of its snapshot, locked, looked at again.
+"""Row locks: lock the rows that a statement has read, and find out whether they have changed.
 
-The locking half of ``nodedb.txn.rows.store.StatementStore``. Guarantees: after ``lock`` a row is as
-it is now and stays so until the transaction ends, or it is said to be gone; a transaction with one
-snapshot for all its statements locks no row that it does not see (40001). Insertions learn here
-whether a key that is in use is worth waiting for.
+After ``lock`` a row is either reported as gone, or returned in its newest version, which stays the
+newest until the transaction ends. As in PostgreSQL, READ COMMITTED returns a row that has changed
+since the statement's snapshot, so that the executor can check it again. REPEATABLE READ and
+SERIALIZABLE never lock a version that they do not see; they fail with 40001.
+
+An UPDATE of the primary key moves a row to another key. ``nodedb.txn.moves`` records that, and the
+functions here follow the row. They also tell an INSERT whether a key in use is worth waiting for.
 
 Sources: PostgreSQL docs, "Read Committed Isolation Level", "Repeatable Read Isolation Level",
 "Row-Level Locks".
@@ -106,7 +109,7 @@ async def lock(
 
 
 async def _whole(store: RowView, codec: TableCodec, payload: bytes) -> Row | None:
-    """Return the row of a locked key's newest payload."""
+    """Decode a locked key's newest payload, fetching its long values."""
     try:
         return codec.decode(payload)
     except HasLongValues:
@@ -114,9 +117,9 @@ async def _whole(store: RowView, codec: TableCodec, payload: bytes) -> Row | Non
 
 
 def _lock_unchanged(store: RowView, codec: TableCodec, rows: Sequence[Row], mode: int) -> bool:
-    """Lock rows without a step for each, if all are free and as this statement has read them.
+    """Lock all rows at once, if all are free and unchanged since the statement read them.
 
-    False, and none is locked, otherwise.
+    Otherwise lock none and return False.
     """
     if store.routed is not None:
         return False
@@ -129,7 +132,7 @@ def _lock_unchanged(store: RowView, codec: TableCodec, rows: Sequence[Row], mode
 
 
 def _are_as_read(store: RowView, routed: RoutedKeys, places: Sequence[ShardedKey]) -> bool:
-    """Tell whether rows just locked at their leaders are as this statement has read them."""
+    """Tell whether rows just locked at their leaders are unchanged since they were read."""
     if routed.at_leaders is None or routed.participants.left or store.before_command == COMMAND_MAX:
         return False
     keys = list(map(itemgetter(0), places))
@@ -144,9 +147,9 @@ def _are_as_read(store: RowView, routed: RoutedKeys, places: Sequence[ShardedKey
 async def _wait_for_row(
     store: RowView, table: Table, key: bytes, mode: int, wait: WaitPolicy, purpose: str
 ) -> bool:
-    """Wait for a lock that somebody has; False when it is to be skipped.
+    """Wait for a lock that another transaction holds; return False for SKIP LOCKED.
 
-    Raises LockNotAvailable (55P03) when it is not to be waited for.
+    Raises LockNotAvailable (55P03) for NOWAIT.
     """
     if wait == "skip":
         return False
@@ -161,7 +164,7 @@ async def _wait_for_row(
 
 
 def _has_moved(store: RowView, key: bytes, mode: int, purpose: str) -> bool:
-    """Tell whether a row that was just locked has left its key; 40001 if nobody knows."""
+    """Tell whether a row that was just locked has changed its key; 40001 if that is unknown."""
     # A foreign key's check looks for its parent again by itself.
     is_check = mode == ROW_KEY_SHARE and store.before_command == COMMAND_MAX
     if not (
@@ -210,11 +213,11 @@ def _note_renewed(store: RowView, key: bytes) -> None:
 def _relook(
     store: RowView, codec: TableCodec, key: bytes, row: Row, mode: int, purpose: str
 ) -> LockedRow:
-    """Compare a locked row with what the statement read.
+    """Compare a locked row with the version that the statement has read.
 
-    Raises SerializationFailure (40001) in a snapshot transaction that does not see the row as
-    it is now, unless KEY SHARE is wanted and the keys are the same. That lock is on the row as
-    it was read at every level, as long as the statement has not waited.
+    Raises SerializationFailure (40001) if the transaction's snapshot does not see the newest
+    version. The exception is a KEY SHARE lock on a row whose keys are unchanged: at every isolation
+    level it returns the row as it was read, provided that the statement has not waited.
     """
     write = store.transaction.writes.get(key)
     if write is not None:
@@ -247,10 +250,10 @@ def _relook(
 
 
 def successor(store: RowView, table: Table, key: Values, since: int, undo: int) -> Values | None:
-    """Return the key that a cursor's row has for this statement; None: it is deleted.
+    """Return the key that a cursor's row has for this statement; None if it was deleted.
 
-    The cursor has read it under ``key`` at the timestamp ``since``, when the transaction's undo
-    list was ``undo`` long.
+    The cursor read the row under ``key`` at the timestamp ``since``, when the transaction's undo
+    list had ``undo`` entries.
     """
     codec = codec_of(table)
     encoded = store.row_key(codec, key)
@@ -271,7 +274,7 @@ def successor(store: RowView, table: Table, key: Values, since: int, undo: int) 
 
 
 def _check_cursor_row(store: RowView, key: bytes, since: int) -> None:
-    """Raise 40001 if a row that was read at a timestamp may have left its key unnoted."""
+    """Raise 40001 if a row read at ``since`` may have changed its key without a record."""
     if store.manager.moves.is_complete(key, since) or store.transaction.is_snapshot:
         return
     if store.routed is not None:
@@ -282,7 +285,7 @@ def _check_cursor_row(store: RowView, key: bytes, since: int) -> None:
 
 
 def _follow_own(store: RowView, key: bytes, undo: int) -> bytes | None:
-    """As ``follow_own``; ProgramLimitExceeded (54000) if the row may have moved unnoted."""
+    """Like ``follow_own``, but raise 54000 if the row may have moved without a record."""
     transaction = store.transaction
     if key not in transaction.writes:
         return key
@@ -299,7 +302,7 @@ def _follow_own(store: RowView, key: bytes, undo: int) -> bytes | None:
 
 
 async def _look_up(store: RowView, key: bytes, *, to_insert: bool = False) -> None:
-    """Have the newest payload of a key at hand, locked or not."""
+    """Fetch the newest payload of a routed key, whether or not it is locked."""
     if store.routed is not None:
         await store.routed.look(
             [(key, store.routed.participants.vshard_of(key))], to_insert=to_insert
@@ -307,10 +310,9 @@ async def _look_up(store: RowView, key: bytes, *, to_insert: bool = False) -> No
 
 
 def is_settled(store: RowView, key: bytes) -> bool:
-    """Tell whether a key has a row that nobody is changing: whoever locks it, just locks it.
+    """Tell whether a key has a row that no transaction is changing, though one may lock it.
 
-    Then its being there is final for whoever wants to insert the key, and need not be waited
-    for.
+    An INSERT of that key can then fail at once, without waiting for the lock.
     """
     if key in store.transaction.writes or store.latest.newest(key) is None:
         return False
@@ -322,10 +324,10 @@ def is_settled(store: RowView, key: bytes) -> bool:
 async def lock_holder(
     store: RowView, codec: TableCodec, entry_key: bytes, mode: int | None
 ) -> Row | None:
-    """Lock the row that a unique entry points to; without one lock the entry: None.
+    """Lock and return the row that a unique entry points to.
 
-    Rows are locked before their entries, as UPDATE and DELETE do: the other way round would
-    deadlock with them.
+    If there is no such row, lock the entry and return None. Rows are locked before their entries,
+    as UPDATE and DELETE do it; the opposite order would deadlock with them.
     """
     locks, transaction = store.locks, store.transaction
     while True:
@@ -348,9 +350,9 @@ async def lock_holder(
 async def lock_present(
     store: RowView, codec: TableCodec, key: bytes, mode: int | None
 ) -> Row | None:
-    """Lock a row and return it; without one lock the key for its insertion: None.
+    """Lock and return a row. If there is none, lock its key for an insert and return None.
 
-    Without ``mode`` the row is not locked, only waited for while somebody changes it.
+    Without ``mode`` the row is not locked; the call only waits while a transaction is changing it.
     """
     locks, transaction = store.locks, store.transaction
     while True:
@@ -366,21 +368,22 @@ async def lock_present(
             if mode is None:
                 locks.release_since(transaction, mark)
             break
-        # It came or went meanwhile: the other lock is wanted.
+        # The row was inserted or deleted meanwhile, so the other lock mode is needed.
         locks.release_since(transaction, mark)
     store.check_serializable(key)
     if mode is None and (reads := store.reads_beside(key)) is not None:
         reads.add_key(key)
     payload = store.newest_payload(key)
     assert payload is not None, "an index entry without its row"
-    # Of a row that is not locked nothing is wanted but that it is there.
+    # If the row is not locked, the caller only needs to know that it exists.
     return codec.decode_unfetched(payload) if mode is None else await _whole(store, codec, payload)
 
 
 def _on_own_fiber(work: Coroutine[Any, None, _Result]) -> _Result:
-    """Await something amid a plain function of a statement.
+    """Await a coroutine from a synchronous function, by suspending the statement's fiber.
 
-    The short ways get TakesLong and decline: they have no timestamp, and maybe no fiber.
+    Point statements get TakesLong instead and fall back, because they have no timestamp and may
+    have no fiber.
     """
     fiber, frame = own_fiber(), currentframe()
     while frame and frame.f_code not in FALLING_BACK and not frame.f_code.co_flags & CO_COROUTINE:
@@ -397,7 +400,7 @@ def _unchanged(rows: Sequence[Row]) -> list[LockedRow]:
 
 
 def _writes(owner: LockOwner, key: bytes) -> bool:
-    """Tell whether the holder of a key's lock is about to change what is there."""
+    """Tell whether the holder of a key's lock may be about to change the key."""
     return isinstance(owner, Transaction) and (key in owner.writes or bool(owner.encoded_counts))
 
 

@@ -1,12 +1,10 @@
-"""The executor's view of rows: one statement of one transaction, over buffer, locks and versions.
+"""The rows that one statement sees, and its access to single keys and their locks.
 
-Implements ``sql.executor.store.Store``. A read merges the transaction's earlier writes over the
-groups' state at the statement's timestamp. A write locks its keys first, then checks the newest
-state under those locks, then buffers.
+A read merges the transaction's earlier writes over the data groups' state at the statement's
+timestamp. A key that the statement has locked can also be read as it is now, because the lock makes
+that state final, whether the key is present or absent.
 
-READ COMMITTED as PostgreSQL has it: a row changed since the statement's snapshot is handed back in
-its newest version for the executor to check again; unique checks always look at the newest state,
-because the lock on the key (present or absent) makes that state final for us.
+Source: PostgreSQL docs, "Transaction Isolation".
 """
 
 from __future__ import annotations
@@ -70,7 +68,13 @@ _DIGEST_BYTES: Final = 16
 
 
 class RowView:
-    """Rows."""
+    """The rows committed at or below ``timestamp``, and those of earlier commands.
+
+    Short statements create a view each time they run, so it must stay cheap to create.
+
+    ``latest`` gives the newest version of a key and ``locks`` grants its lock. With one data group
+    these are the group and the process's lock table. With several, both are ``routed``.
+    """
 
     __slots__ = (
         "before_command", "contended", "group", "latest", "locks", "manager", "reads",
@@ -86,9 +90,9 @@ class RowView:
         reads: ReadSet | None = None,
         routed: RoutedKeys | None = None,
     ) -> None:
-        """Look at the rows as of ``timestamp``; ``reads`` takes down what is read.
+        """Create a view as of ``timestamp`` that records what it reads in ``reads``.
 
-        ``routed`` is the way to the keys unless all are in the first data group.
+        ``routed`` reaches the keys, unless all of them are in the first data group.
         """
         self.routed = routed
         self.latest: DataGroup | RoutedKeys = routed or manager.group
@@ -97,11 +101,11 @@ class RowView:
         self.group = manager.group
         self.transaction = transaction
         self.contended = b"", 0
-        """The key whose lock has stopped a write, and the mode that is wanted."""
+        """The key whose lock has stopped a write, and the mode that the write needs."""
         self.renewed: dict[bytes, tuple[int, bytes | None]] | None = None
-        """The newer versions that ``lock`` has handed out in place of those that were read.
+        """The newer versions that ``lock`` has returned in place of those that were read.
 
-        None until it has done that, or has waited for a row.
+        It is None until ``lock`` has returned such a version or has waited for a row.
         """
         self.xmins: dict[bytes, int | None] | None = None
         """The ``xmin`` values that ``row_facts`` has fetched ahead from the leaders."""
@@ -111,34 +115,38 @@ class RowView:
 
     @property
     def checks(self) -> Checks:
-        """What keeps transactions apart; tests of the tests leave some out."""
+        """The isolation checks in force. Tests turn some off to prove that they matter."""
         return self.manager.checks
 
     @property
     def is_routed(self) -> bool:
-        """Tell whether the rows are asked of their groups' leaders."""
+        """Tell whether rows are requested from the leaders of their groups."""
         return self.routed is not None
 
     def use_preconditions(self, keys: Preconditions) -> None:
-        """Write one row without locks, which keeps its key; no index is deferrable or in work."""
+        """Record preconditions instead of locking, for an optimistic write of one row.
+
+        The row must keep its key, and none of its indexes may be deferrable or under construction.
+        """
         self.transaction.preconditions = keys
         self.latest = self.locks = keys  # type: ignore[assignment]  # such a row takes no more
 
     # Other views of the same transaction
 
     def newest(self) -> Self:
-        """Return a view of the newest rows, whatever the transaction's snapshot; not validated.
+        """Return a view of the newest rows, whatever the transaction's snapshot is.
 
-        For schema changes, which hold the table's lock.
+        Schema changes use it while they hold the table's lock. What they read is not validated.
         """
         return self._view(self.fresh_timestamp(), self.before_command)
 
     def current(self) -> Self:
         """Return a view of the newest state, this statement's writes included.
 
-        What is read there is not validated: whoever looks, a foreign key's check, holds locks that
-        keep the answer true until the transaction ends. Its timestamp is taken now, after they were
-        granted (PROTOCOL rule 81); with lives by ``catch_up``.
+        What is read through it is not validated, because the reader (a foreign key check) holds
+        locks that keep the answer true until the transaction ends. The timestamp is taken after
+        those locks were granted (PROTOCOL rule 81): now, or by ``catch_up`` under distributed
+        coordination.
         """
         if self.routed is not None and self.manager.coordination.needs_catch_up:
             return self._view(max(self.timestamp, self.routed.participants.checked_at), COMMAND_MAX)
@@ -147,15 +155,16 @@ class RowView:
     def parents(self) -> Self:
         """Return a view for finding the parents of this statement's rows, and locking children.
 
-        As ``current``, but no newer than a snapshot transaction's snapshot: as in PostgreSQL a row
-        cannot refer to one that its transaction does not see, nor can a cascade change such a one.
+        It is like ``current``, but never newer than the snapshot of a REPEATABLE READ or
+        SERIALIZABLE transaction. As in PostgreSQL, a row cannot refer to a row that its transaction
+        does not see, and a cascade cannot change such a row.
         """
         if not self.transaction.is_snapshot:
             return self.current()
         return self._view(self.timestamp, COMMAND_MAX)
 
     def following(self) -> Self:
-        """End the command, and return the rows as a next one sees them."""
+        """End the current command, and return the view of the next one."""
         transaction = self.transaction
         transaction.command += COMMAND_STEP
         timestamp = self.timestamp if transaction.is_snapshot else self.fresh_timestamp()
@@ -165,7 +174,7 @@ class RowView:
         return type(self)(self.manager, transaction, timestamp, command, self.reads, routed)
 
     async def catch_up(self) -> None:
-        """Have the views below show all that is committed by now. 57P03."""
+        """Make later calls of ``current`` see all that is committed by now. Raises 57P03."""
         if self.routed is not None and self.manager.coordination.needs_catch_up:
             router = self.routed.router
             await router.coordination.catch_up(self.transaction.interrupts)
@@ -175,8 +184,8 @@ class RowView:
         """Return the newest timestamp that this process can read at without waiting."""
         if self.routed is None:
             return self.group.last_timestamp
-        # A gateway transaction is given no other than its own, and knows those of what it has
-        # locked.
+        # A gateway transaction gets no timestamp but its own, and knows the commit timestamps of
+        # the rows that it has locked.
         return max(self.timestamp, self.routed.router.coordination.fresh_timestamp())
 
     def _view(self, timestamp: int, before_command: int) -> Self:
@@ -188,7 +197,7 @@ class RowView:
     # Reads by key
 
     def read_payload(self, key: bytes) -> bytes | None:
-        """Return what a key holds for this statement."""
+        """Return the payload that this statement sees under a key, or None."""
         if self.transaction.writes:
             write = self.transaction.visible(key, self.before_command)
             if write is not None:
@@ -198,7 +207,7 @@ class RowView:
         return self.group.read(key, self.timestamp)
 
     def read_payloads(self, keys: Sequence[bytes]) -> tuple[list[bytes | None], int]:
-        """Return what keys hold for this statement, and how many bytes to skip in each."""
+        """Return the payloads of many keys, and how many header bytes to skip in each."""
         if not self.transaction.writes and self.reads is None:
             found = self.group.read_values(keys, self.timestamp)
             if found is not None:
@@ -206,9 +215,10 @@ class RowView:
         return list(map(self.read_payload, keys)), 0
 
     def read_run(self, first: bytes, last: bytes, count: int) -> list[bytes] | None:
-        """Return the values from one key to another, headers included, if there are so many.
+        """Return the values from one key to another, with headers, if there are ``count``.
 
-        None also where more than committed rows has to be looked at.
+        Otherwise return None. Also return None if the write buffer, a read set or other groups
+        would have to be consulted.
         """
         if self.transaction.writes or self.reads is not None or self.routed is not None:
             return None
@@ -219,7 +229,7 @@ class RowView:
     async def read_at(
         self, keys: list[bytes], vshards: list[int] | None
     ) -> tuple[list[bytes | None], int]:
-        """Return what keys hold, and how many bytes to skip in each; routed ones need vshards."""
+        """Like ``read_payloads``, for keys in any group. Routed keys need their vshards."""
         if self.routed is None:
             return self.read_payloads(keys)
         assert vshards is not None
@@ -228,7 +238,7 @@ class RowView:
     async def read_rows(
         self, codec: TableCodec, keys: Sequence[Values]
     ) -> tuple[list[bytes | None], int]:
-        """Return what clustering keys hold, and how many bytes to skip in each."""
+        """Like ``read_at``, for rows given by their clustering keys."""
         routed = self.routed
         if routed is None:
             return self.read_payloads(list(map(codec.rows.key, keys)))
@@ -266,19 +276,16 @@ class RowView:
         return rows
 
     def newest_payload(self, key: bytes) -> bytes | None:
-        """Return what a key holds now.
-
-        This transaction's last write, else the newest committed version.
-        """
+        """Return this transaction's last write to a key, else its newest committed payload."""
         write = self.transaction.writes.get(key)
         if write is not None:
             return write[PAYLOAD] or None
         return self.latest.newest(key)
 
     def read_now(self, codec: TableCodec, key: bytes, clustering: Values) -> bytes | None:
-        """Return the one row that a statement is about. Raises NotLocal.
+        """Return the only row that a statement reads. Raises NotLocal.
 
-        Where each statement has its own snapshot it may as well begin now, so that is the newest.
+        Under READ COMMITTED the statement may as well begin now, so it gets the newest version.
         """
         transaction = self.transaction
         write, routed = transaction.writes.get(key), self.routed
@@ -293,18 +300,18 @@ class RowView:
         return self.group.newest(key)
 
     async def fetch_newest(self, codec: TableCodec, row: Row) -> Row | None:
-        """Read the locked row with the key of ``row`` as it is now, with its long values."""
+        """Read the newest version of a locked row, with its long values."""
         await self.catch_up()
         return await self.current().get(codec.table, codec.clustering_of(row))
 
     def row_key(self, codec: TableCodec, clustering: Values) -> bytes:
-        """Return the key of a row that is about to be locked, or looked at."""
+        """Return the key of a row that is about to be locked or inspected."""
         if codec.vshard_positions and self.routed is not None:
             return self.routed.row_place(codec, clustering)[0]
         return codec.rows.key(clustering)
 
     def reads_beside(self, key: bytes) -> ReadSet | None:
-        """Return where a serializable transaction takes down that it has read a key."""
+        """Return the read set for a key's group; None unless SERIALIZABLE."""
         return self.transaction.reads if self.routed is None else self.routed.reads_beside(key)
 
     def has_written_in(self, ranges: Sequence[tuple[bytes, bytes]]) -> bool:
@@ -344,7 +351,7 @@ class RowView:
         return self.manager.approximate_rows(table)
 
     def versions(self, table: Table) -> TableVersions:
-        """Return the way to a copy of a table."""
+        """Return the source from which a shared copy of the table is kept up to date."""
         keys = codec_of(table).rows.whole()
         if self.routed is not None:
             return RoutedVersions(self.routed, keys)
@@ -355,7 +362,7 @@ class RowView:
     def keep_pointers(
         self, token: CachedToken, pointers: list[bytes], following: bytes | None
     ) -> None:
-        """Add to what ``cached_token`` has given, if there is room."""
+        """Add pointers to a token's cached postings, unless memory is short."""
         if not self.manager.memory.is_short:
             self.group.row_cache.postings.add(token, pointers, following)
 
@@ -373,7 +380,7 @@ class RowView:
     def fetching(
         self, table: Table, rows: Sequence[Row], columns: frozenset[int] | None = None
     ) -> LongRows:
-        """Return what completes rows of this view whose long values are missing."""
+        """Return an object that fetches the missing long values of these rows."""
         return LongRows(self, table, rows, columns)
 
     def scan_chunks(self, keys: tuple[bytes, bytes], vshard: int) -> BufferedScan:
@@ -384,33 +391,33 @@ class RowView:
         return scan
 
     async def let_others_run(self) -> None:
-        """Pause amid a long value, or many rows. Raises what ends the statement."""
-        with suppress(FeatureNotSupported):  # The answer to a program that cannot wait.
+        """Yield to the event loop during long work. Raises if the statement was interrupted."""
+        with suppress(FeatureNotSupported):  # Raised if the caller cannot wait.
             await self.manager.give_way()
         self.transaction.interrupts.check()
 
     def ensure_memory(self, byte_count: int) -> None:
-        """Raise OutOfMemory (53200) unless the node has room for a value."""
+        """Raise OutOfMemory (53200) unless the node has that much memory available."""
         self.manager.memory.ensure(byte_count)
 
     # Locks
 
     def try_lock(self, key: bytes, mode: int) -> bool:
-        """Lock a key if that takes no waiting; otherwise it is ``contended``."""
+        """Lock a key if that needs no waiting; otherwise record it in ``contended``."""
         if self.locks.try_acquire(self.transaction, key, mode):
             return True
         self.contended = key, mode
         return False
 
     async def acquire(self, key: bytes, mode: int, purpose: str = "locking") -> None:
-        """Lock a key, in line with all others."""
+        """Lock a key, waiting in its queue if necessary."""
         if self.routed is not None:
             await self.routed.acquire(key, mode, purpose)
         elif not self.manager.locks.try_acquire(self.transaction, key, mode):
             await self.manager.wait_for_lock(self.transaction, key, mode, purpose)
 
     async def lock_free(self, places: Sequence[ShardedKey], mode: int) -> int:
-        """Lock keys up to the first that somebody else has; returns how many."""
+        """Lock keys up to the first that another transaction holds; return how many."""
         if self.routed is not None:
             return len(places) - len(await self.routed.lock_keys(places, mode))
         taken = (n for n, (key, _) in enumerate(places) if not self.try_lock(key, mode))
@@ -419,13 +426,13 @@ class RowView:
     async def lock_values(
         self, table: Table, index_id: int, values: Sequence[tuple[SqlType, Datum]]
     ) -> None:
-        """Lock values in the name of an index: whoever asks for equal ones waits."""
+        """Lock values of an index, so that a transaction that locks equal ones waits."""
         encoded = b"".join([value_encoder(sql_type)(value) for sql_type, value in values])
         digest = blake2b(encoded, digest_size=_DIGEST_BYTES).digest()
         await self.acquire(index_prefix(table.storage_id, index_id) + digest, ROW_UPDATE)
 
     async def fetch_locked(self, codec: TableCodec, clustering: Values, mode: int) -> bool:
-        """Lock a row that is not at hand, and so have it, by one request; False: not so simple."""
+        """Lock and fetch a remote row with one request; False if that was not enough."""
         routed = self.routed
         assert routed is not None
         if routed.at_leaders is None:
@@ -444,9 +451,10 @@ class RowView:
     def ask_for_row(
         self, codec: TableCodec, key: bytes, clustering: Values, mode: int, purpose: str
     ) -> RowWait | None:
-        """Ask for the one row of an UPDATE or DELETE, if it is there; None: it is locked.
+        """Request the lock on the row of an UPDATE or DELETE, provided that the row exists.
 
-        ``take_row`` follows when the call is done. Then ``read_now`` tells the rest.
+        Return None if the row is locked already. Otherwise the caller waits for the request and
+        then calls ``take_row``. After that ``read_now`` returns the row.
         """
         routed = self.routed
         assert routed is not None
@@ -458,7 +466,7 @@ class RowView:
         return routed.at_leaders.ask_for(key, vshard, mode, purpose, present_at)
 
     def take_row(self, wait: RowWait) -> Waiter[None] | None:
-        """Have the row that was asked for; only an answer out of the ordinary is awaited."""
+        """Accept the answer to ``ask_for_row``; return a waiter if it is no simple grant."""
         routed = self.routed
         assert routed is not None
         assert routed.at_leaders is not None
@@ -467,25 +475,25 @@ class RowView:
         return started(routed.wait_for_present(wait))
 
     def begin_lock(self, places: Sequence[ShardedKey], mode: int) -> Waiter[None] | None:
-        """Begin to lock keys as far as they are free; None: they are locked already."""
+        """Start locking keys, up to the first that is taken; None if all are locked now."""
         assert self.routed is not None
         return self.routed.begin_free(places, mode)
 
     def places_to_write(
         self, codec: TableCodec, makers: dict[int, Any], gone: Sequence[Row], come: Sequence[Row]
     ) -> list[ShardedKey]:
-        """Return what has to be locked as rows go and come."""
+        """Return the keys to lock for removing the rows ``gone`` and adding ``come``."""
         assert self.routed is not None
         return self.routed.places_to_write(codec, makers, gone, come)
 
     def is_being_committed(self, key: bytes) -> bool:
-        """Tell whether a row that is not at hand is about to be changed by who has its lock."""
+        """Tell whether the holder of a routed row's lock is committing a change to it."""
         return self.routed is not None and self.routed.is_being_committed(key)
 
     def check_serializable(self, key: bytes) -> None:
-        """In a snapshot transaction refuse to change a locked key that is newer than the snapshot.
+        """Raise 40001 if a locked key has changed since the transaction's snapshot.
 
-        Raises SerializationFailure (40001).
+        This is the rule that the first committer wins. It does not apply under READ COMMITTED.
         """
         transaction = self.transaction
         if transaction.is_snapshot and key not in transaction.writes:
@@ -495,9 +503,9 @@ class RowView:
                 raise not_serializable("delete" if payload is None else "update")
 
     def where_now(self, key: bytes, purpose: str) -> bytes | None:
-        """Return the key that a row read under this one has now; None: it was deleted.
+        """Return the current key of the row that was read under ``key``; None if deleted.
 
-        Raises SerializationFailure (40001) where a snapshot transaction does not see that.
+        Raises SerializationFailure (40001) if the transaction's snapshot does not see that change.
         """
         if key in self.transaction.writes or not self.manager.checks.looks_again:
             return key
@@ -517,7 +525,7 @@ class RowView:
         return current
 
     def has_left(self, key: bytes, purpose: str) -> bool:
-        """Tell whether a statement's one row has left its key while ``acquire`` waited for it."""
+        """Tell whether a statement's only row changed its key while ``acquire`` waited."""
         routed = self.routed
         if routed is None or routed.at_leaders is None or self.transaction.is_snapshot:
             return self.where_now(key, purpose) != key
@@ -526,7 +534,7 @@ class RowView:
     # Writes
 
     def note_departures(self, table: Table, rows: Sequence[Row]) -> None:
-        """Have those who wait for some rows learn that these go to another partition."""
+        """Record that rows move to another partition, for transactions that wait for them."""
         transaction = self.transaction
         for key in codec_of(table).keys_of(rows):
             transaction.note_move(len(transaction.undo), key, OTHER_TABLE)
@@ -540,7 +548,10 @@ class RowView:
         return self._writer_depth(table, row) > 0
 
     def _writer_depth(self, table: Table, row: Row) -> int:
-        """Return how far below this statement the row was written; -1: not since it began."""
+        """Return the nesting depth of the row's writer below this statement.
+
+        Return -1 if the row was not written since the statement began.
+        """
         command = self.transaction.command
         write = self.transaction.writes.get(codec_of(table).key_of(row))
         if write is None or write[COMMAND] < min(self.before_command, command):
@@ -566,7 +577,7 @@ class RowView:
         self.transaction.count(write_key(table, WRITE_KINDS[kind]), rows)
 
     def count_as_rewritten(self, table: Table, rows: int) -> None:
-        """Say of rows just inserted that they are no new ones."""
+        """Count rows that were just inserted as rewritten instead of new."""
         self.transaction.count(write_key(table, INSERTED), -rows)
         self.transaction.count(write_key(table, REWRITTEN), rows)
 

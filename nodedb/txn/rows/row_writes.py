@@ -1,4 +1,16 @@
-"""Writes."""
+"""INSERT, UPDATE and DELETE: put rows and their index entries into the write buffer.
+
+A write locks its keys, checks their newest state under those locks, and then buffers. Unique checks
+look at the newest state rather than the snapshot, because the lock on a key, present or absent,
+makes that state final.
+
+``insert_row``, ``update_row`` and ``delete_row`` never wait, so the fast path can call them. If
+another transaction holds a lock that they need, they write nothing, record the key in the view's
+``contended`` and return False. The coroutines for batches then wait for that key and try again.
+
+``makers`` maps the id of an expression index or partial index to the function that computes its
+key.
+"""
 
 from __future__ import annotations
 
@@ -63,15 +75,15 @@ def _long_writes(store: RowView, codec: TableCodec) -> ChunkWrites:
 
 
 async def _fresh_name(store: RowView, _key: bytes, _position: int) -> bytes:
-    """Return a name for a long value. Names grow, so chunks fill the engine's pages in turn."""
+    """Return a name for a long value. Names increase, so chunks fill LMDB's pages in order."""
     return (await fetch_rowids(store, 1)).to_bytes(NAME_BYTES, "big")
 
 
 async def insert(store: RowView, access: TableAccess, rows: Sequence[Row]) -> None:
-    """Insert rows with their index entries; UniqueViolation (23505) on a key that exists.
+    """Insert rows with their index entries; raise UniqueViolation (23505) if a key exists.
 
-    Waits only where a key is locked by somebody else; all rows up to there go in without a
-    pause.
+    It waits only at a key that another transaction has locked. The rows before that key are
+    inserted without a pause.
     """
     codec = codec_of(access.table)
     store.count_written(access.table, "insert", len(rows))
@@ -103,7 +115,7 @@ async def _insert(
             await _insert(store, codec, makers, rows[part], is_fresh=is_fresh)
         return
     if is_fresh and not codec.filled_indexes:
-        # Nobody else can know fresh row ids: there is nothing to lock or to look up.
+        # No other transaction knows fresh row ids, so there is nothing to lock or look up.
         _put_fresh(store, codec, codec.keys_of(rows), rows)
         return
     if store.routed is not None:
@@ -120,7 +132,7 @@ async def _insert(
 
 
 def _is_batch(store: RowView, rows: Sequence[Row]) -> bool:
-    """Tell whether rows are worth a try of ``nodedb.txn.rows.row_batches``."""
+    """Tell whether it is worth trying ``nodedb.txn.rows.row_batches`` for these rows."""
     return len(rows) >= BATCH_ROWS_MIN and (
         store.routed is None or store.manager.coordination.locks_rows_at_leaders
     )
@@ -131,7 +143,10 @@ def _batches(store: RowView, codec: TableCodec, makers: dict[int, Any]) -> Batch
 
 
 async def _insert_alone(store: RowView, codec: TableCodec, rows: Sequence[Row]) -> bool:
-    """Insert rows without locks, if the table is this transaction's and has none among them."""
+    """Insert rows without row locks; return False, with nothing written, if that is unsafe.
+
+    It is safe if the transaction has locked the table exclusively and the keys' range is empty.
+    """
     is_alone = store.manager.locks.holds(store.transaction, codec.table.id, ACCESS_EXCLUSIVE)
     if not is_alone or len(rows) < BATCH_ROWS_MIN or codec.filled_indexes:
         return False
@@ -147,13 +162,13 @@ async def _insert_alone(store: RowView, codec: TableCodec, rows: Sequence[Row]) 
 
 
 def insert_row(store: RowView, codec: TableCodec, makers: dict[int, Any], row: Row) -> bool:
-    """Insert one row as ``insert`` does; False when a key is locked by somebody else."""
+    """Insert one row as ``insert`` does; return False if another transaction locks a key."""
     position = codec.rowid_position
     if position >= 0 and row[position] is None:
         rowid = take_rowids(store, 1) if store.routed is None else rowid_nearby(store, codec)
         row = (*row[:position], rowid, *row[position + 1 :])
         if not codec.filled_indexes:
-            # Nobody else can know a fresh row id: there is nothing to lock or to look up.
+            # No other transaction knows a fresh row id, so there is nothing to lock or look up.
             clustering = codec.clustering_of(row)
             key = codec.rows.key(clustering)
             store.transaction.put(key, codec.encode(row), codec.vshard(key, clustering))
@@ -164,9 +179,10 @@ def insert_row(store: RowView, codec: TableCodec, makers: dict[int, Any], row: R
 
 
 def _is_row_settled(store: RowView, codec: TableCodec, entry_key: bytes) -> bool:
-    """Tell the same of the row that a unique entry points to; else note that it is contended.
+    """Like ``is_settled``, for the row that a unique entry points to.
 
-    Somebody who changes its other columns may still go on to delete it.
+    If the row is not settled it becomes ``contended``: a transaction that is changing its other
+    columns may still go on to delete it.
     """
     if entry_key in store.transaction.writes:
         return True
@@ -176,7 +192,7 @@ def _is_row_settled(store: RowView, codec: TableCodec, entry_key: bytes) -> bool
     if row_key in store.transaction.writes or is_settled(store, row_key):
         return True
     if store.routed is not None and store.manager.coordination.locks_rows_at_leaders:
-        store.routed.participants.give_back([entry_key])  # Who has the row may ask for it next.
+        store.routed.participants.give_back([entry_key])  # The row's holder may need it next.
     store.contended = row_key, ROW_SHARE_LOCK
     return False
 
@@ -184,7 +200,8 @@ def _is_row_settled(store: RowView, codec: TableCodec, entry_key: bytes) -> bool
 def _claim_stray(store: RowView, entry_key: bytes) -> bool:
     """Lock a unique entry if its row, which is ``contended``, is gone for good.
 
-    After a failed build others delete rows without the index that this statement still knows.
+    After a failed index build, other transactions delete rows without maintaining the index that
+    this statement still knows.
     """
     row_key, mode = store.contended
     return (
@@ -197,7 +214,7 @@ def _claim_stray(store: RowView, entry_key: bytes) -> bool:
 def _insert_from(
     store: RowView, codec: TableCodec, makers: dict[int, Any], rows: Sequence[Row], at: int
 ) -> int:
-    """Insert rows from ``at`` until the end, or until a locked key: returns how far it came."""
+    """Insert rows from position ``at`` until a key is locked; return the position reached."""
     transaction = store.transaction
     claim, writes, undo = store.locks.claim, transaction.writes, transaction.undo
     clustering_of, encode_key, encode = codec.clustering_of, codec.rows.key, codec.encode
@@ -205,7 +222,7 @@ def _insert_from(
     is_plain = not codec.vshard_positions
     keys = [encode_key(clustering_of(row)) for row in (rows[at:] if at else rows)]
     get: Callable[[bytes], bytes | None] = store.latest.newest
-    # With makers others may get a turn before the last row is in, and write there.
+    # An index expression may be suspended, and other statements may then write to this range.
     if (
         len(keys) >= BATCH_ROWS_MIN
         and not makers
@@ -248,11 +265,11 @@ def _insert_from(
 
 
 def _taken(store: RowView, key: bytes, violation: UniqueViolation) -> SqlError:
-    """Return what to raise for a unique key that somebody has.
+    """Return the error for a unique key that is in use.
 
-    A serializable transaction that found the key free before is refused as such (40001): it
-    would not have met the row in a serial order. Otherwise it now knows that the key is taken,
-    which is validated like all it knows.
+    A SERIALIZABLE transaction that found the key free earlier gets 40001, because it would not have
+    met the row in a serial order. Otherwise it has now learned that the key is taken, so the key
+    joins its read set.
     """
     reads = store.reads_beside(key)
     if reads is None:
@@ -270,7 +287,7 @@ def _taken(store: RowView, key: bytes, violation: UniqueViolation) -> SqlError:
 def _put_fresh(
     store: RowView, codec: TableCodec, keys: Sequence[bytes], rows: Sequence[Row]
 ) -> None:
-    """Buffer rows under keys that are this statement's alone."""
+    """Buffer rows under keys that no other transaction can know."""
     payloads, vshards = list(map(codec.encode, rows)), codec.vshards_of(keys, rows)
     store.transaction.put_all(keys, payloads, vshards, are_new=True)
 
@@ -278,7 +295,7 @@ def _put_fresh(
 def _enter(store: RowView, codec: TableCodec, makers: dict[int, Any], row: Row, key: bytes) -> bool:
     """Write a new row's index entries.
 
-    False when one is locked by somebody else, and nothing was written.
+    Return False, with nothing written, if another transaction has locked one of them.
     """
     clustering = codec.clustering_of(row)
     vshard = codec.vshard(key, clustering)
@@ -320,7 +337,7 @@ def _enter(store: RowView, codec: TableCodec, makers: dict[int, Any], row: Row, 
 def _check_later(
     store: RowView, codec: TableCodec, index: IndexCodec, values: Values, shared: bytes
 ) -> None:
-    """Have a locked key of a deferrable constraint checked, if it has a row already."""
+    """Schedule the check of a deferrable constraint's locked key, if it may have a row."""
     transaction = store.transaction
     if shared in transaction.unchecked or shared in transaction.deferred:
         return
@@ -382,13 +399,13 @@ async def insert_or_conflict(
     arbiters: tuple[int, ...],
     strength: LockStrength | None = "update",
 ) -> Row | None:
-    """Insert one row or return the row it conflicts with, locked.
+    """Insert one row, or lock and return the row that it conflicts with.
 
-    Without ``strength`` (DO NOTHING) it is not locked, and only waited for while somebody
-    changes it.
+    Without ``strength`` (DO NOTHING) that row is not locked; the call only waits while a
+    transaction is changing it.
 
-    An arbiter never raises: its key is either ours, locked and absent, until the row is in, or
-    somebody's row.
+    An arbiter index never raises a unique violation. Either its key belongs to an existing row, or
+    the key is absent and stays locked by this transaction until the new row is in.
     """
     mode = None if strength is None else STRENGTHS[strength]
     codec = codec_of(access.table)
@@ -468,9 +485,9 @@ def update_row(
     new: Row,
     kept_key: bytes = b"",
 ) -> bool:
-    """Replace a locked row, whose key may be known to stay. Every UPDATE ends here.
+    """Replace a locked row. ``kept_key`` is its key, if that is known not to change.
 
-    False when one of its new keys is locked by somebody else, and nothing was written.
+    Return False, with nothing written, if another transaction has locked one of its new keys.
     """
     clustering = codec.clustering_of(new)
     old_clustering = clustering if kept_key else codec.clustering_of(old)
@@ -522,7 +539,7 @@ def _change_entry(
     rows: tuple[Row, Row],
     change: RowChange,
 ) -> bool:
-    """Note how one index changes with a row; False when a key is locked by somebody else."""
+    """Add one index's changes to ``change``; False if another transaction locks a key."""
     old_clustering, clustering = codec.clustering_of(rows[0]), codec.clustering_of(rows[1])
     old_locked: bytes | None = None
     if before is not None:
@@ -552,10 +569,10 @@ def _change_entry(
 
 
 def _may_take(store: RowView, codec: TableCodec, entry: bytes, clustering: Values) -> bool:
-    """Tell whether a unique entry is not another row's: then a row may write or remove it.
+    """Tell whether a row may write or remove a unique entry, because no other row owns it.
 
-    Of a public index it cannot be. Of one that is being built it may: the row itself has none
-    yet, and another one has come with the same key, which only the build will find out.
+    In a public index that is always so. In an index under construction the row may have no entry
+    yet, while another row with the same key has one. Only the build finds that conflict.
     """
     pointer = store.newest_payload(entry)
     return pointer is None or pointer == codec.encode_clustering(clustering)
@@ -570,7 +587,7 @@ def _claim_all(store: RowView, *keys: bytes) -> bool:
 
 
 def _carry_out(store: RowView, change: RowChange) -> None:
-    """Write what goes, then what comes."""
+    """Buffer the deletions of a change, and then its insertions."""
     put = store.transaction.put
     for key, vshard in change.gone:
         put(key, b"", vshard)
@@ -609,7 +626,7 @@ async def _delete(
 
 
 def delete_row(store: RowView, codec: TableCodec, makers: dict[int, Any], row: Row) -> bool:
-    """Delete a row; False when a key is locked by somebody else, and nothing was written."""
+    """Delete a row; return False, with nothing written, if another transaction locks a key."""
     clustering = codec.clustering_of(row)
     key = codec.rows.key(clustering)
     if not _claim_all(store, key):

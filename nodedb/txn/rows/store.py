@@ -1,12 +1,7 @@
-"""The executor's view of rows: one statement of one transaction, over buffer, locks and versions.
+"""The executor's interface to rows, for one statement of one transaction.
 
-Implements ``sql.executor.store.Store``. A read merges the transaction's earlier writes over the
-groups' state at the statement's timestamp. A write locks its keys first, then checks the newest
-state under those locks, then buffers.
-
-READ COMMITTED as PostgreSQL has it: a row changed since the statement's snapshot is handed back in
-its newest version for the executor to check again; unique checks always look at the newest state,
-because the lock on the key (present or absent) makes that state final for us.
+The state is in ``nodedb.txn.rows.row_view``. The operations on whole batches of rows are functions
+over that state, in ``row_reads``, ``row_locks`` and ``row_writes``. This module joins them.
 """
 
 from __future__ import annotations
@@ -47,7 +42,7 @@ if TYPE_CHECKING:
 
 
 class StatementStore(RowView):
-    """Store."""
+    """Implements ``sql.executor.store.Store``. It adds no state to the view."""
 
     __slots__ = ()
 
@@ -101,7 +96,7 @@ class StatementStore(RowView):
     def aggregate(
         self, table: Table, spans: Sequence[KeySpan] | None, pushdown: Pushdown
     ) -> GroupCursor | None:
-        """Have each of several groups aggregate its rows; None leaves it to the executor."""
+        """Have each data group aggregate its rows; None leaves it to the executor."""
         return row_reads.aggregate(self, table, spans, pushdown)
 
     def get_by_index(
@@ -126,7 +121,7 @@ class StatementStore(RowView):
         reverse: bool = False,
         columns: frozenset[int] | None = None,
     ) -> list[Row] | None:
-        """Return the first rows that a scan of some spans finds, in one plain call; or None."""
+        """Return the first rows of some spans, or None if that would have to wait."""
         return row_reads.first_rows(
             self, table, index_id, spans, count, reverse=reverse, columns=columns
         )
@@ -138,11 +133,11 @@ class StatementStore(RowView):
     def cached_fetches(
         self, codec: TableCodec, columns: frozenset[int] | None
     ) -> CachedScan | None:
-        """Return the rows that earlier searches have fetched, unless more has to be looked at."""
+        """Return the rows that earlier index searches have cached, if they can be used."""
         return row_reads.cached_fetches(self, codec, columns)
 
     def cached_token(self, start: bytes, end: bytes) -> CachedToken | None:
-        """Return what earlier searches have kept of a token's range, which now counts as read."""
+        """Return a token's cached postings; their range then counts as read."""
         return row_reads.cached_token(self, start, end)
 
     def lock(
@@ -171,7 +166,7 @@ class StatementStore(RowView):
         arbiters: tuple[int, ...],
         strength: LockStrength | None = "update",
     ) -> Coroutine[Any, Any, Row | None]:
-        """Insert one row or return the row it conflicts with, locked."""
+        """Insert one row, or return the row that it conflicts with."""
         return row_writes.insert_or_conflict(self, access, row, arbiters, strength)
 
     def update(
