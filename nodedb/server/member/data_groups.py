@@ -1,9 +1,10 @@
-"""A cluster's data groups: joins what this process does for them, and with them.
+"""Wires together what a process needs to lead several data groups and to send requests to them.
 
-None of it is needed while there is one group. The entry that founds a second one ends the leader's
-term, and nobody leads who has not applied it: so to clients it is a change of leader, and
-transactions that take all keys for the first group's never meet those that route them. The same
-goes for the entry from which on every process coordinates (``nodedb.txn.liveness``).
+None of this is used while there is one data group. The log entry that bootstraps a second group
+ends the leader term, and a node cannot lead again until it has applied that entry. Clients
+therefore see an ordinary change of leader, and transactions that assume a single group never
+overlap with those that route keys. The entry that starts distributed coordination works in the same
+way (``nodedb.txn.liveness``).
 """
 
 from __future__ import annotations
@@ -48,10 +49,10 @@ SWEEP_TICKS: Final = 240
 
 
 class DataGroups:
-    """All data groups, from this node.
+    """This process's access to all data groups.
 
-    ``on_gateway_statements`` is told of the way in for statements once there are several groups.
-    ``closed(group)`` is up to where a replica here serves.
+    ``on_gateway_statements`` receives the ``GatewayStatements`` once there are several groups.
+    ``closed(group)`` returns the timestamp up to which the local replica may serve follower reads.
     """
 
     def __init__(
@@ -109,14 +110,14 @@ class DataGroups:
         self._groups = stored.groups
 
     def start(self) -> None:
-        """Begin to look after the groups."""
+        """Start the periodic work for the groups."""
         self._member.tasks.repeat("data groups", TICK_SECONDS, self._tick)
         if len(self._groups) > 1 or self._metadata.cluster.has_several_groups:
             self._begin_routing()
             self._await_epochs()
 
     def _await_second_group(self) -> None:
-        """Begin to route once there is one, and nothing of the last term is on its way."""
+        """Start routing once there is a second group and the last term's commits have ended."""
         manager = self._transactions
         if self._metadata.cluster.has_several_groups and not (
             manager.leader_term or manager.is_committing
@@ -127,7 +128,7 @@ class DataGroups:
             self._pass_step("second_group/end")
 
     def _await_epochs(self) -> None:
-        """Coordinate once every process does, and nothing of the last term is on its way."""
+        """Start distributed coordination once it is logged and the last term's commits end."""
         manager, liveness = self._transactions, self._member.liveness
         if self._metadata.cluster.is_distributed and not (
             manager.leader_term or manager.is_committing

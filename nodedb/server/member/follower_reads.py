@@ -1,20 +1,21 @@
-"""Closed timestamps between the members: who asks, who answers, what this node has learned.
+"""Exchanging closed timestamps between members, so that followers can serve stale reads.
 
 A node whose sessions use stale reads asks the leaders every ``ASK_SECONDS``, until none has used
-one for ``INTEREST_SECONDS``. A leader answers an ask once, and sends nothing by itself; so in a
-cluster in which nobody writes or uses stale reads there is not one message, nobody takes
-timestamps, and idle groups sleep. The rules are in ``cluster.follower_read``.
+one for ``INTEREST_SECONDS``. A leader answers each request once and sends nothing unasked. In a
+cluster without writes or stale reads there are therefore no messages and no timestamps are taken,
+and idle groups stay quiescent. The rules are in ``cluster.follower_read``.
 
-But with several groups no state of the replicas can be read that is not closed, and it is too late
-to ask when the leaders are gone. So a node that has all rows also asks while it has unclosed ones
-(``keep_up``).
+There is one exception. With several groups, replicas can be read only at a closed timestamp, and it
+is too late to ask for one when the leaders are gone. A node with a replica of every group therefore
+also asks while it has rows above the closed timestamp (``keep_up``).
 
-A leader whose group was asleep has no lease. It renews that first, by asking a quorum, and answers
-a moment later (``on_cycle``). The oracle's node is asked first; the other leaders close at the
-timestamp of its answer, which is passed on to them.
+A node asks the timestamp oracle's node first and passes the timestamp of its answer to the other
+leaders, which close that timestamp. The leader of a quiescent group has no lease. It first renews
+the lease with a quorum, and answers a moment later (``on_cycle``).
 
-A read concerns the metadata group and every data group, so it is at what all of them have closed.
-Of a group without a replica here it is what the leader has closed, which is asked for the rows.
+A read involves the metadata group and every data group, so it uses a timestamp that all of them
+have closed. For a group without a local replica it uses what the leader has closed, and asks that
+leader for the rows.
 """
 
 from __future__ import annotations
@@ -53,23 +54,27 @@ if TYPE_CHECKING:
 
 _LOGGER: Final = logging.getLogger("nodedb.follower_reads")
 ASK_SECONDS: Final = 0.2
-"""How often an interested node asks: how old its reads are, roughly."""
+"""How often an interested node asks, and so roughly how stale its reads are."""
 INTEREST_SECONDS: Final = 10.0
-"""So long after the last stale read a node goes on asking."""
+"""A node keeps asking for this long after its last stale read."""
 KEEP_UP_SECONDS: Final = 1.0
 CATCH_UP_SECONDS: Final = 0.1
 APPLIED_SECONDS: Final = 2.0
 HURRIED_SECONDS: Final = 0.02
 POLL_SECONDS: Final = 0.002
-"""How long a session waits for its replicas, and how often the node asks, and looks, meanwhile."""
+"""The four above: how long a session waits for the replicas, and how often it asks and polls."""
 OWED_SECONDS: Final = 1.0
-"""An ask that could not be answered within this is forgotten: it is asked again by then."""
+"""A request that could not be answered in this time is dropped. Its sender will have asked again.
+"""
 ALL_GROUPS_VERSION: Final = 7
-"""Below this cluster version a member may take what the first data group has closed for all."""
+"""Below this cluster version a member may apply group 1's closed timestamp to all groups."""
 
 
 class FollowerReads:
-    """One member's part. Implements ``nodedb.txn.stale_reads.ClosedSource``."""
+    """Requests and provides closed timestamps at one member.
+
+    Implements ``nodedb.txn.stale_reads.ClosedSource``.
+    """
 
     def __init__(
         self,
@@ -84,7 +89,7 @@ class FollowerReads:
     ) -> None:
         self._directory = directory or GroupDirectory(replicator, metadata)
         self.newest_pairs: dict[int, Pair] = {}
-        """What each group's leaders have closed, whether or not a replica here has got so far."""
+        """The newest closed timestamp of each group, even if no local replica has reached it."""
         self.ask_count = 0
         self.answer_count = 0
         self._replicator = replicator
@@ -101,17 +106,17 @@ class FollowerReads:
         self._closers: dict[int, ClosedTimestampTracker] = {}
         self._wanted_until = self._asked_at = -math.inf
         self._told = 0
-        """The newest timestamp of the oracle that an ask has brought."""
+        """The newest oracle timestamp that another node's request has carried."""
         self._is_asking = False
         self._waking: set[int] = set()
-        """Groups led here whose leases are being renewed."""
+        """The groups led here whose leases are being renewed."""
         self._heard: set[int] = set()
         """Groups whose leaders have answered since this node began to ask."""
         self._owed: dict[int, tuple[int, float]] = {}
-        """The newest unanswered ask of each node: its number, and when it came."""
+        """The newest unanswered request of each node: its number and its time of arrival."""
 
     def attach(self) -> None:
-        """Begin to hear the other members."""
+        """Start receiving the other members' messages."""
         self._transport.on_message(CLOSED_TIMESTAMPS, self._on_message)
 
     # For the sessions
@@ -123,7 +128,7 @@ class FollowerReads:
 
     @property
     def is_kept_up(self) -> bool:
-        """Tell whether ``keep_up`` has about all rows here closed."""
+        """Tell whether ``keep_up`` is active, which needs a local replica of every group."""
         router, replicas = self._transactions.router, self._replicator.replicas
         return (
             router is not None
@@ -133,7 +138,7 @@ class FollowerReads:
         )
 
     def lag_seconds(self) -> float:
-        """Return by how much the newest commit here is above what is closed in all groups."""
+        """Return how far the newest local commit is above what all groups have closed."""
         if not self.is_kept_up:
             return 0.0
         machines = (replica.machine for replica in self._replicator.replicas.values())
@@ -144,12 +149,12 @@ class FollowerReads:
         return max(physical_ms(newest) - physical_ms(closed), 1) / 1000 if closed else math.inf
 
     def keep_up(self) -> None:
-        """Ask once if there are rows here that are not closed; every ``KEEP_UP_SECONDS``."""
+        """Ask once if local rows are not closed yet. Called every ``KEEP_UP_SECONDS``."""
         if not self._is_asking and self.lag_seconds():
             self._ask_oracle()
 
     def want(self) -> None:
-        """Ask the leaders for a while from now on."""
+        """Keep asking the leaders for the next ``INTEREST_SECONDS``."""
         self._wanted_until = self._now() + INTEREST_SECONDS
         if not self._is_asking:
             self._is_asking = True
@@ -157,13 +162,13 @@ class FollowerReads:
             self._ask()
 
     async def catch_up(self, timestamp: int) -> None:
-        """Ask at once, and wait a moment for a timestamp to be closed everywhere."""
+        """Ask at once, and wait briefly until all groups have closed a timestamp."""
         await self._hurry(lambda: min(self.usable()) >= timestamp, self._now() + CATCH_UP_SECONDS)
 
     async def catch_up_to_moment(self, seconds_ago: float) -> None:
-        """Wait until the replicas here have applied all that was acknowledged so long ago.
+        """Wait until the local replicas have all that was acknowledged ``seconds_ago``.
 
-        It gives up ``APPLIED_SECONDS`` after that moment, as when a group has no leader.
+        It gives up ``APPLIED_SECONDS`` after that moment, for example when a group has no leader.
         """
         moment = self._now() - seconds_ago
         await self._hurry(
@@ -177,7 +182,7 @@ class FollowerReads:
             await self._transactions.pause(POLL_SECONDS)
 
     def usable(self) -> list[int]:
-        """Return up to which timestamp each group is read without waiting; 0: none (rule 82)."""
+        """Return for each group the newest timestamp readable without a wait, or 0 (rule 82)."""
         return [self.closed_in(g) or self._closed_by_leader(g) for g in self._groups()]
 
     def _closed_by_leader(self, group_id: int) -> int:
@@ -185,17 +190,17 @@ class FollowerReads:
         return 0 if pair is None or self._directory.is_everywhere(group_id) else pair.timestamp
 
     def take_pair(self, pair: Pair) -> None:
-        """Note what a leader has closed."""
+        """Record a closed timestamp of a leader, with the log index that it requires."""
         self._closed.add(pair)
         if pair.timestamp >= self.newest_pairs.get(pair.group_id, pair).timestamp:
             self.newest_pairs[pair.group_id] = pair
 
     def forget(self, group_id: int) -> None:
-        """Take it that a replica is removed: the next one has yet to get that far."""
+        """Forget a removed replica's closed timestamps, which its successor has yet to reach."""
         self._closed.forget(group_id)
 
     def closed_in(self, group_id: int) -> int:
-        """Return up to where the replica here serves (PROTOCOL rules 46, 51)."""
+        """Return the timestamp up to which the local replica serves (PROTOCOL rules 46, 51)."""
         replica = self._replicator.replicas.get(group_id)
         if replica is None or replica.is_installing:
             return 0
@@ -205,11 +210,11 @@ class FollowerReads:
         router = self._transactions.router
         if router is not None:
             return sorted({METADATA_GROUP, FIRST_DATA_GROUP, *router.routing.groups})
-        # A second data group has no replica here, and so nothing closed, until keys are routed.
+        # Until routing starts, a second data group has no local replica and so nothing closed.
         return sorted({METADATA_GROUP, FIRST_DATA_GROUP, *self._metadata.cluster.groups})
 
     def age(self, timestamp: int) -> float:
-        """Return how many seconds ago a read at a timestamp was up to date, at the most."""
+        """Return an upper bound, in seconds, on the staleness of a read at a timestamp."""
         return self._samples.age(timestamp, self._now())
 
     # Asking
@@ -263,7 +268,7 @@ class FollowerReads:
     # Answering
 
     def on_cycle(self) -> None:
-        """Answer what could not be answered when it was asked."""
+        """Answer the requests that could not be answered when they arrived."""
         if not self._owed:
             return
         cluster = self._metadata.cluster
@@ -291,17 +296,17 @@ class FollowerReads:
             self.answer_count += 1
 
     def _oracle_timestamp(self, *, hosts_oracle: bool) -> int:
-        """Return a value that the oracle has handed out, 0 for none now.
+        """Return a timestamp that the oracle has handed out, or 0 if none is available now.
 
-        From the oracle itself it is above everything acknowledged before (PROTOCOL rules 39, 47).
+        One from the local oracle is above every acknowledged commit (PROTOCOL rules 39, 47).
         """
         if not hosts_oracle:
             return self._told
-        # Asking renews the leases of groups that slept.
+        # ``may_serve`` renews the leases of quiescent groups.
         return self._transactions.timestamps.sample() if self._leadership.may_serve else 0
 
     def _close(self, group_id: int, timestamp: int) -> Pair | None:
-        """Close what may be closed of a group, in this very step (PROTOCOL rules 44, 45)."""
+        """Close the highest timestamp that a group allows right now (PROTOCOL rules 44, 45)."""
         replica = self._replicator.replicas[group_id]
         has_lease = replica.core.may_serve(self._now())
         if not has_lease and group_id not in self._waking:
@@ -328,6 +333,6 @@ class FollowerReads:
             if router is not None:
                 yield from router.local.leaders[group_id].bounds()
         elif router is not None and router.decisions.is_changing:
-            yield 0  # Rows may get their timestamp before the entry that decides is proposed.
+            yield 0  # Rows may get their timestamp before the deciding entry is proposed.
         elif any(isinstance(command, (CatalogCommand, Batch)) for command in in_flight):
-            yield 0  # It has a timestamp already, which is not looked up: this takes but a moment.
+            yield 0  # A catalog change has its timestamp. It ends soon, so close nothing.

@@ -1,7 +1,7 @@
-"""The way to the data groups' leaders over the transport.
+"""Sends requests to the data groups' leaders over the transport, and answers them.
 
-Where every process coordinates it is that of ``nodedb.kv.leader.group_requests``. Until then each
-request is a call of its own, which nodes of earlier releases understand (PROTOCOL rule 83).
+Distributed coordination uses ``nodedb.kv.leader.group_requests``. Under central coordination each
+request is a separate call, which nodes of earlier releases understand (PROTOCOL rule 83).
 """
 
 from __future__ import annotations
@@ -35,13 +35,13 @@ if TYPE_CHECKING:
 
 _FENCING: Final = r.Lock, r.Stage, r.Commit, r.Prepare, r.FenceVshards
 _NO_GROUP: Final = -1
-"""Any process refuses a request to it at once, in the same words."""
+"""The group id of a probe. Every process refuses a request to it at once, with the same answer."""
 _ADDRESSED = msgspec.msgpack.Decoder(tuple[int, int, bytes])
-"""(group, life of the coordinator or 0, request)."""
+"""(group id, the coordinator's epoch or 0, request)."""
 
 
 class GroupCalls(GroupRequests):
-    """Both ends of it."""
+    """Sends this process's requests to leaders, and answers for the groups that it leads."""
 
     def __init__(
         self,
@@ -76,7 +76,7 @@ class GroupCalls(GroupRequests):
         )
 
     def attach(self) -> None:
-        """Begin to answer."""
+        """Start answering other processes."""
         router = self._transactions.router
         assert router is not None
         self._routing = router.routing
@@ -86,7 +86,7 @@ class GroupCalls(GroupRequests):
         self.serve(r.Status, lambda request, _epoch: begin_answer(self._decided.status(request)))
 
     def ask(self, group_id: int, request: r.Request) -> Awaitable[r.Answer]:
-        """Have a group's leader answer. Awaiting it raises Unanswered."""
+        """Send a request to a group's leader. Awaiting the result may raise Unanswered."""
         if self._transactions.coordination.is_distributed:
             if isinstance(request, READS) and (read := self._replica_reads.ask(group_id, request)):
                 return read
@@ -94,7 +94,7 @@ class GroupCalls(GroupRequests):
         return self._call(group_id, request)
 
     def _is_led_elsewhere(self, group_id: int, node_id: int) -> bool:
-        """Also give up a request that lasts when its peer turns out to be silent."""
+        """Tell whether to abandon a slow request: the leader has changed or is silent."""
         if group_id == _NO_GROUP:
             return False
         self._silent.doubt(node_id)
@@ -124,14 +124,14 @@ class GroupCalls(GroupRequests):
     def _last_cutover(self) -> int:
         return self._routing.last_cutover
 
-    # One coordinator
+    # Central coordination
 
     async def _call(self, group_id: int, request: r.Request) -> r.Answer:
         epoch = self._transactions.epoch
         if isinstance(request, _FENCING) and self._fencing.is_due(group_id, epoch):
             try:
                 await self._fencing.fence(group_id, epoch)
-            except SqlError as error:  # It says nothing of what an earlier try has done.
+            except SqlError as error:  # This says nothing about an earlier attempt's outcome.
                 return r.Refused(r.NOT_SERVED, detail=error.message)
         replica = self._replicator.replicas.get(group_id)
         if replica is None:
@@ -166,7 +166,8 @@ class GroupCalls(GroupRequests):
             if leaseholder is None:
                 return NO_REPLICA
             answer = await leaseholder.answer_coordinator(request, epoch)
-            # A call names no routing: its sender has not heard that every process coordinates.
+            # A separate call names no routing version: its sender does not know yet that
+            # distributed coordination has started.
             is_distributed = self._metadata.cluster.is_distributed
             return leaseholder.for_routing(0, request, answer) if is_distributed else answer
         assert isinstance(request, r.Status)

@@ -1,8 +1,9 @@
-"""Clearing storage that no definition leads to, and that nobody has told its group of.
+"""Clearing the keys of dropped tables and indexes whose groups were never told to clear them.
 
-DROP and TRUNCATE tell the groups after their commit, unless their process is lost first. So each
-leader compares what its group stores with the catalog. Rows are never there before their table or
-index is committed, and ids do not come twice: what a catalog from after the look lacks was dropped.
+DROP and TRUNCATE tell the groups after their commit, but their process may be lost first. Each
+leader therefore compares what its group stores with the catalog. Rows are never stored before their
+table or index is committed, and ids are never reused. So if a catalog that is newer than the scan
+lacks an id, that table or index was dropped.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ _Index = tuple[int, int]
 
 
 def defined_indexes(metadata: MetadataState) -> set[_Index]:
-    """Return all under which the catalog's tables may store keys."""
+    """Return every (storage id, index id) under which the catalog's tables may store keys."""
     return {
         (table.storage_id, index_id)
         for table in metadata.catalog.all(Table)
@@ -37,17 +38,17 @@ def defined_indexes(metadata: MetadataState) -> set[_Index]:
 
 
 class LeftStorage:
-    """Of the groups that this process leads. It sends nothing unless it finds something."""
+    """Sweeps the groups that this process leads. It sends nothing unless it finds something."""
 
     def __init__(self, router: Router, metadata: MetadataState) -> None:
         self._router = router
         self._metadata = metadata
         self._is_sweeping = False
         self._clean_at: dict[int, tuple[int, int]] = {}
-        """The catalog's version and a group's last timestamp when nothing was found in it."""
+        """For each group, the schema version and its last timestamp at the last clean sweep."""
 
     def tick(self) -> None:
-        """Look at the groups in which something may have been left."""
+        """Sweep the groups in which something may have been left since the last sweep."""
         if not self._is_sweeping:
             in_background(self._sweep_all())
 
@@ -80,8 +81,9 @@ class LeftStorage:
 
     async def _clear(self, group_id: int, left: set[_Index]) -> None:
         router = self._router
-        await router.coordination.settle(*RECORDS)  # Which also brings the catalog up to date.
-        # An index with a record may have writers still, and is cleared when they have ended.
+        await router.coordination.settle(*RECORDS)  # This also brings the catalog up to date.
+        # An index that is recorded for clearing may still have writers. It is cleared when they
+        # have ended.
         left = left - defined_indexes(self._metadata) - all_clears(router.running.group).keys()
         next_id = self._metadata.catalog.next_id
         if prefixes := tuple(PREFIX.pack(*index) for index in sorted(left) if index[0] < next_id):

@@ -1,4 +1,4 @@
-"""This process's replicas of data groups: opened where they belong, removed where they do not."""
+"""Opens the replicas of data groups that belong in this process, and removes the others."""
 
 from __future__ import annotations
 
@@ -33,20 +33,23 @@ class StoredGroups(Protocol):
     groups: dict[int, DataGroup]
 
     def has_log(self, group_id: int) -> bool:
-        """Tell whether anything of a group is here, open or not."""
+        """Tell whether the store has any state of a group, open or not."""
 
     def open_group(self, group_id: int) -> DataGroup:
         """Start a replica."""
 
     def collect_in(self, leader: LocalLeader) -> None:
-        """Collect garbage in a group from now on."""
+        """Start MVCC garbage collection in a group."""
 
     def close_group(self, group_id: int) -> None:
-        """Let go of a group whose replica was removed."""
+        """Release a group whose replica was removed."""
 
 
 class LocalReplicas:
-    """``statement_count`` is how many statements this process's clients have sent."""
+    """Keeps this process's replicas in step with the groups' membership.
+
+    ``statement_count`` returns how many statements this process's clients have sent.
+    """
 
     def __init__(
         self,
@@ -74,7 +77,7 @@ class LocalReplicas:
             statement_count,
         )
         self.write_back: Callable[[], bool] = lambda: False
-        """Proposes what the first data group's leader has only in memory; False if nothing."""
+        """Proposes what group 1's leader has only in memory, and tells whether there was any."""
         self._hand_overs = HandOvers(
             replicator,
             member.timers,
@@ -83,18 +86,18 @@ class LocalReplicas:
             lambda group_id: group_id == FIRST_DATA_GROUP and self.write_back(),
         )
         self._settled: object = None
-        """What was known when nothing was left to open or remove."""
+        """The versions that were current when no replica was left to open or remove."""
         member.transport.on_call(GROUP_LEADERS, self._on_status)
 
     def attach(self) -> None:
-        """Begin: there are several groups."""
+        """Start; called once the cluster has several data groups."""
         for group in self._stored.groups.values():
             self._lead(group)
         self._member.placing.spread_by(self._exchange.publish, self._hand_overs.ask)
         self.tick()
 
     def tick(self) -> None:
-        """Follow the metadata group, and what the groups' leaders say."""
+        """Open and remove replicas according to the metadata and the gossiped status."""
         cluster, directory = self._metadata.cluster, self._directory
         known = cluster.routing_version, cluster.cluster_version, directory.board.version
         if known == self._settled:
@@ -105,13 +108,15 @@ class LocalReplicas:
             if group_id not in self._replicator.replicas:
                 if not is_member and not self._stored.has_log(group_id):
                     continue
-                _LOGGER.info("group %d is new", group_id, extra={"group": group_id})
+                _LOGGER.info(
+                    "group %d: opening a replica here", group_id, extra={"group": group_id}
+                )
                 self._lead(self._stored.open_group(group_id))
             if not is_member and not self._remove(group_id):
                 self._settled = None
 
     def _lead(self, group: DataGroup) -> None:
-        """Be ready to lead a group."""
+        """Create the ``LocalLeader`` that serves a group whenever this replica leads it."""
         leader = self._leaders[group.group_id] = self._make_leader(group)
         self._stored.collect_in(leader)
 
@@ -119,7 +124,7 @@ class LocalReplicas:
         floor = self._directory.reason_to_remove(group_id)
         if floor is None or not self._replicator.remove_group(group_id, floor):
             return False
-        _LOGGER.info("group %d: its replica here is removed", group_id, extra={"group": group_id})
+        _LOGGER.info("group %d: removed the replica here", group_id, extra={"group": group_id})
         del self._leaders[group_id]
         self._stored.close_group(group_id)
         self._member.follower_reads.forget(group_id)
