@@ -1,31 +1,31 @@
-"""One data group's replicated state.
+"""The MVCC state machine of one data group: its versions, and the reads on them.
 
-Multi-version rows over two spaces, changed only by applying log entries.
+The versions lie in two spaces, and only applied log entries change them. The newest version of a
+key is a plain entry of ``rows``. A replaced version moves to ``history``, where the versions of a
+key are sorted newest first (``nodedb.kv.keys`` has the layout). A deleted key keeps a tombstone in
+``rows`` until the watermark has passed it, so a scan of ``rows`` meets every key that any readable
+timestamp can see. Scans skip long runs of tombstones (``nodedb.kv.dead_ranges``).
 
-The newest version of a key is a plain entry of ``rows``; a version that was replaced moves to
-``history``, where versions of one key stand newest first (layout in nodedb.kv.keys). A deleted key
-keeps a tombstone in ``rows`` until the collection watermark has passed it, so a scan of ``rows``
-meets every key that any readable timestamp can see; it passes over runs of tombstones
-(``nodedb.kv.dead_ranges``).
+Applying is deterministic, and never fails because of what an entry contains. A read at
+``timestamp`` sees exactly the applied entries whose commit timestamp is at or below it. With one
+data group, commit timestamps increase along the log; with several, they increase for each key.
+Locks, validation, routing and durability are the job of other modules.
 
-Guarantees: applying is deterministic and never fails for a reason that lies in the entry; commit
-timestamps grow from entry to entry; a read at ``timestamp`` sees exactly the entries whose commit
-timestamp is at or below it. Left to others: locks, validation, routing, durability
-(``nodedb.kv.replication.replicator``).
+A standalone node also stores a long transaction's versions before its commit entry
+(``nodedb.kv.staged_rows``).
 
-A node by itself also puts versions in place ahead of their entry (``nodedb.kv.staged_rows``).
+The keys and bytes of each vshard's newest versions are counted as entries are applied, and the
+counts are saved with each engine commit.
 
-Per vshard, keys and bytes of the newest versions are counted at apply, saved with each engine
-commit.
-
-Dropped and truncated storage is only noted by its entry and removed piece by piece by ``collect``:
-a large table must not stop the loop. Until then its keys are counted and take room, but no
-descriptor leads to them.
+The entry that drops or truncates a table only records its key prefix. ``collect`` then removes the
+keys in small steps, so that a large table does not block the loop. Until then they are counted and
+take space, but no descriptor leads to them.
 """
 
-from collections.abc import Iterator
+import struct
+from collections.abc import Iterable, Iterator, Sequence
 from operator import itemgetter
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, cast
 
 import msgspec
 
@@ -33,12 +33,14 @@ from cluster.ids import VSHARD_COUNT
 from nodedb.kv.change_log import ChangeLogs
 from nodedb.kv.completions import CompletionRecord, CompletionTable
 from nodedb.kv.dead_ranges import TOMBSTONES_MIN, DeadRanges
-from nodedb.kv.group_reads import APPLY_SLICE_BYTES, GroupReads
 from nodedb.kv.journal import Journal
 from nodedb.kv.keys import (
+    FIRST_TABLE_STORAGE_ID,
     HEADER,
     HEADER_BYTES,
     PREFIX,
+    TIMESTAMP_MAX,
+    VSHARD_HEADERS,
     prefix_range,
 )
 from nodedb.kv.log_commands import (
@@ -68,13 +70,14 @@ from nodedb.kv.log_commands import (
     encode_log_command,
 )
 from nodedb.kv.new_versions import RUN_ROWS_MAX, VersionSpaces, by_index, put_each, put_run
-from nodedb.kv.old_versions import clear_some, collect_replaced, take_back
+from nodedb.kv.old_versions import clear_some, collect_replaced, replaced_version, take_back
 from nodedb.kv.outcomes import TransactionRecords
 from nodedb.kv.row_cache import RowCache
 from nodedb.kv.saved_group import SavedGroup
 from nodedb.kv.staged_rows import StagedRows
 from nodedb.kv.transaction_chunks import TransactionChunks
 from nodedb.storage.engine import Engine, Space
+from sql.errors import SnapshotTooOld
 
 if TYPE_CHECKING:
     from nodedb.kv.vshard_fences import CopyNotes
@@ -84,11 +87,30 @@ _PREPARED: Final = b"prepared/"
 _write_key: Final = itemgetter(1)
 _write_payload: Final = itemgetter(2)
 TIMESTAMP_MIN: Final = 1
-"""Below every commit timestamp; a snapshot of it is an empty group, one of 0 is none yet."""
+"""Lower than every commit timestamp. A snapshot at it sees an empty group; 0 means no snapshot."""
 APPLY_SLICE_ROWS: Final = 2048
-"""Writes applied in one turn of the loop: a few milliseconds."""
+"""The writes applied in one event-loop iteration: a few milliseconds."""
+APPLY_SLICE_BYTES: Final = 1 << 20
+"""The approximate bytes of a slice, replaced versions included: an engine commit has to fit."""
 EMPTIED_MAX: Final = 10_000
-"""So many dropped storages are remembered."""
+"""How many dropped storages are remembered."""
+_TIMESTAMP: Final = struct.Struct(">Q")
+_VSHARD_BYTES: Final = slice(8, 10)
+"""Where the vshard is in a stored value's header."""
+NEWER_BATCH_ROWS: Final = 4096
+NEWER_BATCH_BYTES: Final = 4 << 20
+_STORAGE_BYTES: Final = 4
+Item = tuple[bytes, bytes]
+
+
+def _are_visible(values: list[bytes], timestamp: int) -> bool:
+    """Tell whether all values are visible at ``timestamp``: none is newer or a tombstone."""
+    return _is_none_newer(values, timestamp) and min(map(len, values)) > HEADER_BYTES
+
+
+def _is_none_newer(values: list[bytes], timestamp: int) -> bool:
+    # Versions compare as their timestamps do: the header comes first.
+    return max(values)[: _TIMESTAMP.size] <= _TIMESTAMP.pack(timestamp)
 
 
 def _prepared_key(transaction_id: int) -> bytes:
@@ -103,11 +125,11 @@ def _slices_of(writes: list[Write]) -> Iterator[list[Write]]:
     )
 
 
-class DataGroup(GroupReads):
+class DataGroup:
     """The state machine of one data group, and the reads on it."""
 
     slice_rows = APPLY_SLICE_ROWS
-    """Of transactions that may concern several groups; a simulation has smaller ones."""
+    """The slice size for transactions that may span groups. Simulations use a smaller one."""
 
     def __init__(self, group_id: int, engine: Engine) -> None:
         self.group_id = group_id
@@ -118,11 +140,11 @@ class DataGroup(GroupReads):
         self.watermark = 0
         self.clearing: list[bytes] = []
         self.collection_round = 0
-        """Raised when versions begin to be collected anew, if anybody counts."""
+        """Counts the rounds of garbage collection; it stays 0 where rounds are not counted."""
         self._dropped_in: dict[bytes, int] = {}
         """In which round a prefix was added to ``clearing``."""
-        self._emptied = {}
-        """Prefixes whose keys are being removed, or were lately: who reads there has to know."""
+        self._emptied: dict[bytes, None] = {}
+        """Prefixes whose keys are being removed or recently were. Reads there must fail."""
         self.amid_timestamp = 0
         """The commit timestamp of the entry that is being applied in slices, 0 for none."""
         self.prepared: set[int] = set()
@@ -133,7 +155,7 @@ class DataGroup(GroupReads):
         self.records = TransactionRecords(
             self._meta, self._apply_timestamped, self.chunks, self._run_slices
         )
-        """Of transactions that concern several groups."""
+        """The intents and decisions of transactions that span groups."""
         self._hidden = self.records.vshard_fences.hidden
         self.vshard_keys = [0] * VSHARD_COUNT
         self.vshard_bytes = [0] * VSHARD_COUNT
@@ -142,7 +164,7 @@ class DataGroup(GroupReads):
         self.journal = Journal(self._meta, self.rows)
         self.dead = DeadRanges(self.rows)
         self.notes: CopyNotes | None = None
-        """Of vshards that are being copied; in the memory of who led when that began."""
+        """The keys written in vshards being copied. Only the leader that began the copy has it."""
         self._load()
 
     def _load(self) -> None:
@@ -168,9 +190,9 @@ class DataGroup(GroupReads):
         self.vshard_bytes = list(state.vshard_bytes)
 
     def reload(self) -> None:
-        """Read everything again: a snapshot has taken the place of this group's spaces.
+        """Reload all state after a Raft snapshot has replaced this group's spaces.
 
-        An entry that was being applied in slices is part of it, or comes again.
+        An entry that was being applied in slices is either in the snapshot or applied again.
         """
         self.row_cache.clear()
         self.changes.end()
@@ -204,11 +226,11 @@ class DataGroup(GroupReads):
 
     @staticmethod
     def decode(payload: bytes) -> LogCommand:
-        """Read an entry as it stands in the log. Raises UnknownLogCommand."""
+        """Read an entry in its log encoding. Raises UnknownLogCommand."""
         return decode_log_command(payload)
 
     def apply_payload(self, payload: bytes, index: int) -> None:
-        """Apply an entry as it stands in the log (recovery, followers)."""
+        """Apply an entry in its log encoding (recovery, followers)."""
         slices = self.apply(decode_log_command(payload), index)
         if slices is not None:
             for _ in slices:
@@ -217,10 +239,11 @@ class DataGroup(GroupReads):
     def apply(
         self, value: LogCommand | LongWrites | Completing, index: int
     ) -> Iterator[int] | None:
-        """Apply one entry's effects; the index is the caller's to keep.
+        """Apply one log command. The caller keeps track of the applied index.
 
-        Many writes come back in slices that are still to be run. Their versions are above
-        ``last_timestamp`` until the last slice is: no reader sees any of them before.
+        For a large write this returns an iterator, which the caller must run to apply the slices.
+        Their versions stay above ``last_timestamp`` until the last slice is applied, so no reader
+        sees a part of them.
         """
         del index
         match value:
@@ -278,21 +301,21 @@ class DataGroup(GroupReads):
         return None
 
     def _apply_hidden(self, value: CopyBegun | CopiedRows | SweptRows) -> None:
-        """Apply an entry about rows that are another group's (``nodedb.kv.hidden_vshards``)."""
+        """Apply an entry about another group's rows (``nodedb.kv.hidden_vshards``)."""
         if isinstance(value, CopiedRows):
-            # The timestamp itself is that of their tombstones, should the copy be given up.
+            # The timestamp itself is reserved for their tombstones, in case the copy is abandoned.
             self._apply_writes(value.timestamp - 1, self._hidden.take(value), is_commit=False)
             self.last_timestamp = max(self.last_timestamp, value.timestamp)
         elif isinstance(value, SweptRows):
             for timestamp, writes in self._hidden.sweep(value).items():
                 self._apply_writes(timestamp, writes, is_commit=False)
-        elif not self.records.vshard_fences.standing:  # A cut relies on its copy.
+        elif not self.records.vshard_fences.standing:  # A cutover relies on its copy.
             self._hidden.begin(value)
 
     def _complete(
         self, completion: CompletionRecord, slices: Iterator[int] | None
     ) -> Iterator[int] | None:
-        """Remember a request, once all of its effects are there."""
+        """Record a request's completion once all of its writes are applied."""
         if slices is not None:
             return self._complete_after(completion, slices)
         self.completions.add(completion, self.last_timestamp)
@@ -313,7 +336,7 @@ class DataGroup(GroupReads):
         yield from self._finish_prepared(outcome, slice_count or 0) or ()
 
     def _finish_prepared(self, outcome: FinishPrepared, slice_count: int) -> Iterator[int] | None:
-        """Apply or drop a prepared transaction's effects; so many slices are in place."""
+        """Apply or drop a prepared transaction; ``slice_count`` slices are already in place."""
         transaction_id, timestamp = outcome.transaction_id, outcome.commit_timestamp
         stored = self._meta.get(_prepared_key(transaction_id))
         if stored is None:
@@ -351,7 +374,7 @@ class DataGroup(GroupReads):
     def _finish_long(
         self, timestamp: int, slices: Iterator[list[Write]], transaction_id: int
     ) -> Iterator[int]:
-        """Apply many prepared rows in slices; they are there until the last one is applied."""
+        """Apply many prepared rows in slices, and keep the record until the last is applied."""
         yield from self._apply_sliced(timestamp, slices)
         self._forget_prepared(transaction_id)
 
@@ -363,8 +386,8 @@ class DataGroup(GroupReads):
     def _apply_timestamped(self, timestamp: int, writes: list[Write]) -> Iterator[int] | None:
         """Apply the writes of a transaction that may concern several groups.
 
-        Its timestamp may be below that of another one applied before, which has other keys; whoever
-        reads waits for it (``nodedb.kv.leader.pending``), so its slices hide behind nothing.
+        Its timestamp may be below that of an earlier entry, which wrote other keys. Its slices need
+        no hiding, because readers wait for its pending writes (``nodedb.kv.leader.pending``).
         """
         if len(writes) > self.slice_rows:
             return self._apply_parts(timestamp, writes)
@@ -454,13 +477,14 @@ class DataGroup(GroupReads):
     # Garbage collection: physical removal below the watermark is local to each replica.
 
     def collect(self, position: bytes, limit: int) -> tuple[bytes | None, int]:
-        """Remove what the watermark allows of ``limit`` history entries after ``position``.
+        """Collect garbage among the next ``limit`` history entries after ``position``.
 
-        Returns where to go on (None: a full round is done) and how many entries went. An entry may
-        go when the version that replaced it is at or below the watermark; a tombstone in ``rows``
-        when it is and no history is left below it. Dropped storage goes first, ``limit`` keys a
-        call; but where rounds are counted it is left alone for a whole one, for other nodes may
-        still read there.
+        Returns where to continue (None after a full round) and how many entries were removed. A
+        version is removed when its successor is at or below the watermark. A tombstone in ``rows``
+        is removed when it is at or below the watermark itself and has no history left.
+
+        Dropped storage is removed first, ``limit`` keys per call. Where rounds are counted, it is
+        left alone for one full round, because other nodes may still be reading it.
         """
         newest = self.collection_round - 1
         due = (p for p in self.clearing if newest < 0 or self._dropped_in.get(p, 0) < newest)
@@ -474,7 +498,7 @@ class DataGroup(GroupReads):
         return following, count
 
     def _clear_some(self, prefix: bytes, limit: int) -> int:
-        """Remove some keys of a prefix of ``clearing``, whose ids never come again."""
+        """Remove some keys of a prefix of ``clearing``, whose ids are never reused."""
         self._emptied[prefix] = None
         self.row_cache.forget_storage(prefix)
         self.changes.end(prefix)
@@ -497,3 +521,217 @@ class DataGroup(GroupReads):
                 self.clearing.remove(prefix)
                 self._dropped_in.pop(prefix, None)
         return removed
+
+    # Reading
+
+    @property
+    def unseen_timestamp(self) -> int:
+        """The highest timestamp of versions that are stored but not yet visible, or 0."""
+        return max(self.amid_timestamp, self.staged.timestamp)
+
+    def newest(self, key: bytes) -> bytes | None:
+        """Return the newest applied payload of a key, None when absent or deleted."""
+        value = self.rows.get(key)
+        if (self.amid_timestamp or self.staged.timestamp) and value is not None:
+            value = self._in_effect(key, value)
+        if value is None or len(value) == HEADER_BYTES:
+            return None
+        return value[HEADER_BYTES:]
+
+    def _in_effect(self, key: bytes, value: bytes) -> bytes | None:
+        """Return the newest version below what is staged, or being applied in slices."""
+        if HEADER.unpack_from(value)[0] <= self.last_timestamp:
+            return value
+        # This version is never collected: its successor is above the watermark.
+        return replaced_version(self.history, key, self.last_timestamp)
+
+    def has_keys(self, first: bytes, last: bytes) -> bool:
+        """Tell whether any key of [first, last] is there, deleted ones included."""
+        return self.rows.seek_first(first, last + b"\0") is not None
+
+    def newest_version(self, key: bytes) -> tuple[int, bytes | None]:
+        """Return (commit timestamp, payload); (0, None) for a key never written."""
+        value = self.rows.get(key)
+        if (self.amid_timestamp or self.staged.timestamp) and value is not None:
+            value = self._in_effect(key, value)
+        if value is None:
+            return 0, None
+        timestamp: int = HEADER.unpack_from(value)[0]
+        return timestamp, value[HEADER_BYTES:] or None
+
+    def has_newer(self, start: bytes, end: bytes, timestamp: int) -> bool:
+        """Tell whether a key of [start, end) was written, or deleted, after a timestamp."""
+        bound: bytes | None = start
+        limit = _TIMESTAMP.pack(timestamp + 1)
+        hidden = self._hidden_at(start, TIMESTAMP_MAX) if self._hidden.has_any else None
+        while bound is not None:
+            values, bound = self.rows.scan_values(bound, end, NEWER_BATCH_ROWS, NEWER_BATCH_BYTES)
+            if hidden:
+                values = [value for value in values if value[_VSHARD_BYTES] not in hidden]
+            if values and max(values) >= limit:
+                return True
+        return False
+
+    def read(self, key: bytes, timestamp: int) -> bytes | None:
+        """Return the payload visible at ``timestamp``.
+
+        Raises SnapshotTooOld (72000) below the watermark.
+        """
+        value = self.rows.get(key)
+        if value is None:
+            # Absent now; below the watermark it may have been there, and its tombstone be
+            # collected.
+            self.check_readable(timestamp)
+            self._check_present(key)
+            return None
+        if HEADER.unpack_from(value)[0] > timestamp:
+            value = self._old_version(key, timestamp)
+            if value is None:
+                return None
+        return value[HEADER_BYTES:] or None
+
+    def read_values(self, keys: Sequence[bytes], timestamp: int) -> list[bytes] | None:
+        """Return the values of many keys, headers included.
+
+        None unless the newest version of each is there and visible at ``timestamp``.
+        """
+        values = self.rows.get_many(keys)
+        if None in values:
+            return None
+        found = cast("list[bytes]", values)
+        return found if not found or _are_visible(found, timestamp) else None
+
+    def scan(
+        self, start: bytes, end: bytes, timestamp: int, limit: int, *, reverse: bool = False
+    ) -> tuple[list[Item], bytes | None]:
+        """Return up to ``limit`` visible (key, payload) pairs, and the bound to continue from.
+
+        The bound is the next call's ``start`` (its ``end`` when ``reverse``); None at the end. A
+        batch may be empty although the scan is not over: everything in it was invisible.
+        """
+        self.check_readable(timestamp)
+        self._check_present(start)
+        items = self.rows.scan(start, end, limit, reverse)
+        found: Iterable[Item] = items
+        values = [value for _, value in items]
+        if values and not _is_none_newer(values, timestamp):
+            found = self._visible(items, timestamp)
+        elif values and min(map(len, values)) == HEADER_BYTES:
+            found = [item for item in items if len(item[1]) > HEADER_BYTES]
+            if not found and len(items) == limit:
+                return [], self._pass_over(start, end, items[-1][0], timestamp, reverse=reverse)
+        if self._hidden.has_any and (hidden := self._hidden_at(start, timestamp)):
+            found = [item for item in found if item[1][_VSHARD_BYTES] not in hidden]
+        visible = [(key, value[HEADER_BYTES:]) for key, value in found]
+        if len(items) < limit:
+            return visible, None
+        last = items[-1][0]
+        return visible, last if reverse else last + b"\0"
+
+    def _pass_over(
+        self, start: bytes, end: bytes, last: bytes, timestamp: int, *, reverse: bool = False
+    ) -> bytes | None:
+        """Return the bound of a scan whose batch was nothing but tombstones, up to ``last``."""
+        bound = self.dead.pass_over(start, end, timestamp, reverse=reverse)
+        if bound is None:
+            return None
+        return min(bound, last) if reverse else max(bound, last + b"\0")
+
+    def _hidden_at(self, start: bytes, timestamp: int) -> set[bytes]:
+        """Return the vshards, as headers have them, whose rows in a range are another group's."""
+        if start < FIRST_TABLE_STORAGE_ID:
+            return set()
+        return {VSHARD_HEADERS[vshard] for vshard in self._hidden.at(timestamp)}
+
+    def scan_vshards(
+        self,
+        vshards: frozenset[bytes],
+        start: bytes,
+        end: bytes,
+        timestamp: int,
+        limit: int,
+    ) -> tuple[list[Write], bytes | None]:
+        """Return what ``scan`` would, of some vshards only: those of (2-byte) headers."""
+        self.check_readable(timestamp)
+        values, bound = self.rows.scan_values(start, end, limit, APPLY_SLICE_BYTES)
+        if vshards.isdisjoint([value[_VSHARD_BYTES] for value in values]):
+            return [], bound
+        items = self.rows.scan(start, end, len(values))
+        wanted = [item for item in items if item[1][_VSHARD_BYTES] in vshards]
+        found = [
+            (HEADER.unpack_from(value)[1], key, value[HEADER_BYTES:])
+            for key, value in self._visible(wanted, timestamp)
+        ]
+        return found, bound
+
+    def scan_values(
+        self, start: bytes, end: bytes, timestamp: int, limit: int, bytes_max: int
+    ) -> tuple[list[bytes], bytes | None]:
+        """Return visible values with their headers, and a bound as ``scan`` does.
+
+        Long scans use this, because it usually checks the visibility of a whole batch at once.
+        """
+        self.check_readable(timestamp)
+        self._check_present(start)
+        values, bound = self.rows.scan_values(start, end, limit, bytes_max)
+        if not values or _are_visible(values, timestamp):
+            return values, bound
+        if not _is_none_newer(values, timestamp):
+            # Old versions are found by their keys.
+            items = self.rows.scan(start, end, len(values))
+            return [value for _, value in self._visible(items, timestamp)], bound
+        values = [value for value in values if len(value) > HEADER_BYTES]
+        if values or bound is None:
+            return values, bound
+        return [], self._pass_over(start, end, bound[:-1], timestamp)
+
+    def check_range(self, start: bytes, timestamp: int) -> None:
+        """Raise the error that a scan of a range would, for a caller that has cached its rows."""
+        self.check_readable(timestamp)
+        self._check_present(start)
+
+    def newest_in(self, start: bytes, end: bytes, count: int, timestamp: int) -> int:
+        """Return the latest commit timestamp in a range that is expected to have ``count`` keys.
+
+        Returns 0 unless it has exactly that many, and a reader at ``timestamp`` sees the newest
+        version of each.
+        """
+        values, following = self.rows.scan_values(start, end, count, 1 << 62)
+        if len(values) != count or not _are_visible(values, timestamp):
+            return 0
+        if following is not None and self.rows.seek_first(following, end) is not None:
+            return 0
+        newest: int = HEADER.unpack_from(max(values))[0]
+        return newest
+
+    def _visible(self, items: list[Item], timestamp: int) -> Iterator[Item]:
+        """Yield the versions at ``timestamp`` of items of ``rows``, without tombstones."""
+        unpack = HEADER.unpack_from
+        for key, value in items:
+            if unpack(value)[0] > timestamp:
+                old = self._old_version(key, timestamp)
+                if old is None:
+                    continue
+                value = old  # noqa: PLW2901  the version to show
+            if len(value) > HEADER_BYTES:
+                yield key, value
+
+    def check_readable(self, timestamp: int) -> None:
+        """Refuse timestamps whose versions may have been collected."""
+        if timestamp < self.watermark:
+            raise SnapshotTooOld("snapshot too old")
+
+    def _check_present(self, key: bytes) -> None:
+        """Refuse (72000) to read a dropped table whose rows are being removed.
+
+        The table lock keeps the leader's own transactions from getting here. Readers at other nodes
+        and reads in the past hold no such lock.
+        """
+        emptied = self._emptied
+        if emptied and (key[:_STORAGE_BYTES] in emptied or key[: PREFIX.size] in emptied):
+            raise SnapshotTooOld("snapshot too old", detail="The table was dropped.")
+
+    def _old_version(self, key: bytes, timestamp: int) -> bytes | None:
+        """Find the version at ``timestamp`` among those that were replaced."""
+        self.check_readable(timestamp)
+        return replaced_version(self.history, key, timestamp)

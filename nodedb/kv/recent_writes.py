@@ -1,23 +1,25 @@
-"""Validation of reads, the leaseholder's half of SERIALIZABLE.
+"""Read sets, and their validation for SERIALIZABLE at a coordinator.
 
-A transaction that read at its snapshot and commits at a later timestamp is serializable at that
-timestamp if nothing it read has been written in between: no key, and nothing in a range, gaps
-included, so that rows it would have found but were not there yet (phantoms) count too. Every
-serializable transaction that writes is validated so, in the turn of the loop in which its entry is
-proposed; the order of commits is then the order of their timestamps, also in real time. One that
-only reads is serializable at its snapshot and needs no validation.
+A transaction reads at its snapshot and commits at a later timestamp. It is serializable at the
+commit timestamp if nothing that it read was written in between. That covers keys and whole ranges,
+gaps included, so a row inserted into a scanned range (a phantom) is a conflict too. Every
+SERIALIZABLE transaction that writes is validated in this way, in the event-loop iteration that
+proposes its entry. The serial order is then that of the timestamps, and agrees with real time. A
+transaction that only reads is serializable at its snapshot and needs no validation.
 
-``ReadSet`` is what a transaction has read; ``RecentWrites`` what was written since the oldest
-snapshot that may still be validated. Writes are noted when they are *proposed*: the next
-transaction may be validated before they are applied (PROTOCOL rules 1, 2). One whose entry is then
-refused leaves its keys here for a while, which may cost somebody a retry and nothing else.
+``ReadSet`` is what a transaction has read. ``RecentWrites`` is what was written since the oldest
+snapshot that may still be validated. It records writes when they are *proposed*, because the next
+transaction may be validated before they are applied (PROTOCOL rules 1, 2). If such an entry is then
+refused, its keys stay here for a while, which at worst causes a needless retry.
 
-The structure is born empty and forgets: below its ``floor`` it knows nothing, and a transaction
-whose snapshot is older is refused (rule 14).
+``RecentWrites`` starts empty and forgets old commits. It knows nothing below its ``floor``, and a
+transaction with an older snapshot is refused (rule 14).
 
-Not done here: validation in a group this node does not lead, and holds from prepare to decision.
-Source: Kung and Robinson 1981, "On Optimistic Methods for Concurrency Control", section 3
-(backward validation).
+With several data groups, each group's leader validates the reads and holds read locks from the
+prepare to the outcome; see ``nodedb.kv.leader.validation``.
+
+Source: Kung and Robinson 1981, "On Optimistic Methods for Concurrency Control", section 3 (backward
+validation).
 """
 
 from __future__ import annotations
@@ -32,11 +34,11 @@ if TYPE_CHECKING:
     from collections.abc import Collection
 
 READ_KEYS_MAX: Final = 16_384
-"""So many single keys are kept; then each index's keys become one range from first to last."""
+"""Beyond this many single keys, each index's keys become one range from first to last."""
 READ_RANGES_MAX: Final = 4_096
-"""So many ranges are kept; then each index's ranges become one."""
+"""Beyond this many ranges, each index's ranges are merged into one."""
 RECENT_KEYS_MAX: Final = 1_000_000
-"""So many written keys are kept; then the oldest commits are forgotten."""
+"""Beyond this many written keys, the oldest commits are forgotten."""
 _PREFIX_BYTES: Final = 6
 Range = tuple[bytes, bytes]
 """Half open: [start, end)."""
@@ -166,8 +168,8 @@ class ReadSet:
 class RecentWrites:
     """What the latest commits of a group have written, oldest first.
 
-    Kept while anybody who may have to be validated runs, between ``watch`` and ``unwatch``;
-    otherwise the group's commits pass by unnoticed.
+    Commits are recorded only while a transaction that may need validation is running, between its
+    ``watch`` and ``unwatch``.
     """
 
     def __init__(self) -> None:
@@ -181,7 +183,7 @@ class RecentWrites:
     def watch(self, transaction_id: int, snapshot: int) -> None:
         """Keep what is written above ``snapshot``, the newest applied state, for a transaction.
 
-        If nobody has watched before, the caller notes the commits that are on their way.
+        For the first watcher, the caller must also record the commits that are in flight.
         """
         if not self._watchers:
             self.floor = snapshot
@@ -189,7 +191,7 @@ class RecentWrites:
         self._watchers[transaction_id] = snapshot
 
     def unwatch(self, transaction_id: int) -> None:
-        """Forget a transaction that is over, and all of it after the last."""
+        """Stop watching for a transaction. After the last one, forget all commits."""
         self._watchers.pop(transaction_id, None)
         if not self._watchers:
             self.is_watched = False
@@ -197,9 +199,9 @@ class RecentWrites:
             self._key_count = 0
 
     def note(self, timestamp: int, keys: Collection[bytes], spans: Collection[Range] = ()) -> None:
-        """Take down what a commit, just proposed, writes.
+        """Record the writes of a commit that was just proposed.
 
-        Of a bulk commit it is the ``spans``: the first and last key that it writes in each index.
+        A bulk commit passes ``spans`` instead: the first and last key that it writes in each index.
         """
         commits = self._commits
         assert not commits or timestamp > commits[-1][0], "timestamps grow"
@@ -215,8 +217,8 @@ class RecentWrites:
     def conflict(self, reads: ReadSet, snapshot: int, until: int = TIMESTAMP_MAX) -> bytes | None:
         """Return a key that was read at ``snapshot`` and has been written since, None if none was.
 
-        ``until`` leaves out what was committed later than that. b"" when it is not known any
-        more: the same to the transaction, which has to be retried.
+        ``until`` leaves out what was committed later than that. Returns b"" if the snapshot is
+        below the floor; the transaction must then be retried too.
         """
         if snapshot < self.floor:
             return b""

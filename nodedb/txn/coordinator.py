@@ -15,7 +15,7 @@ from sql.errors import CannotConnectNow
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine
 
-    from nodedb.kv.leader.served_group import NewestTimestamp
+    from nodedb.kv.leader.host import NewestTimestamp
     from nodedb.kv.request import OnAnswer
     from nodedb.runtime.timers import Timers
 

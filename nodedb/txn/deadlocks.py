@@ -26,7 +26,7 @@ from sql.errors import DeadlockDetected
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
 
-    from nodedb.kv.leader.lock_grants import LockGrants
+    from nodedb.kv.leader.group_leader import GroupLeader
     from nodedb.kv.locks.table import LockRequest, LockTable
     from nodedb.txn.transaction import Transaction
     from nodedb.txn.waiting import LockWaits
@@ -91,7 +91,7 @@ class Deadlocks:
         self,
         waits: LockWaits,
         running: Callable[[], list[Transaction]],
-        leaders: Mapping[int, LockGrants],
+        leaders: Mapping[int, GroupLeader],
         peers: WaitPeers,
     ) -> None:
         self._waits = waits
@@ -116,7 +116,7 @@ class Deadlocks:
             self._waits.timers.later(self._pause, self._look)
 
     def _look(self) -> None:
-        tables = [*self._own_tables(), *(leader.locks for leader in self._led())]
+        tables = [*self._own_tables(), *(leader.state.locks for leader in self._led())]
         before, self._seen = self._seen, {each for table in tables for each in table.waiting()}
         if not before.isdisjoint(self._seen):
             in_background(self._ask_for_search())
@@ -135,8 +135,8 @@ class Deadlocks:
     def _own_tables(self) -> list[LockTable]:
         return [table for tables in self._waits.tables for table in tables()]
 
-    def _led(self) -> list[LockGrants]:
-        return [leader for leader in self._leaders.values() if leader.is_leading]
+    def _led(self) -> list[GroupLeader]:
+        return [leader for leader in self._leaders.values() if leader.state.is_leading]
 
     # Asking
 
@@ -220,7 +220,7 @@ class Deadlocks:
         """Return this process's transactions, and the queues in its lock tables."""
         lines = [reported_line(lock) for table in self._own_tables() for lock in table.contended()]
         for leader in self._led():
-            for lock in leader.locks.contended():
+            for lock in leader.state.locks.contended():
                 assert isinstance(lock.resource, bytes)
                 is_there = leader.group.newest(lock.resource) is not None
                 lines.append(reported_line(lock, is_there=is_there))

@@ -16,8 +16,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection
 
     from nodedb.kv.group import DataGroup
-    from nodedb.kv.leader.local_leader import LocalLeader
-    from nodedb.kv.leader.served_group import NewestTimestamp
+    from nodedb.kv.leader.group_leader import GroupLeader
+    from nodedb.kv.leader.host import NewestTimestamp
     from nodedb.txn.routing import Routing
 
 
@@ -36,7 +36,7 @@ class LocalGroups:
     def __init__(
         self, newest: NewestTimestamp, closed: Callable[[int], int] = _nothing_closed
     ) -> None:
-        self.leaders: dict[int, LocalLeader] = {}
+        self.leaders: dict[int, GroupLeader] = {}
         """One for each group that has a replica here, whether or not this process leads it."""
         self._newest = newest
         self._closed = closed
@@ -47,7 +47,7 @@ class LocalGroups:
         """Set the routing table. A replica that knows a newer cutover than it answers no reads."""
         self._routing = routing
 
-    def _is_ahead(self, leader: LocalLeader) -> bool:
+    def _is_ahead(self, leader: GroupLeader) -> bool:
         """Tell whether vshards have left a group, and the routing here does not say so yet."""
         if self._routing is not None:
             self._known_cutover = self._routing.last_cutover
@@ -62,7 +62,7 @@ class LocalGroups:
             leader.fences.last_cutover > self._known_cutover and self._is_ahead(leader)
         ):
             return None
-        if leader.is_serving() and leader.pending.writer_of(keys, timestamp) is None:
+        if leader.state.is_serving() and leader.pending.writer_of(keys, timestamp) is None:
             if timestamp > 0:
                 self._newest.observe(timestamp)
             return leader.group
@@ -92,9 +92,9 @@ class LocalGroups:
                 pass
         return None
 
-    def _may_scan(self, leader: LocalLeader, request: r.Scan) -> bool:
+    def _may_scan(self, leader: GroupLeader, request: r.Scan) -> bool:
         # A pushdown may skip many rows, so it goes by a request, which lets other tasks run.
-        if request.pushdown or not leader.is_serving():
+        if request.pushdown or not leader.state.is_serving():
             return False
         self._newest.observe(request.timestamp)
         return leader.pending.writer_in(request.start, request.end, request.timestamp) is None

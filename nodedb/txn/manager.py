@@ -23,7 +23,7 @@ from cluster.metadata.command import (
 )
 from nodedb.kv.disposal import FREED_AT_ONCE, Disposal, emptying
 from nodedb.kv.keys import TIMESTAMP_MAX
-from nodedb.kv.leader.served_group import wake
+from nodedb.kv.leader.state import wake
 from nodedb.kv.locks.table import LockTable
 from nodedb.kv.log_commands import (
     CollectGarbage,

@@ -71,7 +71,7 @@ class Versions(Protocol):
 
 
 class LeaderVersions:
-    """The versions of a group whose transactions run elsewhere (``kv.leader.leaseholder``)."""
+    """The versions of a group whose transactions run elsewhere (``kv.leader.group_leader``)."""
 
     hurried_ttl_seconds = REPLICATED_TTL_SECONDS_MIN
 

@@ -463,7 +463,11 @@ class Participants:
         Returns False if it takes a request. Raises 40001 if earlier locks there were lost.
         """
         leader = self._local.leaders.get(group_id)
-        if leader is None or not (term := leader.term_for(epoch)) or not leader.is_free(key, mode):
+        if (
+            leader is None
+            or not (term := leader.local.term_for(epoch))
+            or not leader.local.is_free(key, mode)
+        ):
             return False
         if self.terms.setdefault(group_id, term) != term:
             raise LeaderChanged
@@ -481,7 +485,7 @@ class Participants:
         for group_id, term in self.terms.items():
             self.asked.add(group_id)
             locks = [(key, self.modes[key]) for key in locked.get(group_id, ())]
-            held = self._local.leaders[group_id].adopt(self.id, term, epoch, locks)
+            held = self._local.leaders[group_id].local.adopt(self.id, term, epoch, locks)
             if not held or self.lock_leases.setdefault(group_id, held) != held:
                 raise LeaderChanged
 

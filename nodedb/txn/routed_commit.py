@@ -35,7 +35,7 @@ from sql.errors import StatementCompletionUnknown
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from nodedb.kv.leader.local_leader import LocalLeader
+    from nodedb.kv.leader.group_leader import GroupLeader
     from nodedb.kv.request import ExpectedValues
     from nodedb.txn.participants import Participants
     from nodedb.txn.preconditions import Preconditions
@@ -166,7 +166,7 @@ def _commit_at_local_leaders(
     waiters = running.replicator.propose_together(entries)
     for leader, _, keys in admitted:
         if keys:
-            leader.add_pending(participants.id, keys, timestamp)
+            leader.local.add_pending(participants.id, keys, timestamp)
     committed: Waiter[int] = Waiter()
     left = len(waiters)
 
@@ -176,7 +176,7 @@ def _commit_at_local_leaders(
         if left:
             return
         for leader, term, _ in admitted:
-            leader.remove_pending(participants.id, term)
+            leader.local.remove_pending(participants.id, term)
         errors = [waiter.error for waiter in waiters if waiter.error is not None]
         if errors:
             committed.set_error(errors[0] if len(errors) == len(waiters) else outcome_unknown())
@@ -191,21 +191,21 @@ def _commit_at_local_leaders(
 
 def _admitted(
     router: Router, participants: Participants, writes: dict[int, list[Write]]
-) -> list[tuple[LocalLeader, int, list[bytes]]] | None:
+) -> list[tuple[GroupLeader, int, list[bytes]]] | None:
     """Validate in all its groups (rule 8); returns leader, term and written keys of each."""
     found = []
     for group_id in {*writes, *participants.terms, *participants.lock_leases, *participants.reads}:
         leader = router.local.leaders.get(group_id)
-        if leader is None or not (term := leader.term_for(router.running.epoch)):
+        if leader is None or not (term := leader.local.term_for(router.running.epoch)):
             return None
         keys = [key for _, key, _ in writes.get(group_id, ())]
         held, reads = participants.lock_leases.get(group_id, 0), participants.reads.get(group_id)
         closed = leader.fences.closed
         if (
             participants.terms.get(group_id, term) != term
-            or (keys and len(writes) > 1 and not leader.votes_alone)
+            or (keys and len(writes) > 1 and not leader.local.votes_alone)
             or (keys and closed and closed & written_vshards(writes[group_id]))
-            or not leader.admits(participants.id, held, keys, reads, participants.snapshot)
+            or not leader.local.admits(participants.id, held, keys, reads, participants.snapshot)
         ):
             return None
         found.append((leader, term, keys))

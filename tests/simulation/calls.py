@@ -16,7 +16,7 @@ from nodedb.runtime.waiter import Runner, Waiter
 
 if TYPE_CHECKING:
     from nodedb.kv import request as r
-    from nodedb.kv.leader.leaseholder import Leaseholder
+    from nodedb.kv.leader.group_leader import GroupLeader
     from tests.simulation.node import SimulatedMember
 
 CALL_SECONDS = 1.0
@@ -101,7 +101,7 @@ def raise_bugs(error: BaseException | None) -> None:
         raise error
 
 
-async def answer_plainly(leader: Leaseholder, request: r.Request, epoch: int) -> r.Answer:
+async def answer_plainly(leader: GroupLeader, request: r.Request, epoch: int) -> r.Answer:
     """Have a leader answer without a coroutine where it can, as a node does."""
     answer: Waiter[Any] = Waiter()
     at_once = leader.at_once.get(type(request))

@@ -13,7 +13,9 @@ import msgspec
 
 from nodedb.kv import request as r
 from nodedb.kv.keys import index_prefix
-from nodedb.kv.leader.leaseholder import Leaseholder
+from nodedb.kv.leader.commit_batcher import CommitBatcher
+from nodedb.kv.leader.commits import Commits
+from nodedb.kv.leader.validation import Validator
 from nodedb.kv.log_commands import CommitSteps
 from nodedb.runtime.waiter import Runner
 from nodedb.txn.last_agent_commit import LastAgentCommit
@@ -28,6 +30,7 @@ from tests.simulation.transactions import (
     TransactionMember,
     TransactionWorld,
     WatchedGroup,
+    leader_with,
 )
 
 if TYPE_CHECKING:
@@ -181,33 +184,37 @@ class HastyLastAgentWorld(LastAgentWorld, HastyWorld):
     name = " WORLD=hasty-short"
 
 
-class JoinsWhatHasLeft(Leaseholder):
+class JoinsWhatHasLeft(CommitBatcher):
     """Gives a commit the timestamp that was asked for before its pending writes (rule 72)."""
 
-    def _number(self, request: r.Commit, pending: Pending, reply: OnAnswer) -> None:
+    def number(self, request: r.Commit, pending: Pending, reply: OnAnswer) -> None:
         if self._asking is None or not self._validated:
-            super()._number(request, pending, reply)
+            super().number(request, pending, reply)
             return
         pending.bound = self._validated[0][1].bound
         self._validated.append((request, pending, reply))
 
 
-class NoDecision(Leaseholder):
+class NoDecision(CommitBatcher):
     """Commits as an only group would, and so tells the others that nothing came of it (rule 20)."""
 
-    def _number(self, request: r.Commit, pending: Pending, reply: OnAnswer) -> None:
-        super()._number(msgspec.structs.replace(request, groups=()), pending, reply)
+    def number(self, request: r.Commit, pending: Pending, reply: OnAnswer) -> None:
+        super().number(msgspec.structs.replace(request, groups=()), pending, reply)
+
+
+class RecentOutcomesLost(Commits):
+    """Answers for the outcome from the log alone, which exposes ``NoDecision``."""
 
     async def _status(self, request: r.Status) -> r.Ended:
         self._records._recent.pop(request.transaction_id, None)  # As after a restart.
         return await super()._status(request)
 
 
-class PreconditionsUnchecked(Leaseholder):
+class PreconditionsUnchecked(Validator):
     """Does not check the preconditions of an optimistic write (rule 84)."""
 
-    def _validate(self, request: r.Commit | r.Prepare) -> Pending:
-        return super()._validate(msgspec.structs.replace(request, preconditions=None))
+    def validate(self, request: r.Commit | r.Prepare) -> Pending:
+        return super().validate(msgspec.structs.replace(request, preconditions=None))
 
 
 class NoCatchingUp(LivingCoordinator):
@@ -225,9 +232,11 @@ def _world(**types: type) -> type[HastyLastAgentWorld]:
 
 
 CANARIES: Final = {
-    "joins a request that has left": _world(leaseholder_type=JoinsWhatHasLeft),
-    "last group keeps no decision": _world(leaseholder_type=NoDecision),
-    "no mark before the last group commits": _world(leaseholder_type=mistakes.UnknownIsAborted),
-    "presumption not checked": _world(leaseholder_type=PreconditionsUnchecked),
+    "joins a request that has left": _world(leader_type=leader_with(JoinsWhatHasLeft)),
+    "last group keeps no decision": _world(leader_type=leader_with(NoDecision, RecentOutcomesLost)),
+    "no mark before the last group commits": _world(
+        leader_type=leader_with(mistakes.UnknownIsAborted)
+    ),
+    "presumption not checked": _world(leader_type=leader_with(PreconditionsUnchecked)),
     "snapshot without catching up": _world(coordinator_type=NoCatchingUp),
 }

@@ -12,8 +12,10 @@ from unittest.mock import patch
 from cluster.metadata.data import DISTRIBUTED_VERSION
 from nodedb.kv.hidden_vshards import HiddenVshards
 from nodedb.kv.keys import TIMESTAMP_MAX
-from nodedb.kv.leader.local_leader import LocalLeader
-from nodedb.kv.leader.moving_group import MovingGroup
+from nodedb.kv.leader.copies import Copies
+from nodedb.kv.leader.local_calls import LocalCalls
+from nodedb.kv.leader.lock_leases import LockLeases
+from nodedb.kv.leader.moves import VshardMoves
 from nodedb.kv.vshard_fences import CopyNotes
 from nodedb.txn import participants, relocation
 from nodedb.txn.before_v9.gateway_transactions import GatewayTransactions
@@ -157,11 +159,11 @@ CANARIES: dict[str, type[MovingWorld]] = {
     "gateway transactions write what is being moved": _with_gateway_transactions(Unbarred),
     "gateway transactions are not awaited": _with_gateway_transactions(Hospitable),
     "a gateway transaction ignores a plain lock": _replacing(
-        LocalLeader, "_is_locked_plainly", lambda *_: False
+        LockLeases, "_is_locked_locally", lambda *_: False
     ),
-    "one-step commit without marks": _replacing(LocalLeader, "add_pending", lambda *_: None),
+    "one-step commit without marks": _replacing(LocalCalls, "add_pending", lambda *_: None),
     "newest read ignores marks": _replacing(Router, "newest", _newest_past_marks),
-    "the leader's notes are not used": _replacing(MovingGroup, "_noted", lambda *_: []),
+    "the leader's notes are not used": _replacing(VshardMoves, "_noted", lambda *_: []),
     "children looked for before the lock": _replacing(
         StatementStore, "fresh_timestamp", lambda store: store.timestamp
     ),
@@ -181,7 +183,7 @@ class RestlessWorld(DistributedWorld):
     change_count = 0
 
     def run(self) -> World:
-        with patch.object(MovingGroup, "batch_rows", 3):
+        with patch.object(Copies, "batch_rows", 3):
             return super().run()
 
     def _plan(self) -> None:

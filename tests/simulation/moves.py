@@ -66,7 +66,7 @@ from tests.simulation.workloads import (
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from nodedb.kv.leader.leaseholder import Leaseholder
+    from nodedb.kv.leader.group_leader import GroupLeader
     from nodedb.txn.places import Place
     from nodedb.txn.router import Router
     from tests.simulation.world import World
@@ -156,10 +156,10 @@ class MovingMember(PlacementMember):
         await self.world.hold_up(self, request)
         return await self.groups.ask(group_id, request)
 
-    def _collect_in(self, leaseholder: Leaseholder) -> None:
+    def _collect_in(self, leaseholder: GroupLeader) -> None:
         group = leaseholder.group
         if group.group_id != FIRST_DATA_GROUP:
-            versions = LeaderVersions(group, self.replicator, leaseholder.readable_from)
+            versions = LeaderVersions(group, self.replicator, leaseholder.lock_leases.readable_from)
             self._open_collection(versions)
 
     def _open_collection(self, versions: Any) -> None:

@@ -12,13 +12,16 @@ from typing import TYPE_CHECKING, Any, Final
 from msgspec.structs import replace
 
 from nodedb.kv.keys import index_prefix
-from nodedb.kv.leader.leaseholder import Leaseholder
+from nodedb.kv.leader.commit_batcher import CommitBatcher
+from nodedb.kv.leader.commits import Commits
 from nodedb.kv.leader.read_modify_write import NEVER_HELD, completed
+from nodedb.kv.leader.validation import Validator
 from nodedb.storage.row_codec import decode_stored, encode_stored
 from nodedb.txn.last_agent_commit import LastAgentCommit
 from tests.lib.raft_checks import Violation
 from tests.simulation.key_value import KeyValueTransaction
 from tests.simulation.last_agent_commits import LIVENESS, HastyLastAgentWorld, LastAgentWorld
+from tests.simulation.transactions import leader_with
 from tests.simulation.workloads import GROUPS, Attempt, Clients, Lists, put
 
 if TYPE_CHECKING:
@@ -106,20 +109,24 @@ class HastyEditingWorld(EditingWorld, HastyLastAgentWorld):
     name = " WORLD=hasty-edits"
 
 
-class EditedOnArrival(Leaseholder):
+class EditedOnArrival(Commits):
     """Makes the row a moment before it validates it."""
 
     async def _commit(self, request: r.Commit) -> r.Answer:
         if request.modifications:
-            request = replace(completed(request, self.group), modifications=())
-            await self._pause(0.05)
+            request = replace(completed(request, self._group), modifications=())
+            await self._state.pause(0.05)
         return await super()._commit(request)
+
+
+class NoEditAtOnce(CommitBatcher):
+    """Leaves every modification to ``EditedOnArrival``."""
 
     def _commit_at_once(self, request: r.Commit, epoch: int, reply: r.OnAnswer) -> bool:
         return not request.modifications and super()._commit_at_once(request, epoch, reply)
 
 
-class EditedUnderALock(Leaseholder):
+class EditedUnderALock(Validator):
     """Does not look whether somebody has locked the row."""
 
     def _check_lock_lease(self, request: r.Commit | r.Prepare, keys: Sequence[bytes]) -> None:
@@ -127,9 +134,9 @@ class EditedUnderALock(Leaseholder):
 
 
 CANARIES: Final = {
-    name: type("CanaryWorld", (HastyEditingWorld,), {"leaseholder_type": mistake})
+    name: type("CanaryWorld", (HastyEditingWorld,), {"leader_type": mistake})
     for name, mistake in (
-        ("edited before it is validated", EditedOnArrival),
-        ("edited under another one's lock", EditedUnderALock),
+        ("edited before it is validated", leader_with(EditedOnArrival, NoEditAtOnce)),
+        ("edited under another one's lock", leader_with(EditedUnderALock)),
     )
 }

@@ -20,8 +20,8 @@ from typing import TYPE_CHECKING, Any
 from nodedb.kv import request as r
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import index_prefix
-from nodedb.kv.leader.lock_grants import LockGrants
-from nodedb.kv.leader.served_group import LeaderHost, NewestTimestamp
+from nodedb.kv.leader.group_leader import GroupLeader
+from nodedb.kv.leader.host import LeaderHost, NewestTimestamp
 from nodedb.kv.locks.table import ROW_MODES, ROW_UPDATE, LockTable
 from nodedb.runtime.waiter import Interrupts, Waiter
 from nodedb.txn.coordinator import Coordinator
@@ -60,7 +60,7 @@ class LockingProcess:
         core = SimpleNamespace(term=self.epoch, is_leader=True, is_quiescent=False, may_serve=bool)
         self.replicas = {node_id: SimpleNamespace(core=core, is_installing=False)}
         newest, group = NewestTimestamp(), DataGroup(node_id, MemoryEngine())
-        self.leader = LockGrants(group, LeaderHost(own, own, newest, self._allocate, self._ask))
+        self.leader = GroupLeader(group, LeaderHost(own, own, newest, self._allocate, self._ask))
         self.coordinator = Coordinator(self._ask, self._allocate, newest, own, self.now)
         self.local = LocalGroups(newest)
         self.local.leaders[node_id] = own.leader
@@ -69,7 +69,7 @@ class LockingProcess:
         self.lock_waits = LockWaits(LockTable(), own, own)
         self.deadlocks = Deadlocks(self.lock_waits, self.transactions.copy, self.local.leaders, own)
         self.lock_waits.join(self.deadlocks)
-        self.leader.on_wait = self.lock_waits.note_wait
+        self.leader.lock_grants.on_wait = self.lock_waits.note_wait
         self.later(0, self._tick)
         for _ in range(2):
             in_background(self._client(next(world.numbers)))
@@ -231,7 +231,9 @@ class LockingWorld:
         self.time.run_until(self.time.now + FAULTY_SECONDS, self._check)
         self.is_faulty = False
         deadline = self.time.now + HEALING_SECONDS
-        while any(node.transactions or len(node.leader.locks) for node in self.nodes.values()):
+        while any(
+            node.transactions or len(node.leader.state.locks) for node in self.nodes.values()
+        ):
             if self.time.now > deadline:
                 self.trouble = "transactions or locks are left"
             self.time.run_until(self.time.now + 1, self._check)
@@ -250,7 +252,7 @@ class LockingWorld:
                 self.trouble = "a victim of a deadlock that never stood"
             for transaction in node.transactions:
                 self._check_held(transaction.participants)
-            for holder in node.leader._holders:
+            for holder in node.leader.state.holders:
                 if holder.waiting is not None:
                     ticket, request = holder.waiting.ticket, (holder.lock_lease, holder.wait_number)
                     if self._tickets.setdefault(request, ticket) != ticket:
@@ -260,7 +262,7 @@ class LockingWorld:
 
     def _check_held(self, participants: Any) -> None:
         for key, mode in participants.modes.items():
-            holders: Any = self.nodes[KEYS[key]].leader._holders
+            holders: Any = self.nodes[KEYS[key]].leader.state.holders
             if holders.has_lock_lease(participants.id, participants.lock_leases[KEYS[key]]):
                 holder = holders.get(participants.id)
                 if min(holders.locks.modes_of(holder, key), holder.all_modes().get(key, 0)) < mode:

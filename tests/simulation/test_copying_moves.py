@@ -11,8 +11,10 @@ from cluster.metadata.command import WantVshards
 from cluster.metadata.state import ClusterState
 from nodedb.kv import move_requests as m
 from nodedb.kv import request as r
-from nodedb.kv.leader.copying_group import CopyingGroup
-from nodedb.kv.leader.moving_group import MovingGroup
+from nodedb.kv.leader.copies import Copies
+from nodedb.kv.leader.moves import VshardMoves
+from nodedb.kv.leader.reads import Reads
+from nodedb.kv.leader.validation import Validator
 from nodedb.txn.local_groups import LocalGroups
 from nodedb.txn.participants import Level
 from nodedb.txn.relocation import Relocation
@@ -158,23 +160,23 @@ async def _no_notes(*_: Any) -> m.NotedRows:
 
 
 MISTAKES: dict[Callable[[MoveScene], bool], tuple[type, str, Any]] = {
-    stale_reads_are_routed_again: (MovingGroup, "for_routing", lambda *given: given[-1]),
+    stale_reads_are_routed_again: (Reads, "for_routing", lambda *given: given[-1]),
     so_are_plain_calls: (LocalGroups, "_is_ahead", lambda *_: False),
-    so_are_locks: (MovingGroup, "check_vshards", lambda *_: None),
-    a_stale_write_without_a_lock_is_refused: (MovingGroup, "_check_fences", lambda *_: None),
+    so_are_locks: (VshardMoves, "check_vshards", lambda *_: None),
+    a_stale_write_without_a_lock_is_refused: (Validator, "_check_fences", lambda *_: None),
     a_write_without_a_lock_follows_a_move_that_it_knows_of: (Relocation, "_pin_unlocked", _nothing),
-    a_lock_keeps_its_vshard_and_no_other: (MovingGroup, "_locked_vshards", lambda _: set()),
+    a_lock_keeps_its_vshard_and_no_other: (VshardMoves, "_locked_vshards", lambda _: set()),
     who_relies_on_an_absent_key_fails_when_it_has_moved: (
-        MovingGroup,
-        "_check_reads",
-        CopyingGroup._check_reads,
+        Validator,
+        "_check_cutovers",
+        lambda *_: None,
     ),
     a_scan_waits_until_the_new_group_knows_of_the_cut: (
-        MovingGroup,
+        Validator,
         "_add_pending_cutover",
         lambda *_: None,
     ),
-    what_is_written_just_before_the_fence_moves_along: (CopyingGroup, "_read_notes", _no_notes),
+    what_is_written_just_before_the_fence_moves_along: (Copies, "_read_notes", _no_notes),
 }
 
 

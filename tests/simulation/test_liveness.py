@@ -122,7 +122,7 @@ def test_silent_process_is_fenced_soon_when_others_wait_for_it(
 def test_requests_to_a_silent_leader_fail_within_a_bound() -> None:
     world = Calm()
     leaders, calls = world.other.router.coordinator, world.other.groups.calls
-    calls._leader_of = lambda _: world.third.node_id
+    calls._leader_of = calls.requests._leader_of = lambda _: world.third.node_id
     world.third.freeze(8)
     began = world.time.now
     for _ in range(3):

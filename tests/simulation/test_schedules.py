@@ -10,11 +10,14 @@ import pytest
 
 from nodedb.kv import request as r
 from nodedb.kv.keys import SEQUENCE_STORAGE_ID, index_prefix
-from nodedb.kv.leader.copying_group import COPY_SECONDS
+from nodedb.kv.leader.commits import Commits
+from nodedb.kv.leader.copies import COPY_SECONDS
 from nodedb.kv.leader.holders import SILENCE_SECONDS, Holders
-from nodedb.kv.leader.leaseholder import Leaseholder
-from nodedb.kv.leader.local_leader import LocalLeader
-from nodedb.kv.leader.moving_group import MovingGroup
+from nodedb.kv.leader.local_calls import LocalCalls
+from nodedb.kv.leader.moves import VshardMoves
+from nodedb.kv.leader.recovery import Recovery
+from nodedb.kv.leader.state import LeaderState
+from nodedb.kv.leader.validation import Validator
 from nodedb.kv.locks.table import ROW_UPDATE
 from nodedb.kv.log_commands import FinishPrepared, encode_log_command
 from nodedb.kv.vshard_fences import CopyNotes, VshardFences
@@ -177,34 +180,38 @@ def _nothing(*_: Any, **__: Any) -> None:
     pass
 
 
-async def _take_brought(leader: Any, request: r.Commit, commit: Any = Leaseholder._commit) -> Any:
+async def _take_brought(commits: Any, request: r.Commit, commit: Any = Commits._commit) -> Any:
     async def timestamp(pending: Pending, deadline: float) -> int:
-        if request.timestamp > leader._newest.value:
+        if request.timestamp > commits._newest.value:
             return request.timestamp
-        return await Leaseholder._commit_timestamp(leader, pending, deadline)
+        return await Commits._commit_timestamp(commits, pending, deadline)
 
-    leader._commit_timestamp = timestamp
-    return await commit(leader, request)
+    commits._commit_timestamp = timestamp
+    return await commit(commits, request)
 
 
 def _unlock_all(holders: Holders, request: r.Unlock, unlock: Any = Holders.unlock) -> None:
     unlock(holders, msgspec.structs.replace(request, last_number=1 << 30))
 
 
-def _adopt_any(leader: Any, name: int, _: int, *rest: Any, adopt: Any = LocalLeader.adopt) -> int:
-    return adopt(leader, name, leader._term, *rest)
+def _adopt_any(local: Any, name: int, _: int, *rest: Any, adopt: Any = LocalCalls.adopt) -> int:
+    return adopt(local, name, local._state.term, *rest)
 
 
-def _one_term(leader: Any, leader_term: int, term_for: Any = LocalLeader.term_for) -> int:
-    """Know of one term only, and unmark in any."""
-    leader.remove_pending = lambda name, _: leader._end(name, leader._term)
-    return min(term_for(leader, leader_term), 1)
+def _one_term(local: Any, leader_term: int, term_for: Any = LocalCalls.term_for) -> int:
+    """Know of one term only, and remove pending writes in any."""
+    local.remove_pending = lambda name, _: local._state.end(name, local._state.term)
+    return min(term_for(local, leader_term), 1)
 
 
-def _without_spans(leader: Any, intent: Any) -> Pending:
-    pending = Leaseholder._restored(leader, intent)
+def _without_spans(state: Any, intent: Any, restored: Any = LeaderState._restored) -> Pending:
+    pending = restored(state, intent)
     pending.spans = None
     return pending
+
+
+async def _stage_unnoted(moves: Any, request: r.Stage) -> r.Locked:
+    return await moves._commits.stage(request)
 
 
 def _never_gone(fences: Any, name: int, _cut_over: int, end: Any = VshardFences.end) -> None:
@@ -213,7 +220,7 @@ def _never_gone(fences: Any, name: int, _cut_over: int, end: Any = VshardFences.
 
 LOST, HALF, LEFT = "a write is lost", "half a transaction", "left behind"
 CANARIES: dict[str, tuple[Any, str, tuple[type, str, Any]]] = {
-    "72 brought timestamp": (late_commit, "a cycle", (Leaseholder, "_commit", _take_brought)),
+    "72 brought timestamp": (late_commit, "a cycle", (Commits, "_commit", _take_brought)),
     "75 unnumbered": (late_unlock, LOST, (Holders, "unlock", _unlock_all)),
     "76 no notes": (partial(write_amid_move, r.FenceVshards), LOST, (CopyNotes, "add", _nothing)),
     "76 no notes of pieces": (
@@ -224,49 +231,49 @@ CANARIES: dict[str, tuple[Any, str, tuple[type, str, Any]]] = {
     "76 no fence": (
         partial(write_amid_move, r.Prepare),
         LOST,
-        (MovingGroup, "_check_fences", _nothing),
+        (Validator, "_check_fences", _nothing),
     ),
     "76 writers not awaited": (
         write_prepared_before_fence,
         LOST,
-        (MovingGroup, "_may_write", _nothing),
+        (VshardMoves, "_may_write", _nothing),
     ),
     "76 fence in memory": (write_at_restarted_leader, LOST, (VshardFences, "load", _nothing)),
     "76 open after the cut": (write_after_move, LOST, (VshardFences, "end", _never_gone)),
     "76 pieces pass": (
         partial(write_after_move, is_long=True),
         LOST,
-        (MovingGroup, "_stage", Leaseholder._stage),
+        (VshardMoves, "_stage", _stage_unnoted),
     ),
     "76 fence outlives its coordinator": (
         partial(move_is_given_up, is_lost=True),
         LEFT,
-        (MovingGroup, "_drop_leftovers", _nothing),
+        (VshardMoves, "drop_leftovers", _nothing),
     ),
     "78 spans in memory": (
         long_commit_changes_leader,
         HALF,
-        (LocalLeader, "_restored", _without_spans),
+        (LeaderState, "_restored", _without_spans),
     ),
     "78 pieces stay": (
         long_commit_loses_coordinator,
         LEFT,
-        (Leaseholder, "_drop_leftovers", _nothing),
+        (Recovery, "_drop_leftovers", _nothing),
     ),
     "plain lock declared in a later term": (
         leader_goes_and_returns,
         LOST,
-        (LocalLeader, "adopt", _adopt_any),
+        (LocalCalls, "adopt", _adopt_any),
     ),
     "plain lock outlives its term": (
         leader_goes_and_returns,
         LOST,
-        (LocalLeader, "term_for", _one_term),
+        (LocalCalls, "term_for", _one_term),
     ),
     "one step over replicated groups": (
         one_log_is_not_replicated,
         HALF,
-        (LocalLeader, "votes_alone", True),
+        (LocalCalls, "votes_alone", True),
     ),
 }
 """A schedule, what it shows, and the mistake."""
@@ -350,9 +357,11 @@ def test_a_late_unlock_leaves_declared_locks_alone() -> None:
     scene = Scene()
     leader, name = scene.node.groups.leaseholders[1], scene.begin().id
     leader_term = scene.node.manager.leader_term
-    held = leader.adopt(name, leader.term_for(leader_term), leader_term, [(Y, ROW_UPDATE)])
+    held = leader.local.adopt(
+        name, leader.local.term_for(leader_term), leader_term, [(Y, ROW_UPDATE)]
+    )
     assert scene.do(leader.answer(r.Unlock(name, held, (Y,), (), 1))) == r.Done()
-    assert not leader.is_free(Y, ROW_UPDATE)
+    assert not leader.local.is_free(Y, ROW_UPDATE)
 
 
 def test_nothing_is_prepared_whose_chunks_were_dropped() -> None:

@@ -50,7 +50,7 @@ class SharingMember(DistributedMember):
         self.leadership.on_begin.append(self.sequences.forget_all)
         metadata = SimpleNamespace(catalog={COUNTER.id: COUNTER})
         SequenceCalls(
-            self.sequences, metadata, self.leadership, self.liveness, self.groups.calls
+            self.sequences, metadata, self.leadership, self.liveness, self.groups.calls.requests
         ).attach()
         NotifyCalls(
             self, self.liveness, lambda: self.leadership.leader_term, self, self._lose

@@ -14,7 +14,10 @@ from cluster.ids import METADATA_GROUP
 from cluster.metadata.oracle import pack_timestamp
 from cluster.raft.core import RaftCore
 from nodedb.kv import request as r
-from nodedb.kv.leader.leaseholder import Leaseholder
+from nodedb.kv.leader.commits import Commits
+from nodedb.kv.leader.reads import Reads
+from nodedb.kv.leader.state import LeaderState
+from nodedb.kv.leader.validation import Validator
 from nodedb.kv.log_commands import ForgetOutcomes, Intent
 from nodedb.kv.replication.replicator import Replicator
 from nodedb.runtime.waiter import Runner, Waiter
@@ -27,6 +30,7 @@ from tests.simulation.transactions import (
     TransactionMember,
     TransactionWorld,
     WatchedGroup,
+    leader_with,
 )
 
 if TYPE_CHECKING:
@@ -37,7 +41,7 @@ if TYPE_CHECKING:
     from tests.simulation.node import SimulatedMember
 
 
-class EarlyPrepare(Leaseholder):
+class EarlyPrepare(Commits):
     """Answers a prepare that is not durable yet (rule 21)."""
 
     async def _prepare(self, request: r.Prepare) -> r.Answer:
@@ -47,13 +51,13 @@ class EarlyPrepare(Leaseholder):
             answer.set_result(await super(EarlyPrepare, self)._prepare(request))
 
         Runner(prepare(), lambda error: error and answer.set_error(error)).step()
-        pending = self.pending.get(request.transaction_id)
+        pending = self._pending.get(request.transaction_id)
         if not answer.done and pending is not None and pending.keys == _keys(request):
             return r.Prepared(pending.bound)
         return await answer
 
 
-class EarlyDecision(Leaseholder):
+class EarlyDecision(Commits):
     """Answers a decision that is not durable yet (rule 21)."""
 
     async def _decide(self, request: r.Decide) -> r.Ended:
@@ -68,75 +72,75 @@ class EarlyDecision(Leaseholder):
         return await answer
 
 
-class HoldReleased(Leaseholder):
+class HoldReleased(Commits):
     """Lets go of what was read once it is prepared (rule 10)."""
 
     async def _prepare(self, request: r.Prepare) -> r.Answer:
         answer = await super()._prepare(request)
         if isinstance(answer, r.Prepared):
-            self.pending.holding.pop(request.transaction_id, None)
+            self._pending.holding.pop(request.transaction_id, None)
         return answer
 
 
-class HoldVolatile(Leaseholder):
+class HoldVolatile(Validator):
     """Keeps what was read in memory only (rule 10)."""
 
-    def _intent(self, request: r.Prepare, pending: Pending) -> Intent:
-        return msgspec.structs.replace(super()._intent(request, pending), reads=(), ranges=())
+    def intent(self, request: r.Prepare, pending: Pending) -> Intent:
+        return msgspec.structs.replace(super().intent(request, pending), reads=(), ranges=())
 
 
-class LocksVolatile(Leaseholder):
+class LocksVolatile(Validator):
     """Forgets with its leader what a prepared transaction has only locked (rule 27)."""
 
-    def _intent(self, request: r.Prepare, pending: Pending) -> Intent:
-        return msgspec.structs.replace(super()._intent(request, pending), locks=())
+    def intent(self, request: r.Prepare, pending: Pending) -> Intent:
+        return msgspec.structs.replace(super().intent(request, pending), locks=())
 
 
-class OneGroupReadsNotHeld(Leaseholder):
+class OneGroupReadsNotHeld(Validator):
     """Holds nothing while a one-group commit asks for its timestamp (rule 1)."""
 
-    def _validate(self, request: r.Commit | r.Prepare) -> Pending:
-        pending = super()._validate(request)
+    def validate(self, request: r.Commit | r.Prepare) -> Pending:
+        pending = super().validate(request)
         if isinstance(request, r.Commit):
-            self.pending.holding.pop(request.transaction_id, None)
+            self._pending.holding.pop(request.transaction_id, None)
         return pending
 
 
-class MarksFreedEarly(Leaseholder):
+class MarksFreedEarly(Commits):
     """Drops pending writes and read locks at the timestamp, before the entry is applied (rule 2)."""
 
     def _check_timestamp(self, timestamp: int, keys: Sequence[bytes]) -> None:
-        for pending in self.pending:
+        for pending in self._pending:
             if pending.keys is keys:
-                self.pending.remove(pending.transaction_id)
+                self._pending.remove(pending.transaction_id)
 
 
-class LaterTerm(Leaseholder):
+class LaterTerm(Commits):
     """Proposes in one term what it has validated in another (rule 3)."""
 
     def _check_term(self, term: int) -> None:
         pass
 
 
-class WeakIgnoresHold(Leaseholder):
+class WeakIgnoresHold(Validator):
     """Lets transactions that are not SERIALIZABLE write what others rely on (rule 9)."""
 
-    def _relying_on(self, request: r.Commit | r.Prepare, keys: Sequence[bytes]) -> Pending | None:
+    def relying_on(self, request: r.Commit | r.Prepare, keys: Sequence[bytes]) -> Pending | None:
         if not request.reads and not request.ranges:
             return None
-        return super()._relying_on(request, keys)
+        return super().relying_on(request, keys)
 
 
-class UnknownIsAborted(Leaseholder):
+class UnknownIsAborted(Commits):
     """Says that an unknown transaction was aborted, and writes no abort record (rule 19)."""
 
-    async def _abort(self, transaction_id: int, term: int) -> int:
+    async def abort(self, transaction_id: int, term: int) -> int:
         if transaction_id not in self._records.intents:
             return 0
-        return await super()._abort(transaction_id, term)
+        return await super().abort(transaction_id, term)
 
 
-class RetryValidated(Leaseholder):
+class RetryValidated(Commits):
     """Validates a repeated commit again instead of answering from the record (rule 17)."""
 
     async def _outcome_of(self, transaction_id: int) -> int | None:
@@ -144,45 +148,45 @@ class RetryValidated(Leaseholder):
         return None
 
 
-class LockLeaseIgnored(Leaseholder):
+class LockLeaseIgnored(Validator):
     """Relies on locks that may have been lost (rules 27, 28)."""
 
     def _check_lock_lease(self, request: r.Commit | r.Prepare, keys: Sequence[bytes]) -> None:
         pass
 
 
-class IntentIgnored(Leaseholder):
+class IntentIgnored(Reads):
     """Reads past what is prepared (rule 7)."""
 
     async def _read(self, request: r.Read) -> r.Payloads:
-        await self._enter()
-        return r.Payloads([self.group.read(key, request.timestamp) for key in request.keys])
+        await self._state.enter()
+        return r.Payloads([self._group.read(key, request.timestamp) for key in request.keys])
 
 
-class AbsentIntentIgnored(Leaseholder):
+class AbsentIntentIgnored(Reads):
     """Does not see in a scan what is prepared on keys that are not there yet (rule 7)."""
 
     async def _scan(self, request: r.Scan) -> r.Items:
-        await self._enter()
-        items, bound = self.group.scan(
+        await self._state.enter()
+        items, bound = self._group.scan(
             request.start, request.end, request.timestamp, request.limit, reverse=request.reverse
         )
         return r.Items(items, bound)
 
 
-class ServesWithoutLease(Leaseholder):
+class ServesWithoutLease(LeaderState):
     """Serves as long as it believes to lead (rule 37)."""
 
-    async def _enter(self) -> int:
-        return self._serve()
+    async def enter(self) -> int:
+        return self.serve()
 
-    def _serve(self) -> int:
-        core = self._replicator.replicas[self.group.group_id].core
+    def serve(self) -> int:
+        core = self.replicator.replicas[self.group.group_id].core
         if core.is_leader and core.applied_index >= core._term_start_index:
-            if core.term != self._term:
+            if core.term != self.term:
                 self._begin(core.term)
-            return self._term
-        return super()._serve()
+            return self.term
+        return super().serve()
 
 
 class ServesBeforeOwnEntry(RaftCore):
@@ -288,7 +292,7 @@ class DecisionDropped(TwoPhaseCommit):
         await super()._finish(groups, primary, outcome)
 
 
-class TimestampTaken(Leaseholder):
+class TimestampTaken(Commits):
     """Commits at a timestamp from before its pending writes (rule 72)."""
 
     async def _commit_timestamp(self, pending: Pending, deadline: float) -> int:
@@ -299,9 +303,9 @@ def _keys(request: r.Prepare) -> list[bytes]:
     return [key for _, key, _ in request.writes]
 
 
-def _with_leader(kind: type[Leaseholder]) -> type[TransactionWorld]:
+def _with_leader(kind: type) -> type[TransactionWorld]:
     class CanaryWorld(HastyWorld):
-        leaseholder_type = kind
+        leader_type = leader_with(kind)
 
     return CanaryWorld
 

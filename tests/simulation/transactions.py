@@ -24,8 +24,9 @@ from cluster.metadata.command import TimestampWindow, decode_command
 from cluster.transport.api import TransportError
 from nodedb.kv import request as r
 from nodedb.kv.group import DataGroup
-from nodedb.kv.leader.leaseholder import Leaseholder
-from nodedb.kv.leader.served_group import OVERDUE_SECONDS, LeaderHost, NewestTimestamp
+from nodedb.kv.leader.group_leader import GroupLeader
+from nodedb.kv.leader.host import LeaderHost, NewestTimestamp
+from nodedb.kv.leader.state import OVERDUE_SECONDS
 from nodedb.kv.locks.table import CONFLICTS
 from nodedb.kv.log_commands import (
     CollectGarbage,
@@ -227,6 +228,12 @@ class TransactionMember(SimulatedMember):
         return b"\1" + timestamp.to_bytes(8, "big")
 
 
+def leader_with(*parts: type) -> type[GroupLeader]:
+    """Return a leader that has these subclasses in place of the parts that they derive from."""
+    names = {kind: name for name, kind in vars(GroupLeader).items() if name.endswith("_type")}
+    return type("MistakenLeader", (GroupLeader,), {names[p.__bases__[0]]: p for p in parts})
+
+
 class TransactionWorld(World):
     """One run."""
 
@@ -236,7 +243,7 @@ class TransactionWorld(World):
     name = " WORLD=transactions"
     group_type: type[WatchedGroup] = WatchedGroup
     oracle_type: type[OracleHost] = OracleHost
-    leaseholder_type: type[Leaseholder] = Leaseholder
+    leader_type: type[GroupLeader] = GroupLeader
     coordinator_type: type[KeyValueCoordinator] = KeyValueCoordinator
     clients_type: type[Clients] = Clients
 
@@ -272,12 +279,12 @@ class TransactionWorld(World):
         state = node.machines[0]
         return self.oracle_type(node.replicator, lambda: state.window, node, node)
 
-    def make_leaseholder(self, node: TransactionMember, group_id: int) -> Leaseholder:
+    def make_leaseholder(self, node: TransactionMember, group_id: int) -> GroupLeader:
         host = LeaderHost(
             node.replicator, node, node.newest, lambda: self.number_for_commit(node), node.ask
         )
-        leaseholder = self.leaseholder_type(node.machines[group_id], host)
-        leaseholder.overdue_seconds = self.overdue_seconds
+        leaseholder = self.leader_type(node.machines[group_id], host)
+        leaseholder.state.overdue_seconds = self.overdue_seconds
         return leaseholder
 
     async def number_for_commit(self, node: TransactionMember) -> int:
@@ -361,7 +368,7 @@ class TransactionWorld(World):
                 if held_in == group_id and other != transaction_id and reads.find(keys):
                     raise Violation(f"{transaction_id} writes what {other} has read and prepared")
 
-    def check_holds(self, group_id: int, leaseholder: Leaseholder) -> None:
+    def check_holds(self, group_id: int, leaseholder: GroupLeader) -> None:
         """Invariant 3: nobody is about to write what another transaction relies on."""
         everybody = list(leaseholder.pending)
         for holding in everybody:

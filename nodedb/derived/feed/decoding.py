@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from nodedb.derived.feed.definitions import PastDefinitions
     from nodedb.derived.feed.merge import MergedJournals
     from nodedb.derived.feed.source import JournalSource
-    from nodedb.kv.group_reads import Item
+    from nodedb.kv.group import Item
     from nodedb.runtime.waiter import Interrupts
     from sql.catalog.descriptor import Table
     from sql.catalog.snapshot import CatalogSnapshot

@@ -31,7 +31,7 @@ from sql.errors import UniqueViolation
 
 if TYPE_CHECKING:
     from nodedb.derived.index_build.index_order import OrderedRows
-    from nodedb.kv.group_reads import Item
+    from nodedb.kv.group import Item
     from nodedb.txn.manager import TransactionManager
     from nodedb.txn.rows.store import StatementStore
     from nodedb.txn.table_codec import IndexCodec, TableCodec, Values

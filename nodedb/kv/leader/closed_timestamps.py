@@ -1,7 +1,7 @@
-"""What keeps a data group's leader from closing a timestamp: commits that are on their way.
+"""The commits in flight that keep a data group's leader from closing a timestamp.
 
-See ``cluster.follower_read.tracker``. Each bound is a timestamp that a commit is above, or will be
-(PROTOCOL rule 44).
+Each yields a bound: a timestamp that the commit is above, or will be (PROTOCOL rule 44).
+``cluster.follower_read.tracker`` closes nothing above the lowest bound.
 """
 
 from __future__ import annotations
@@ -28,8 +28,8 @@ _NUMBERED: Final = (RowWrites, LongWrites, FinishPrepared, OneGroupCommit, Outco
 def commit_bounds(group: DataGroup, in_flight: Iterable[Any]) -> Iterator[int]:
     """Yield the bounds of what is prepared, and of proposals in flight.
 
-    0 while rows wait for a catalog change that may be decided already: between the two halves of
-    such a transaction no timestamp is closed, so nobody reads there.
+    The bound is 0 while rows wait for a catalog change that may be decided already. No timestamp is
+    then closed between the two halves of that transaction, so no reader sees only one.
     """
     if group.prepared:
         yield 0

@@ -1,13 +1,13 @@
-"""Requests and answers on one connection between two processes: one frame for each turn. No I/O.
+"""Requests and answers on one connection between two processes, batched into frames. No I/O.
 
-A frame is MessagePack of ``[last cut, newest, requests, answers]``. The first names the sender's
-routing; the second is a timestamp at or above all commits that the answers show (PROTOCOL rule 48).
-A request is ``[number, group, life, request]``, an answer ``[number, answer]``, with nil where the
-request has failed and nobody knows what it did.
+A frame is the MessagePack of ``[last cutover, newest, requests, answers]``. The first field tells
+how current the sender's routing table is. The second is a timestamp at or above all commits that
+the answers show (PROTOCOL rule 48). A request is ``[number, group, epoch, request]``. An answer is
+``[number, answer]``, with nil if the request failed and its effect is unknown.
 
-A request is delivered at most once, and its asker is called back exactly once: with the answer,
-with None when it may have been carried out, or with ``NOT_SERVED`` when it surely was not. No
-request has a timer: the owner calls ``expire`` a few times a second.
+A request is delivered at most once, and its sender is called back exactly once: with the answer,
+with None if it may have been carried out, or with ``NOT_SERVED`` if it certainly was not. Requests
+have no timers of their own; the owner calls ``expire`` a few times a second.
 """
 
 from __future__ import annotations
@@ -26,16 +26,16 @@ from nodedb.kv.request import OnAnswer
 
 if TYPE_CHECKING:
     from cluster.transport.api import Duplex
-    from nodedb.kv.leader.served_group import NewestTimestamp
+    from nodedb.kv.leader.host import NewestTimestamp
 
 _LOGGER: Final = logging.getLogger("nodedb.groups")
 ANSWER_SECONDS: Final = 8.0
 """Longer than a leader lets a request wait."""
 WAITING_MAX: Final = 50_000
-"""Requests that wait for the answers of one peer."""
+"""The most requests that may wait for one peer's answers."""
 
 Answering = Callable[[int, r.Request, int, int, OnAnswer], None]
-"""Carries out (group, request, life, last cut), and replies once: now or later."""
+"""Carries out (group, request, epoch, last cutover), and replies once: now or later."""
 _Asked = tuple[int, int, int, r.Request]
 _Answered = tuple[int, r.Answer | None]
 _encode: Final = msgspec.msgpack.Encoder().encode
@@ -58,7 +58,7 @@ class Exchange:
         on_due: Callable[[Exchange], None],
     ) -> None:
         self.node_id = 0
-        """Whom the owner takes the peer for."""
+        """The node that the owner believes to be at the other end."""
         self.is_lost = False
         self._duplex = duplex
         self._newest = newest
@@ -80,7 +80,7 @@ class Exchange:
     # Out
 
     def ask(self, group_id: int, request: r.Request, epoch: int, on_answer: OnAnswer) -> None:
-        """Have a request leave with the next frame."""
+        """Queue a request for the next frame."""
         if len(self._waiting) >= WAITING_MAX:
             on_answer(r.Refused(r.NOT_SERVED, detail="too many requests wait for its leader"))
             return
@@ -92,7 +92,7 @@ class Exchange:
             self._on_due(self)
 
     def flush(self, last_cutover: int) -> None:
-        """Send what has gathered."""
+        """Send the queued requests and answers."""
         self._is_due = False
         requests, answers = self._requests, self._answers
         self._requests, self._answers = [], []
@@ -100,7 +100,10 @@ class Exchange:
             self._send(last_cutover, requests, answers)
 
     def _send(self, last_cutover: int, requests: list[_Asked], answers: list[_Answered]) -> None:
-        """Send one frame; or, where that cannot be made, one for each, so that one fails alone."""
+        """Send one frame.
+
+        If that fails, send each item by itself, so that only the bad one fails.
+        """
         try:
             payload = _encode((last_cutover, self._newest.value, requests, answers))
         except (MemoryError, OverflowError, TypeError):
@@ -123,7 +126,7 @@ class Exchange:
     # In
 
     def on_frame(self, payload: bytes) -> None:
-        """Hand answers to those who wait, and carry out requests."""
+        """Deliver a frame's answers to their callbacks, and carry out its requests."""
         if not payload:
             self._deliver([(number, None) for number in self._waiting])
             return
@@ -140,7 +143,7 @@ class Exchange:
         for number, group_id, epoch, request in requests:
             try:
                 carry_out(group_id, request, epoch, last_cutover, partial(reply, number))
-            except Exception as error:  # noqa: BLE001  the others of the frame must not suffer
+            except Exception as error:  # noqa: BLE001  the rest of the frame must still run
                 note_failure(error)
                 reply(number, None)
 
@@ -158,7 +161,7 @@ class Exchange:
                 continue  # It was given up.
             try:
                 waiting[1](answer)
-            except Exception:  # The others of the frame must not suffer.
+            except Exception:  # The rest of the frame must still be delivered.
                 _LOGGER.exception("an answer of node %d could not be taken", self.node_id)
 
     # Giving up
@@ -166,7 +169,7 @@ class Exchange:
     def expire(self, now: float, is_led_elsewhere: Callable[[int, int], bool]) -> None:
         """Give up requests that are too old, and those whose (group, node) is no longer right.
 
-        The latter have the time between two calls: a leader that hands over still answers.
+        The latter get until the next call, because a leader that is handing over still answers.
         """
         ages = self._ages
         if not self._waiting:
@@ -186,7 +189,7 @@ class Exchange:
         )
 
     def on_lost(self, reason: str, *, was_connected: bool) -> None:
-        """Take the connection's end."""
+        """Fail all waiting requests, because the connection has ended."""
         self.is_lost = True
         last_sent = self._number - len(self._requests) if was_connected else 0
         self._requests = []
@@ -195,6 +198,6 @@ class Exchange:
 
 
 def note_failure(error: BaseException | None) -> None:
-    """Log why a request has no answer, unless that is another one's silence."""
+    """Log why a request has no answer, unless the cause is another node's silence."""
     if not isinstance(error, r.Unanswered):
         _LOGGER.error("a request for a data group failed", exc_info=error)

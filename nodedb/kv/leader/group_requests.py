@@ -1,8 +1,8 @@
-"""Requests to the groups' leaders where every process coordinates: who is asked, and who answers.
+"""Routes requests to the groups' leaders under distributed coordination, and answers them.
 
-A group that is led here is asked by a plain call; another one over the ``Exchange`` with its
-leader, whose frame leaves after the turn. A leader first tries its ``at_once`` handlers;
-only what those decline gets a coroutine.
+A group that this process leads is called directly. Any other is reached over the ``Exchange`` with
+its leader, whose frame is sent after the current event-loop iteration. A leader first tries its
+synchronous ``at_once`` handlers, and starts a coroutine only if they fall back.
 """
 
 from __future__ import annotations
@@ -21,21 +21,34 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from cluster.transport.api import Duplex
-    from nodedb.kv.leader.local_leader import LocalLeader
-    from nodedb.kv.leader.served_group import NewestTimestamp
+    from nodedb.kv.leader.group_leader import GroupLeader
+    from nodedb.kv.leader.host import NewestTimestamp
     from nodedb.kv.request import OnAnswer
     from nodedb.runtime.timers import Timers
 
 EXPIRE_SECONDS: Final = 0.25
-"""How often requests are looked at while some wait."""
+"""How often waiting requests are checked for expiry."""
 FRAME_DELAY_ITERATIONS: Final = 1
 NO_REPLICA: Final = r.Refused(r.NOT_SERVED, detail="this node has no replica of it yet")
 
 
 class Asker(Protocol):
-    """Has the life in which this process coordinates."""
+    """Provides the epoch in which this process coordinates."""
 
     epoch: int
+
+
+class Peers(Protocol):
+    """What a process knows about the other nodes of its cluster."""
+
+    def exchange_with(self, node_id: int) -> Exchange:
+        """Return the exchange of a connection, open or being opened. Raises PeerUnavailable."""
+
+    def is_led_elsewhere(self, group_id: int, node_id: int) -> bool:
+        """Tell whether it is pointless to keep waiting for a node to answer for a group."""
+
+    def last_cutover(self) -> int:
+        """Return the timestamp of the last cutover in the routing table of this process."""
 
 
 class Reply(Waiter[r.Answer]):
@@ -44,7 +57,7 @@ class Reply(Waiter[r.Answer]):
     __slots__ = ()
 
     def take(self, answer: r.Answer | None) -> None:
-        """Complete with what has come."""
+        """Complete with the answer, or with Unanswered if it is None."""
         if answer is None:
             self.set_error(r.Unanswered("the group's leader does not answer"))
         else:
@@ -52,7 +65,7 @@ class Reply(Waiter[r.Answer]):
 
 
 def begin_answer(work: Awaitable[r.Answer]) -> Waiter[r.Answer]:
-    """Run a coroutine as far as it gets; the waiter has what comes of it."""
+    """Run a coroutine until it first waits, and return a waiter for its result."""
     waiter: Waiter[r.Answer] = Waiter()
 
     async def run() -> None:
@@ -60,14 +73,14 @@ def begin_answer(work: Awaitable[r.Answer]) -> Waiter[r.Answer]:
 
     def ended(error: BaseException | None) -> None:
         if error is not None and not waiter.set_error(error):
-            raise error  # Of somebody who went on with the answer.
+            raise error  # It was raised by a callback that received the answer.
 
     Runner(run(), ended).step()
     return waiter
 
 
 class GroupRequests:
-    """Both ends, in one process. A subclass knows the cluster: the two methods at the end.
+    """Sends the requests of one process, and answers those that arrive for its leaders.
 
     ``leader_of(group)`` is the node that is taken to lead it, 0 for none.
     """
@@ -76,23 +89,26 @@ class GroupRequests:
         self,
         node_id: int,
         asker: Asker,
-        leaders: dict[int, LocalLeader],
+        leaders: dict[int, GroupLeader],
         leader_of: Callable[[int], int],
         timers: Timers,
         now: Callable[[], float],
+        peers: Peers,
     ) -> None:
         self.before_flush: list[Callable[[], None]] = []
-        """Called just before a turn's frames leave: what they send leaves with those."""
+        """Called just before the frames are sent, so that their requests join those frames."""
         self._node_id = node_id
         self._asker = asker
         self._leaders = leaders
         self._leader_of = leader_of
         self._timers = timers
         self._now = now
+        self._peers = peers
+        self._last_cutover = peers.last_cutover
         self._handlers: dict[type, Callable[[Any, int], r.Answer | Waiter[r.Answer]]] = {}
         self._by_node: dict[int, Exchange] = {}
         self._watched: dict[Exchange, None] = {}
-        """Those that may have requests waiting; a timer runs while there are some."""
+        """The exchanges that may have requests waiting. A timer runs while there are any."""
         self._due: list[Exchange] = []
         self._is_closing = False
         self._batcher = Batcher(timers, now, self._flush, FRAME_DELAY_ITERATIONS)
@@ -112,7 +128,7 @@ class GroupRequests:
         reply = Reply()
         self.send(group_id, request, reply.take)
         if isinstance(request, (r.Release, r.Unlock)):
-            # Ahead of the answer to ROLLBACK: who hears of that may ask for the rows with NOWAIT.
+            # Send it before ROLLBACK is answered: a client may then lock the rows with NOWAIT.
             exchange = self._by_node.get(self._leader_of(group_id))
             if exchange is not None and not exchange.is_lost:
                 exchange.flush(self._last_cutover())
@@ -134,7 +150,7 @@ class GroupRequests:
         exchange.ask(group_id, request, self._asker.epoch, on_answer)
 
     def _watch(self, node_id: int) -> Exchange:
-        exchange = self._by_node[node_id] = self._exchange_with(node_id)
+        exchange = self._by_node[node_id] = self._peers.exchange_with(node_id)
         exchange.node_id = node_id
         if not self._watched:
             self._timers.later(EXPIRE_SECONDS, self._expire)
@@ -143,19 +159,16 @@ class GroupRequests:
 
     def _expire(self) -> None:
         for exchange in list(self._watched):
-            exchange.expire(self._now(), self._is_led_elsewhere)
+            exchange.expire(self._now(), self._peers.is_led_elsewhere)
         self._by_node.clear()  # Addresses change, and better connections are made.
         self._watched = {exchange: None for exchange in self._watched if not exchange.is_idle}
         if self._watched:
             self._timers.later(EXPIRE_SECONDS, self._expire)
 
-    def _is_led_elsewhere(self, group_id: int, node_id: int) -> bool:
-        return self._leader_of(group_id) not in (0, node_id)
-
-    # The turn's frames
+    # Sending frames
 
     def flush_soon(self) -> None:
-        """Have ``before_flush`` called, and the frames sent, after this turn."""
+        """Have ``before_flush`` called, and the frames sent, after this iteration."""
         self._batcher.begin()
 
     def _on_due(self, exchange: Exchange) -> None:
@@ -190,22 +203,12 @@ class GroupRequests:
         if at_once is None or is_behind or not at_once(request, epoch, reply):
             _hand_on(begin_answer(_answer_later(leader, request, epoch, last_cutover)), reply)
 
-    # The cluster
-
-    def _exchange_with(self, node_id: int) -> Exchange:
-        """Return the exchange of a connection, made or being made. Raises PeerUnavailable."""
-        raise NotImplementedError
-
-    def _last_cutover(self) -> int:
-        """Return the timestamp of the newest move that this process routes by."""
-        raise NotImplementedError
-
 
 async def _answer_later(
-    leader: LocalLeader, request: r.Request, epoch: int, last_cutover: int
+    leader: GroupLeader, request: r.Request, epoch: int, last_cutover: int
 ) -> r.Answer:
-    return leader.for_routing(
-        last_cutover, request, await leader.answer_coordinator(request, epoch)
+    return leader.reads.for_routing(
+        last_cutover, request, await leader.admission.answer(request, epoch)
     )
 
 

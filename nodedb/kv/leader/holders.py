@@ -1,9 +1,9 @@
-"""Who holds locks in a data group, for transactions whose coordinators may be on other nodes.
+"""The transactions that hold row locks at a data group's leader, wherever they are coordinated.
 
-Memory of one term of the group's leader. What a transaction holds has a *lock lease*: a number that
-no other grant was or will be given, ``term:32 | count:32``. It ends with the transaction, with the
-term, or when the transaction is silent for too long; whoever shows it later has lost his locks,
-even if a late request has taken the same ones again (PROTOCOL rules 27, 28, 33).
+This state lives in memory for one term. A transaction's locks have a *lock lease*: a number that is
+never used again, ``term:32 | count:32``. The lock lease ends with the transaction, with the term,
+or when the transaction has been silent for too long. A request that names an ended lock lease has
+lost its locks, even if a late request has taken the same ones again (PROTOCOL rules 27, 28, 33).
 """
 
 from __future__ import annotations
@@ -28,12 +28,12 @@ if TYPE_CHECKING:
     from nodedb.runtime.timers import Timers
 
 SILENCE_SECONDS: Final = 5.0
-"""Locks of a transaction that is not heard of for so long are free."""
+"""The leader releases the locks of a transaction that has been silent for this long."""
 WANTED_SILENCE_SECONDS: Final = 3.5
 UNWANTED_SILENCE_SECONDS: Final = 20.0
-"""The same for one with a life, by whether it has been in somebody's way."""
+"""The same limits for a transaction with an epoch, by whether it has blocked another one."""
 STALL_SECONDS: Final = 1.5
-"""A leader that has not looked for so long may not have listened either."""
+"""A leader that has not ticked for this long may also have missed heartbeats."""
 _COUNT_BITS: Final = 32
 
 
@@ -42,14 +42,14 @@ class LockLeaseOver(Exception):
 
 
 class Blocked(Exception):
-    """The lock was not to be had in time; ``blockers`` are the transactions in the way."""
+    """The lock was not granted in time; ``blockers`` are the transactions that block it."""
 
     def __init__(self, blockers: tuple[int, ...]) -> None:
         super().__init__(blockers)
         self.blockers = blockers
 
 
-class Holder(msgspec.Struct, eq=False, rename={"epoch": "life", "chunk_count": "piece_count"}):
+class Holder(msgspec.Struct, eq=False):
     """One transaction's locks. Implements ``nodedb.kv.locks.table.LockOwner``."""
 
     started: int
@@ -60,30 +60,30 @@ class Holder(msgspec.Struct, eq=False, rename={"epoch": "life", "chunk_count": "
     held: list[Hashable] = []
     waiting: LockRequest | None = None
     modes: dict[bytes, int] = {}
-    """What it has locked, and in which strongest mode."""
+    """The strongest mode in which it holds each key."""
     numbers: dict[tuple[bytes, int], int] = {}
     """The number of the last request for each key in each mode."""
     batches: dict[RowBatch, int] = {}
-    """What it has locked besides, many rows at a time, and the numbers of these requests."""
+    """The rows that it has locked in batches, with the numbers of those requests."""
     is_declared: bool = False
-    """Its plain locks are among them, which have no numbers: none is given back any more."""
+    """It has registered local locks. Those have no numbers, so none is unlocked early."""
     chunk_count: int = 0
-    """So many pieces of its writes were staged."""
+    """How many chunks of its writes were staged."""
     staged_vshards: frozenset[int] = frozenset()
     is_busy: bool = False
-    """A request of it is waiting."""
+    """One of its requests is waiting."""
     is_gateway: bool = False
-    """Its transaction is run by another node than the coordinator."""
+    """It is a gateway transaction."""
     epoch: int = 0
-    """Of its process, where all coordinate; what follows is only of such transactions."""
+    """Its epoch, under distributed coordination. The fields below are used only then."""
     number: int = 0
-    """Requests with a lower one come too late."""
+    """The number of its newest request. One with a lower number has arrived too late."""
     vshards: set[int] = set()
     is_wanted: bool = False
     wait_number: int = -1
-    """Of its last request that would wait."""
+    """The number of its last request that was willing to wait."""
     wait_version: int = -1
-    """The timestamp of the version that this one found."""
+    """The timestamp of the version that this request found."""
     poll: Waiter[None] | None = None
     on_free: Callable[[], None] | None = None
 
@@ -112,11 +112,11 @@ class Holders:
         self._looked_at = now()
 
     def __iter__(self) -> Iterator[Holder]:
-        """Iterate over them, a copy."""
+        """Iterate over a copy of the holders."""
         return iter(list(self._all.values()))
 
     def __len__(self) -> int:
-        """Return how many there are."""
+        """Return the number of holders."""
         return len(self._all)
 
     def has_lock_lease(self, transaction_id: int, lock_lease: int) -> bool:
@@ -133,14 +133,14 @@ class Holders:
         return holder
 
     def take(self, holder: Holder, key: bytes, mode: int) -> bool:
-        """Lock a key if nobody stands in the way."""
+        """Lock a key if nothing blocks it."""
         if not self.locks.try_acquire(holder, key, mode):
             return False
         holder.modes[key] = max(mode, holder.modes.get(key, 0))
         return True
 
     def take_numbered(self, holder: Holder, key: bytes, mode: int) -> bool:
-        """Do the same for the holder's newest request."""
+        """Lock a key for the holder's newest request, or note that its holders block it."""
         if self.locks.try_acquire(holder, key, mode):
             holder.numbers[key, mode] = holder.number
             if holder.modes.get(key, 0) < mode:
@@ -151,7 +151,7 @@ class Holders:
         return False
 
     def take_batch(self, holder: Holder, keys: Sequence[bytes], mode: int) -> bool:
-        """Do the same for many keys in one step, if it has many already and nobody has these."""
+        """Lock many unlocked keys in one step, if the holder has many locks already."""
         if len(holder.held) < BULK_KEYS or not self.locks.claim_all(holder, keys, mode):
             return False
         batch = holder.held[-1]
@@ -160,7 +160,7 @@ class Holders:
         return True
 
     def _break_up(self, holder: Holder, keys: set[bytes]) -> None:
-        """Have the batches that some keys are in held as if they had been taken key by key."""
+        """Turn the batches that contain some keys into locks on single keys."""
         first, last = min(keys), max(keys)
         for batch, number in list(holder.batches.items()):
             is_apart = batch.is_ordered and (batch.keys[-1] < first or last < batch.keys[0])
@@ -175,11 +175,11 @@ class Holders:
             self.locks.break_up(holder, batch)
 
     def against(self, key: bytes, mode: int) -> list[Holder]:
-        """Return who has a key in a mode that conflicts with this one."""
+        """Return the transactions that hold a key in a mode which conflicts with this one."""
         return cast("list[Holder]", self.locks.holders(key, mode))
 
     def join_line(self, holder: Holder, key: bytes, mode: int) -> None:
-        """Queue for a key until it is granted or ``leave_line``, whether or not anybody asks."""
+        """Queue for a key until it is granted or ``leave_line``, also between requests."""
 
         def ended() -> None:
             if self.locks.modes_of(holder, key) & mode:
@@ -187,11 +187,11 @@ class Holders:
             _end_poll(holder)
 
         holder.numbers[key, mode] = holder.number
-        holder.is_wanted = True  # Others may come to stand behind it.
+        holder.is_wanted = True  # Others may queue behind it.
         self.locks.enqueue(holder, key, mode).on_done(ended)
 
     async def turn_of(self, holder: Holder, seconds: float) -> None:
-        """Wait for a while, or until somebody is not in line any more."""
+        """Wait until the holder has left the queue, for ``seconds`` at most."""
         _end_poll(holder)
         poll = holder.poll = Waiter()
         timer = self._timers.later(seconds, partial(_end_poll, holder))
@@ -199,7 +199,7 @@ class Holders:
         timer.cancel()
 
     def leave_line(self, holder: Holder) -> None:
-        """Give up a place."""
+        """Leave the queue."""
         self.locks.forget(holder)
         _end_poll(holder)
 
@@ -225,7 +225,7 @@ class Holders:
         holder.modes[key] = max(mode, holder.modes.get(key, 0))
 
     def unlock(self, request: Unlock) -> None:
-        """Free or weaken locks of a transaction that goes on; none asked for since (rule 75)."""
+        """Release or weaken some locks, except those that a later request took (rule 75)."""
         holder = self._all[request.transaction_id]
         if holder.is_declared:
             return
@@ -276,7 +276,7 @@ class Holders:
         return [name for name, holder in self._all.items() if holder.is_gateway and name <= until]
 
     def excuse_stall(self) -> None:
-        """Give everybody time to be heard if this was not called for long."""
+        """After a stall of this process, give the transactions time to be heard again."""
         now = self._now()
         has_stalled, self._looked_at = now - self._looked_at > STALL_SECONDS, now
         for holder in self._all.values() if has_stalled else ():

@@ -1,17 +1,17 @@
-"""Transactions that are on their way to an outcome in one group, as its leader remembers them.
+"""Pending writes and read locks: the transactions that are committing in one group.
 
-From the turn in which it is validated until its outcome is applied, a transaction *marks* the keys
-that it is about to write, and, if what it has read must still hold at its timestamp, *holds* that.
-Its commit timestamp will be above ``bound``. So (PROTOCOL, by rule):
+From its validation until its outcome is applied, a transaction has a *pending write* on each key
+that it is about to write. If its reads must still be valid at its commit timestamp, it also has
+*read locks* on them. That timestamp will be above ``bound``. Therefore (PROTOCOL, by rule):
 
-* a reader at a timestamp above the bound waits for the mark (rules 0, 7): the transaction may
-  commit below what it wants to see;
-* whoever wants to write what is held waits, or fails, whatever its isolation level (rules 1, 9);
-* nothing is closed at or above the lowest bound (rule 44).
+* a reader at a timestamp above the bound waits for the pending write (rules 0, 7), because the
+  transaction may commit at or below the reader's timestamp;
+* a writer of a key under a read lock waits or fails, whatever its isolation level (rules 1, 9);
+* no timestamp is closed above the lowest bound (rule 44).
 
-A long transaction marks *spans* in place of keys: in each index from its first key to its last.
+A long transaction registers *spans* instead of keys: from its first to its last key in each index.
 
-Memory only; a new leader makes it of the intents in its group (``nodedb.kv.outcomes``).
+This lives in memory. A new leader rebuilds it from the group's intents (``nodedb.kv.outcomes``).
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 NOT_PREPARED: Final = -1
 
 
-class Pending(msgspec.Struct, eq=False, rename={"read_locks": "holds"}):
+class Pending(msgspec.Struct, eq=False):
     """One transaction; ``since`` is when it was last heard of, on the leader's monotonic clock."""
 
     transaction_id: int
@@ -70,14 +70,14 @@ class Pending(msgspec.Struct, eq=False, rename={"read_locks": "holds"}):
         return follower
 
     def settle(self) -> None:
-        """Wake whoever waits."""
+        """Wake the requests that wait for this transaction."""
         followers, self.followers = self.followers, []
         for follower in followers:
             follower.set_result(None)
 
 
 class PendingTable:
-    """The pending transactions of a group. A key is marked by at most one (invariant 3)."""
+    """The pending transactions of a group. A key has at most one pending write (invariant 3)."""
 
     def __init__(self) -> None:
         self._all: dict[int, Pending] = {}
@@ -88,19 +88,19 @@ class PendingTable:
         self.holding: dict[int, Pending] = {}
 
     def __len__(self) -> int:
-        """Return how many there are."""
+        """Return the number of pending transactions."""
         return len(self._all)
 
     def __iter__(self) -> Iterator[Pending]:
-        """Iterate over them, a copy, in the order in which they came."""
+        """Iterate over a copy, in order of arrival."""
         return iter(list(self._all.values()))
 
     def add(self, pending: Pending) -> None:
-        """Mark its keys and hold its reads."""
-        marks, keys = self._writers, pending.keys
+        """Register a transaction's pending writes and read locks."""
+        writers, keys = self._writers, pending.keys
         for key in keys:
-            assert key not in marks, "two transactions are about to write one key"
-            marks[key] = pending
+            assert key not in writers, "two transactions are about to write one key"
+            writers[key] = pending
         if pending.spans is not None:
             self._long[pending.transaction_id] = pending
         self._all[pending.transaction_id] = pending
@@ -108,7 +108,7 @@ class PendingTable:
             self.holding[pending.transaction_id] = pending
 
     def remove(self, transaction_id: int) -> None:
-        """Free what a transaction has marked and held, and wake who waits for it."""
+        """Remove a transaction's pending writes and read locks, and wake its waiters."""
         pending = self._all.pop(transaction_id, None)
         if pending is None:
             return
@@ -120,7 +120,7 @@ class PendingTable:
             pending.settle()
 
     def replace(self, prepared: Sequence[Pending]) -> None:
-        """Forget everything but these: the leader has changed. Then wake who waits for the rest."""
+        """Keep only these transactions, for a new term, and wake all earlier waiters."""
         everybody = list(self._all.values())
         self._all.clear()
         self._writers.clear()
@@ -133,14 +133,14 @@ class PendingTable:
 
     def meets(self, transaction_id: int, writes: Sequence[Write]) -> bool:
         """Tell whether a transaction is here already, or another one may write what it writes."""
-        marks = self._writers
+        writers = self._writers
         for _, key, _ in writes:
-            if key in marks:
+            if key in writers:
                 return True
         return transaction_id in self._all or bool(self._long)
 
     def writer_of(self, keys: Collection[bytes], above: int = -1) -> Pending | None:
-        """Return who may write one of the keys and commit at ``above`` or below; -1: at all."""
+        """Return a writer of one of the keys that may commit at or below ``above`` (-1: any)."""
         if self._writers:
             for key in keys:
                 pending = self._writers.get(key)
@@ -161,7 +161,7 @@ class PendingTable:
         return None
 
     def holder_in(self, spans: Collection[Range]) -> Pending | None:
-        """Return a transaction that relies on what some key of these ranges was."""
+        """Return a transaction that has a read lock within these ranges."""
         for pending in self.holding.values():
             assert pending.read_locks is not None
             if any(pending.read_locks.overlaps(start, end) for start, end in spans):
@@ -169,7 +169,7 @@ class PendingTable:
         return None
 
     def holder_of(self, keys: Collection[bytes], but: int) -> Pending | None:
-        """Return a transaction other than ``but`` that relies on what one of the keys was."""
+        """Return a transaction other than ``but`` that has a read lock on one of the keys."""
         for transaction_id, pending in self.holding.items():
             if transaction_id != but:
                 assert pending.read_locks is not None

@@ -1,7 +1,7 @@
-"""Pushdowns of other nodes' statements (``sql.planner.portable``) over the rows stored here.
+"""Evaluates the pushdowns of other nodes' statements (``sql.planner.portable``) on local rows.
 
-A pushdown says itself what its table's rows look like, so no catalog is asked: the one here may be
-a little older or newer than the statement's.
+A pushdown describes its table's row format itself. The local catalog is not consulted, because it
+may be a little older or newer than the statement's.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from sql.planner.portable import Arguments, CompiledPushdown, pack_groups
 from sql.types.catalog import BOOL, type_by_oid
 
 if TYPE_CHECKING:
-    from nodedb.kv.group_reads import Item
+    from nodedb.kv.group import Item
     from sql.types.base import Datum, Row, SqlType
 
 KEPT_MAX: Final = 200
@@ -28,11 +28,11 @@ PUSHDOWN_TICKS: Final = 10
 
 
 class PushdownFailed(Exception):
-    """An expression fails on a row: the statement finds out by itself whether it matters."""
+    """An expression failed on a row. The statement reads the rows to see whether that matters."""
 
 
 class Filtering:
-    """The rows that have passed, in their order; with ``first`` none that surely come later."""
+    """Collects the rows that pass, in order. With ``first``, it drops those beyond that rank."""
 
     def __init__(self, pushdown: RowPushdown, arguments: Arguments, first: int) -> None:
         self._pushdown = pushdown
@@ -54,7 +54,7 @@ class Filtering:
             rows = self._pushdown.rows_of(items)
             found: list[Item] = self._pushdown.compiled.filter_rows(items, rows, self._arguments)
         except (SqlError, ArithmeticError):
-            self._first = 0  # Whether that row counts is not for this node to say.
+            self._first = 0  # Only the statement can tell whether that row matters.
             return items
         return found
 
@@ -89,12 +89,12 @@ class PartialAggregation:
         return len(self._groups)
 
     def packed(self) -> list[Any]:
-        """Return the groups as they travel."""
+        """Return the groups in their wire form."""
         return pack_groups(self._groups.values())
 
 
 class RowPushdown:
-    """One pushdown."""
+    """A compiled pushdown, with the decoder for its table's rows."""
 
     def __init__(self, form: bytes) -> None:
         """Compile it. Raises KeyError, AssertionError or MsgspecError for what is unknown here."""
@@ -111,11 +111,11 @@ class RowPushdown:
         return self._decode([payload for _, payload in items], 0)
 
     def filtering(self, values: bytes, first: int = 0) -> Filtering:
-        """Return what drops rows, for one execution."""
+        """Return a filter for one execution."""
         return Filtering(self, Arguments(values), first)
 
     def grouping(self, values: bytes) -> PartialAggregation:
-        """Return what groups rows, for one execution."""
+        """Return an aggregation for one execution."""
         return PartialAggregation(self, Arguments(values))
 
 

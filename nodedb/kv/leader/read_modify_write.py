@@ -1,8 +1,9 @@
-"""Commits whose one row is made by its leader, of the row that is there (PROTOCOL rule 84).
+"""Server-side read-modify-write: the leader computes a commit's one row (PROTOCOL rule 84).
 
-Such a request's write holds the operands as a row, and it presumes what no key holds. So it is
-refused unless it was completed here, in the step in which it is validated; whatever is out of the
-ordinary, an overflow too, is thereby left to the statement.
+For ``SET n = n + 1`` the request's write holds the operands in the form of a row, and its
+precondition is a value that no key can hold. The request is therefore refused unless this module
+has completed it, in the same step that validates it. Every unusual case, such as an overflow,
+thereby falls back to the statement.
 """
 
 from __future__ import annotations
@@ -19,12 +20,12 @@ if TYPE_CHECKING:
     from nodedb.kv.request import Commit
 
 NEVER_HELD: Final = b""
-"""An absent key is presumed to hold None."""
+"""A precondition that always fails; the precondition for an absent key is None."""
 EDITED_BYTES_MAX: Final = 1 << 14
 
 
 def completed(request: Commit, group: DataGroup) -> Commit:
-    """Return a request with its row made; the same one where that cannot be."""
+    """Return the request with its row computed, or unchanged if that is not possible."""
     ((vshard, key, encoded),) = request.writes
     payload = group.newest(key)
     if payload is None or len(payload) > EDITED_BYTES_MAX or MARK in payload:

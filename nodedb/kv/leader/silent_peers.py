@@ -1,8 +1,8 @@
-"""Which leaders do not answer at all, as opposed to keeping a request waiting for a reason.
+"""Tells a leader that does not answer at all from one that keeps a request waiting for a reason.
 
-A peer at which a request lasts is sent probes that need no work. If none is answered for
-``SILENT_SECONDS``, and the failure detector misses it too, nobody waits for it any more: a group
-that can elect another leader has by then.
+When a request to a peer takes long, this process sends it probes that need no work. If none is
+answered for ``SILENT_SECONDS`` and the failure detector misses the peer too, requests stop waiting
+for it. By then, any group that can elect another leader has done so.
 """
 
 from __future__ import annotations
@@ -17,10 +17,10 @@ if TYPE_CHECKING:
     from nodedb.runtime.timers import Timers
 
 STEP_SECONDS: Final = 0.25
-"""Time is counted in steps, so that this process blames nobody for having stood still itself."""
+"""Time is counted in steps, so that a stall of this process is not blamed on a peer."""
 SILENT_SECONDS: Final = 3.75
 UNASKED_SECONDS: Final = 10.0
-"""A peer that nobody has asked about for so long is forgotten."""
+"""Probing stops when ``is_silent`` has not been asked about the peer for this long."""
 
 
 @dataclass(slots=True)
@@ -41,17 +41,17 @@ class SilentPeers:
         self._doubts: dict[int, _Doubt] = {}
 
     def doubt(self, node_id: int) -> None:
-        """Find out whether a peer is there."""
+        """Start to probe a peer."""
         if node_id not in self._doubts:
             doubt = self._doubts[node_id] = _Doubt()
             self._timers.later(STEP_SECONDS, partial(self._step, node_id, doubt))
 
     def heard(self, node_id: int) -> None:
-        """Note that it is."""
+        """Note that a peer has answered."""
         self._doubts.pop(node_id, None)
 
     def is_silent(self, node_id: int) -> bool:
-        """Tell whether waiting for a peer is over."""
+        """Tell whether requests should stop waiting for a peer."""
         doubt = self._doubts.get(node_id)
         if doubt is None:
             return False

@@ -340,11 +340,11 @@ class Applier:
     # The engine's commits
 
     def _commit_soon(self, *, is_bulk: bool) -> None:
-        count, room = self._uncommitted_bytes, self._retention
+        count, retention = self._uncommitted_bytes, self._retention
         if is_bulk:
             count *= BULK_SHARE
-        if count >= room.commit_bytes and room.is_commit_due(count):
-            if count >= BEHIND_FACTOR * room.commit_bytes:
+        if count >= retention.commit_bytes and retention.is_commit_due(count):
+            if count >= BEHIND_FACTOR * retention.commit_bytes:
                 self._finish_jobs()
             self._commit_when_idle()
         elif not self._commit_is_scheduled:

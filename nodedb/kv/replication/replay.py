@@ -29,7 +29,7 @@ def ensure_free_space(engine: Engine) -> None:
     """Raise StorageFull where the node would only fail later, and less clearly."""
     if not engine.can_take(COMMIT_BYTES):
         raise StorageFull(
-            "the store has no room to apply its log: free some disk space and start again; "
+            "not enough disk space to apply the log: free some space and start again; "
             "nothing is lost"
         )
 

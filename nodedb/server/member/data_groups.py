@@ -13,8 +13,8 @@ import logging
 from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.fault_points import OperationStep, pass_no_step
-from nodedb.kv.leader.local_leader import LocalLeader
-from nodedb.kv.leader.served_group import LeaderHost, NewestTimestamp
+from nodedb.kv.leader.group_leader import GroupLeader
+from nodedb.kv.leader.host import LeaderHost, NewestTimestamp
 from nodedb.server.member.before_v9.fencing import Fencing
 from nodedb.server.member.before_v9.gateway_statements import GatewayStatements
 from nodedb.server.member.decided_changes import DecidedChanges
@@ -82,7 +82,7 @@ class DataGroups:
         self._fencing = Fencing(member, metadata)
         self._decided = DecidedChanges(*own)
         self.calls = GroupCalls(*own, local.leaders, self._fencing, self._decided)
-        self.timestamps = GroupTimestamps(*own, self.calls)
+        self.timestamps = GroupTimestamps(*own, self.calls.requests)
         self.ask, self.allocate = self.calls.ask, self.timestamps.allocate
         self.router = Router(
             transactions,
@@ -92,7 +92,7 @@ class DataGroups:
                 self._newest,
                 timers,
                 self._replicator.now,
-                send=self.calls.send,
+                send=self.calls.requests.send,
             ),
             Routing(metadata),
             local,
@@ -145,7 +145,7 @@ class DataGroups:
 
     def _fence_epoch(self, _node_id: int, epoch: int) -> None:
         for leader in list(self.leaseholders.values()):
-            leader.release_epoch(epoch)
+            leader.lock_grants.release_epoch(epoch)
 
     def _switch_to(self, coordination: Coordination) -> None:
         """Change the kind of coordination. Nothing else in a running process does."""
@@ -165,11 +165,11 @@ class DataGroups:
         self._on_gateway_statements(self.gateway_statements)
         self.gateway_statements.attach()
 
-    def _make_leader(self, group: DataGroup) -> LocalLeader:
+    def _make_leader(self, group: DataGroup) -> GroupLeader:
         host = LeaderHost(self._replicator, self._timers, self._newest, self.allocate, self.ask)
-        leader = LocalLeader(group, host, self.router.is_locked_plainly)
-        leader.on_wait = self._transactions.lock_waits.note_wait
-        leader.has_ended = self._member.liveness.has_ended
+        leader = GroupLeader(group, host, self.router.is_locked_plainly)
+        leader.lock_grants.on_wait = self._transactions.lock_waits.note_wait
+        leader.state.has_ended = self._member.liveness.has_ended
         return leader
 
     def _tick(self) -> None:

@@ -331,7 +331,7 @@ class FollowerReads:
         if isinstance(machine, DataGroup):
             yield from commit_bounds(machine, in_flight)
             if router is not None:
-                yield from router.local.leaders[group_id].bounds()
+                yield from router.local.leaders[group_id].local.bounds()
         elif router is not None and router.decisions.is_changing:
             yield 0  # Rows may get their timestamp before the deciding entry is proposed.
         elif any(isinstance(command, (CatalogCommand, Batch)) for command in in_flight):

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable
 
     from cluster.transport.api import Peer
-    from nodedb.kv.leader.local_leader import LocalLeader
+    from nodedb.kv.leader.group_leader import GroupLeader
     from nodedb.kv.metadata.state import MetadataState
     from nodedb.server.member.before_v9.fencing import Fencing
     from nodedb.server.member.decided_changes import DecidedChanges
@@ -40,28 +40,31 @@ _ADDRESSED = msgspec.msgpack.Decoder(tuple[int, int, bytes])
 """(group id, the coordinator's epoch or 0, request)."""
 
 
-class GroupCalls(GroupRequests):
-    """Sends this process's requests to leaders, and answers for the groups that it leads."""
+class GroupCalls:
+    """Sends and answers requests. Implements ``nodedb.kv.leader.group_requests.Peers``."""
 
     def __init__(
         self,
         member: ClusterMember,
         transactions: TransactionManager,
         metadata: MetadataState,
-        leaders: dict[int, LocalLeader],
+        leaders: dict[int, GroupLeader],
         fencing: Fencing,
         decided: DecidedChanges,
     ) -> None:
         replicator = transactions.replicator
-        super().__init__(
+        self.requests = GroupRequests(
             replicator.node_id,
             transactions,
             leaders,
             member.directory.leader_of,
             transactions.timers,
             replicator.now,
+            self,
         )
+        self._leader_of = member.directory.leader_of
         self._member = member
+        self._leaders = leaders
         self._transactions = transactions
         self._metadata = metadata
         self._replicator = replicator
@@ -81,24 +84,26 @@ class GroupCalls(GroupRequests):
         assert router is not None
         self._routing = router.routing
         router.coordinator.is_silent = lambda group: self._silent.is_silent(self._leader_of(group))
-        self._transport.own_duplex = partial(self.make_exchange, router.coordinator.newest)
+        self._transport.own_duplex = partial(self.requests.make_exchange, router.coordinator.newest)
         self._transport.on_call(DATA_GROUP, self._on_request)
-        self.serve(r.Status, lambda request, _epoch: begin_answer(self._decided.status(request)))
+        self.requests.serve(
+            r.Status, lambda request, _epoch: begin_answer(self._decided.status(request))
+        )
 
     def ask(self, group_id: int, request: r.Request) -> Awaitable[r.Answer]:
         """Send a request to a group's leader. Awaiting the result may raise Unanswered."""
         if self._transactions.coordination.is_distributed:
             if isinstance(request, READS) and (read := self._replica_reads.ask(group_id, request)):
                 return read
-            return super().ask(group_id, request)
+            return self.requests.ask(group_id, request)
         return self._call(group_id, request)
 
-    def _is_led_elsewhere(self, group_id: int, node_id: int) -> bool:
-        """Tell whether to abandon a slow request: the leader has changed or is silent."""
+    def is_led_elsewhere(self, group_id: int, node_id: int) -> bool:
+        """Tell whether a group has another leader by now, or the node has turned out silent."""
         if group_id == _NO_GROUP:
             return False
         self._silent.doubt(node_id)
-        return self._silent.is_silent(node_id) or super()._is_led_elsewhere(group_id, node_id)
+        return self._silent.is_silent(node_id) or self._leader_of(group_id) not in (0, node_id)
 
     def _probe(self, node_id: int) -> None:
         def answered(answer: r.Answer | None) -> None:
@@ -108,7 +113,8 @@ class GroupCalls(GroupRequests):
         with suppress(PeerUnavailable):
             self._connected(node_id).ask(_NO_GROUP, r.AskApplied(), 0, answered)
 
-    def _exchange_with(self, node_id: int) -> Exchange:
+    def exchange_with(self, node_id: int) -> Exchange:
+        """Return the exchange with a node. Raises PeerUnavailable if it is silent or unknown."""
         if self._silent.is_silent(node_id):
             raise PeerUnavailable("its leader does not answer")
         return self._connected(node_id)
@@ -121,7 +127,8 @@ class GroupCalls(GroupRequests):
         assert isinstance(exchange, Exchange)
         return exchange
 
-    def _last_cutover(self) -> int:
+    def last_cutover(self) -> int:
+        """Return the timestamp of the last cutover in the routing table of this process."""
         return self._routing.last_cutover
 
     # Central coordination
@@ -165,10 +172,10 @@ class GroupCalls(GroupRequests):
             leaseholder = self._leaders.get(group_id)
             if leaseholder is None:
                 return NO_REPLICA
-            answer = await leaseholder.answer_coordinator(request, epoch)
+            answer = await leaseholder.admission.answer(request, epoch)
             # A separate call names no routing version: its sender does not know yet that
             # distributed coordination has started.
             is_distributed = self._metadata.cluster.is_distributed
-            return leaseholder.for_routing(0, request, answer) if is_distributed else answer
+            return leaseholder.reads.for_routing(0, request, answer) if is_distributed else answer
         assert isinstance(request, r.Status)
         return await self._decided.status(request)

@@ -15,10 +15,10 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable
 
     from cluster.transport.api import Peer
+    from nodedb.kv.leader.group_requests import GroupRequests
     from nodedb.kv.metadata.state import MetadataState
     from nodedb.kv.request import OnAnswer
     from nodedb.runtime.waiter import Waiter
-    from nodedb.server.member.group_calls import GroupCalls
     from nodedb.server.member.member import ClusterMember
     from nodedb.txn.manager import TransactionManager
     from nodedb.txn.router import Router
@@ -37,7 +37,7 @@ class GroupTimestamps:
         member: ClusterMember,
         transactions: TransactionManager,
         metadata: MetadataState,
-        calls: GroupCalls,
+        calls: GroupRequests,
     ) -> None:
         self._member = member
         self._transactions = transactions

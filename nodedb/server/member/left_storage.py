@@ -18,7 +18,7 @@ from nodedb.txn.liveness.calls import in_background
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Table
 
 if TYPE_CHECKING:
-    from nodedb.kv.leader.local_leader import LocalLeader
+    from nodedb.kv.leader.group_leader import GroupLeader
     from nodedb.kv.metadata.state import MetadataState
     from nodedb.txn.router import Router
 
@@ -57,20 +57,20 @@ class LeftStorage:
         try:
             for group_id, leader in list(self._router.local.leaders.items()):
                 state = self._metadata.catalog.schema_version, leader.group.last_timestamp
-                if not leader.is_leading or self._clean_at.get(group_id) == state:
+                if not leader.state.is_leading or self._clean_at.get(group_id) == state:
                     continue
                 if left := await self._stored(leader) - defined_indexes(self._metadata):
                     await self._clear(group_id, left)
-                elif leader.is_leading:
+                elif leader.state.is_leading:
                     self._clean_at[group_id] = state
         finally:
             self._is_sweeping = False
 
-    async def _stored(self, leader: LocalLeader) -> set[_Index]:
+    async def _stored(self, leader: GroupLeader) -> set[_Index]:
         found: set[_Index] = set()
         group, start, seek_count = leader.group, FIRST_TABLE_STORAGE_ID, 0
         clearing = set(group.clearing)
-        while leader.is_leading and (items := group.rows.scan(start, None, 1)):
+        while leader.state.is_leading and (items := group.rows.scan(start, None, 1)):
             prefix = items[0][0][: PREFIX.size]
             if clearing.isdisjoint((prefix, prefix[: len(FIRST_TABLE_STORAGE_ID)])):
                 found.add(PREFIX.unpack(prefix))

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
     from cluster.transport.api import Peer
     from nodedb.kv.group import DataGroup
-    from nodedb.kv.leader.local_leader import LocalLeader
+    from nodedb.kv.leader.group_leader import GroupLeader
     from nodedb.kv.metadata.state import MetadataState
     from nodedb.runtime.waiter import Waiter
     from nodedb.server.member.member import ClusterMember
@@ -38,7 +38,7 @@ class StoredGroups(Protocol):
     def open_group(self, group_id: int) -> DataGroup:
         """Start a replica."""
 
-    def collect_in(self, leader: LocalLeader) -> None:
+    def collect_in(self, leader: GroupLeader) -> None:
         """Start MVCC garbage collection in a group."""
 
     def close_group(self, group_id: int) -> None:
@@ -58,7 +58,7 @@ class LocalReplicas:
         metadata: MetadataState,
         router: Router,
         stored: StoredGroups,
-        make_leader: Callable[[DataGroup], LocalLeader],
+        make_leader: Callable[[DataGroup], GroupLeader],
         statement_count: Callable[[], int],
     ) -> None:
         self._member = member
@@ -81,7 +81,7 @@ class LocalReplicas:
         self._hand_overs = HandOvers(
             replicator,
             member.timers,
-            self._leaders.get,
+            lambda group_id: leader.state if (leader := self._leaders.get(group_id)) else None,
             member.placing.transfer,
             lambda group_id: group_id == FIRST_DATA_GROUP and self.write_back(),
         )
@@ -116,7 +116,7 @@ class LocalReplicas:
                 self._settled = None
 
     def _lead(self, group: DataGroup) -> None:
-        """Create the ``LocalLeader`` that serves a group whenever this replica leads it."""
+        """Create the ``GroupLeader`` that serves a group whenever this replica leads it."""
         leader = self._leaders[group.group_id] = self._make_leader(group)
         self._stored.collect_in(leader)
 

@@ -44,7 +44,7 @@ def join_sessions(
     leadership.on_begin.append(sessions.sequences.forget_all)
     groups.replicas.write_back = sessions.sequences.write_back
     SequenceCalls(
-        sessions.sequences, sessions.metadata, leadership, liveness, groups.calls
+        sessions.sequences, sessions.metadata, leadership, liveness, groups.calls.requests
     ).attach()
     NotifyCalls(
         sessions.notifications,

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
     from cluster.membership.core import Started
     from nodedb.kv.fault_points import PassPlace
-    from nodedb.kv.leader.leaseholder import Leaseholder
+    from nodedb.kv.leader.group_leader import GroupLeader
     from nodedb.runtime.config import NodeConfig
     from nodedb.runtime.errors import StorageError
     from nodedb.runtime.tasks import LoopTimers
@@ -176,12 +176,12 @@ class NodeData:
         assert isinstance(machine, (MetadataState, DataGroup))
         machine.reload()
 
-    def collect_in(self, leader: Leaseholder) -> None:
+    def collect_in(self, leader: GroupLeader) -> None:
         """Collect garbage in a group as far as nobody reads it; the first one has that already."""
         if leader.group.group_id == FIRST_DATA_GROUP:
             return
         collection = self._collection_of[leader.group.group_id] = GarbageCollector(
-            LeaderVersions(leader.group, self.replicator, leader.readable_from),
+            LeaderVersions(leader.group, self.replicator, leader.lock_leases.readable_from),
             self._clock,
             self._timers,
             max(self._config.gc_ttl_seconds, REPLICATED_TTL_SECONDS_MIN),

@@ -59,9 +59,11 @@ class LeaderLocks:
         """Lock a key by a synchronous call, if its leader is local and the key is free."""
         group_id, vshards = self._route(key, vshard)
         leader = self._router.local.leaders.get(group_id)
-        if leader is None or not leader.is_leading:
+        if leader is None or not leader.state.is_leading:
             return False
-        granted = leader.take_at_once(self._request(group_id, [key], vshards, mode, 0, 0))
+        granted = leader.lock_grants.take_at_once(
+            self._request(group_id, [key], vshards, mode, 0, 0)
+        )
         if granted is None:
             return False
         self._hold(group_id, key, vshard, mode, granted)
@@ -130,7 +132,7 @@ class LeaderLocks:
         wait_ms = self._poll_ms(0.0, is_logged=False) if is_timed else POLL_MS
         request = self._request(group_id, [key], vshards, mode, wait_ms, present_at)
         leader = self._router.local.leaders.get(group_id)
-        if leader is not None and (granted := leader.take_at_once(request)) is not None:
+        if leader is not None and (granted := leader.lock_grants.take_at_once(request)) is not None:
             self._hold(group_id, key, vshard, mode, granted)
             if granted.left:
                 participants.note_left(granted.left)

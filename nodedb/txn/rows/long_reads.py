@@ -20,7 +20,7 @@ from sql.types.json_directory import SEPARATOR, stretches_with
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Sequence
 
-    from nodedb.kv.group_reads import Item
+    from nodedb.kv.group import Item
     from sql.catalog.descriptor import Table
     from sql.types.base import Datum, Row
 

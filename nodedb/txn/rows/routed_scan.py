@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from nodedb.kv import request as r
-    from nodedb.kv.group_reads import Item
+    from nodedb.kv.group import Item
     from nodedb.txn.rows.routed_keys import RoutedKeys
     from nodedb.txn.table_codec import TableCodec, Values
     from sql.types.base import Row

@@ -50,7 +50,7 @@ from sql.catalog.descriptor import PRIMARY_INDEX_ID, Table
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from nodedb.kv.group_reads import Item
+    from nodedb.kv.group import Item
     from nodedb.kv.posting_cache import CachedToken
     from nodedb.kv.row_cache import CachedScan
     from nodedb.txn.rows.row_view import RowView

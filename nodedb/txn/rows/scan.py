@@ -19,8 +19,7 @@ from nodedb.txn.large_buffer import PAYLOAD
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
 
-    from nodedb.kv.group import DataGroup
-    from nodedb.kv.group_reads import Item
+    from nodedb.kv.group import DataGroup, Item
     from nodedb.kv.recent_writes import ReadSet
     from nodedb.kv.row_cache import CachedScan
     from nodedb.txn.rows.long_reads import LongRows

@@ -18,7 +18,7 @@ from nodedb.txn.token_entries import has_vshard_in_pointer
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from nodedb.kv.group_reads import Item
+    from nodedb.kv.group import Item
     from nodedb.txn.rows.store import StatementStore
     from nodedb.txn.table_codec import IndexCodec
     from nodedb.txn.transaction import Transaction

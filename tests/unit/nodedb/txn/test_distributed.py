@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from nodedb.kv import request as r
-from nodedb.kv.leader.served_group import NewestTimestamp
+from nodedb.kv.leader.host import NewestTimestamp
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Runner
 from nodedb.txn.coordinator import COMMIT_SECONDS, Coordinator

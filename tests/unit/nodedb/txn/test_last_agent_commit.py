@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from nodedb.kv import request as r
-from nodedb.kv.leader.served_group import NewestTimestamp
+from nodedb.kv.leader.host import NewestTimestamp
 from nodedb.kv.locks.table import ACCESS_EXCLUSIVE, ROW_EXCLUSIVE
 from nodedb.runtime.errors import SurelyNotCommitted
 from nodedb.runtime.waiter import Interrupts

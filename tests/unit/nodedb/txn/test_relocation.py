@@ -9,7 +9,7 @@ import pytest
 
 from cluster.metadata.data import MovedVshard
 from nodedb.kv import request as r
-from nodedb.kv.leader.served_group import NewestTimestamp
+from nodedb.kv.leader.host import NewestTimestamp
 from nodedb.runtime.waiter import Runner
 from nodedb.txn.local_groups import LocalGroups
 from nodedb.txn.relocation import (

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from nodedb.kv import request as r
-from nodedb.kv.leader.served_group import NewestTimestamp
+from nodedb.kv.leader.host import NewestTimestamp
 from nodedb.txn.coordinator import Coordinator
 from nodedb.txn.timestamp_batches import (
     AWAY_SECONDS,

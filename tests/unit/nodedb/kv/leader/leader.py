@@ -8,8 +8,8 @@ from cluster.ids import FIRST_DATA_GROUP
 from cluster.raft.message import VoteResponse
 from nodedb.kv import request as r
 from nodedb.kv.keys import index_prefix, vshard_of
-from nodedb.kv.leader.coordinated_group import CoordinatedGroup
-from nodedb.kv.leader.served_group import LeaderHost, NewestTimestamp
+from nodedb.kv.leader.group_leader import GroupLeader
+from nodedb.kv.leader.host import LeaderHost, NewestTimestamp
 from nodedb.kv.locks.table import ROW_UPDATE
 from nodedb.runtime.waiter import Runner, Waiter
 from tests.unit.nodedb.txn.simulation import SimulatedNode
@@ -32,7 +32,7 @@ class Leader:
         """While it is there, no timestamp arrives."""
         node = self.node
         host = LeaderHost(node.replicator, node.timers, self.newest, self._allocate, self._ask)
-        self.leaseholder = CoordinatedGroup(node.group, host)
+        self.leaseholder = GroupLeader(node.group, host)
 
     async def _allocate(self) -> int:
         if self.held_back is not None:
@@ -57,7 +57,7 @@ class Leader:
             if coordinator is None:
                 answers.append(await leaseholder.answer(request))
             else:
-                answers.append(await leaseholder.answer_coordinator(request, coordinator))
+                answers.append(await leaseholder.admission.answer(request, coordinator))
 
         def ended(error: BaseException | None) -> None:
             if error is not None:

@@ -10,7 +10,7 @@ import pytest
 
 from nodedb.kv import request as r
 from nodedb.kv.leader.exchange import ANSWER_SECONDS, WAITING_MAX, Exchange
-from nodedb.kv.leader.served_group import NewestTimestamp
+from nodedb.kv.leader.host import NewestTimestamp
 
 
 class End:

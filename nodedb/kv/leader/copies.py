@@ -1,11 +1,11 @@
-"""A data group's leader while rows of vshards are copied from it or to it, and swept afterwards.
+"""The first phase of a vshard move: copying rows between groups while clients keep writing.
 
-The old group's leader notes which keys are written from the copy's beginning on. So the copy needs
-no snapshot, however long it takes: a row is read as it is at that moment, and again if it changes.
-Notes are in memory: with another leader the copy begins again.
+From the start of the copy, the source's leader notes which keys are written. The copy therefore
+needs no snapshot, however long it takes: it reads each row as it is at that moment, and again if it
+changes. The notes are in memory, so the copy starts over under a new leader.
 
-The new group keeps the rows hidden (``nodedb.kv.hidden_vshards``). What has left a group, or was
-copied to it in vain, its leader removes without being asked.
+The destination keeps the rows hidden (``nodedb.kv.hidden_vshards``). Each leader sweeps away,
+without being asked, the rows that have left its group and those of an abandoned copy.
 """
 
 from __future__ import annotations
@@ -16,76 +16,91 @@ from typing import TYPE_CHECKING, Final
 from nodedb.kv import move_requests as m
 from nodedb.kv import request as r
 from nodedb.kv.keys import TIMESTAMP_MAX
-from nodedb.kv.leader.coordinated_group import CoordinatedGroup
-from nodedb.kv.leader.served_group import Refusal
-from nodedb.kv.log_commands import TOMBSTONE, CopiedRows, CopyBegun, SweptRows
+from nodedb.kv.leader.state import (
+    Handlers,
+    LeaderState,
+    Refusal,
+)
+from nodedb.kv.log_commands import (
+    TOMBSTONE,
+    CopiedRows,
+    CopyBegun,
+    SweptRows,
+    Write,
+)
 from nodedb.kv.vshard_fences import TABLE_KEYS, CopyNotes
 from nodedb.runtime.waiter import Runner
-from sql.errors import DiskFull
+from sql.errors import (
+    DiskFull,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Collection
 
-    from nodedb.kv.group import DataGroup
-    from nodedb.kv.leader.served_group import LeaderHost
-    from nodedb.kv.log_commands import Write
+    from nodedb.kv.leader.reads import Reads
 
 COPY_SECONDS: Final = 60.0
-"""A copy is given up when nothing was heard of it for so long."""
+"""A copy is abandoned when its mover has been silent for this long."""
 BATCH_BYTES: Final = 1 << 20
-TURNS_MAX: Final = 64
-"""For so many turns of the loop rows are looked for before what was found is returned."""
+ITERATIONS_MAX: Final = 64
+"""A search for rows returns what it has found after this many event-loop iterations."""
 
 
-class CopyingGroup(CoordinatedGroup):
-    """The part of ``nodedb.kv.leader.moving_group.MovingGroup`` that keeps nobody waiting."""
+class Copies:
+    """Serves one group as the source or the destination of a copy."""
 
     batch_rows = 1024
-    """So many are looked at in a turn, and about so many are in an entry."""
+    """The rows examined in one event-loop iteration, and roughly those in one log entry."""
 
-    def __init__(self, group: DataGroup, host: LeaderHost) -> None:
-        super().__init__(group, host)
-        self._handlers |= {
+    def __init__(self, state: LeaderState, reads: Reads) -> None:
+        self._state = state
+        self._group = state.group
+        self._fences = state.fences
+        self._replicator = state.replicator
+        self._now = state.now
+        self._newest = state.newest
+        self._reads = reads
+        self._hidden = state.fences.hidden
+        self._copy_id = 0
+        self._copied_at = 0.0
+        """When the last request of a copy arrived."""
+        self._is_sweeping = False
+        self.handlers: Handlers = {
             m.VshardSizes: self._sizes,
             r.NoteWrites: self._note_writes,
+            r.Extract: self._extract,
             m.ReadCopy: self._read_copy,
             m.ReadNotes: self._read_notes,
             m.BeginCopy: self._begin_copy,
             m.WriteCopy: self._write_copy,
         }
-        self.fences = group.records.vshard_fences
-        self._hidden = self.fences.hidden
-        self._copy_id = 0
-        self._copied_at = 0.0
-        """When a copy was last heard of."""
-        self._is_sweeping = False
+        state.on_begin.append(self._begin_term)
 
-    def _begin(self, term: int) -> None:
+    def _begin_term(self) -> None:
         self._copied_at = self._now()
-        super()._begin(term)
 
     async def _sizes(self, request: m.VshardSizes) -> m.VshardBytes:
         del request
-        await self._enter()
-        return m.VshardBytes(self.group.vshard_bytes.copy())
+        await self._state.enter()
+        return m.VshardBytes(self._group.vshard_bytes.copy())
 
-    # The old group
+    # The source
 
     async def _note_writes(self, request: r.NoteWrites) -> r.Locked:
-        term = await self._enter()
-        if not self.fences.closed.isdisjoint(request.vshards):
+        term = await self._state.enter()
+        if not self._fences.closed.isdisjoint(request.vshards):
             raise Refusal(r.NOT_SERVED, detail="an earlier move of its vshards is not over")
         if request.copy_id >= self._copy_id and not request.vshards:
-            self.group.notes = None
+            self._group.notes = None
         elif request.copy_id > self._copy_id:
-            self.group.notes = CopyNotes(request.copy_id, term, request.vshards)
+            self._group.notes = CopyNotes(request.copy_id, term, request.vshards)
         self._copy_id = max(self._copy_id, request.copy_id)
         self._copied_at = self._now()
         return r.Locked(term, [])
 
-    def _notes_of(self, copy_id: int, term: int) -> CopyNotes:
-        """Return the notes of a copy; refuse if they may lack something."""
-        notes = self.group.notes
+    def notes_of(self, copy_id: int, term: int) -> CopyNotes:
+        """Return a copy's notes of written keys; refuse if they may be incomplete."""
+        notes = self._group.notes
         if notes is None or (notes.copy_id, notes.term) != (copy_id, term):
             raise Refusal(r.LOCK_LEASE_OVER)
         self._copied_at = self._now()
@@ -93,25 +108,25 @@ class CopyingGroup(CoordinatedGroup):
 
     async def _extract(self, request: r.Extract) -> r.Extracted:
         self._copied_at = self._now()
-        return await super()._extract(request)
+        return await self._reads.extract(request)
 
     async def _read_copy(self, request: m.ReadCopy) -> r.Extracted:
-        await self._enter()
-        notes = self._notes_of(request.copy_id, request.term)
+        await self._state.enter()
+        notes = self.notes_of(request.copy_id, request.term)
         return r.Extracted(*await self._find(notes.vshards, request.start))
 
     async def _find(
         self, vshards: Collection[int], start: bytes
     ) -> tuple[list[Write], bytes | None]:
-        """Return a batch of the newest rows of vshards, and where to go on; None at the end."""
-        group, term = self.group, self._term
+        """Return a batch of some vshards' newest rows, and the next key or None at the end."""
+        group, term = self._group, self._state.term
         headers = frozenset(v.to_bytes(2, "big") for v in vshards if group.vshard_keys[v])
         if not headers:
             return [], None
         scan = partial(group.scan_vshards, headers)
         found: list[Write] = []
         byte_count = 0
-        for _ in range(TURNS_MAX):
+        for _ in range(ITERATIONS_MAX):
             rows, bound = scan(start, TABLE_KEYS[1], TIMESTAMP_MAX, self.batch_rows)
             dropped = tuple(group.clearing)
             for row in rows:
@@ -123,14 +138,14 @@ class CopyingGroup(CoordinatedGroup):
             if bound is None:
                 return found, None
             start = bound
-            await self._pause(0.0)
-            if self._serve() != term:
+            await self._state.pause(0.0)
+            if self._state.serve() != term:
                 raise Refusal(r.NOT_SERVED)
         return found, start
 
     async def _read_notes(self, request: m.ReadNotes) -> m.NotedRows:
-        await self._enter()
-        notes = self._notes_of(request.copy_id, request.term)
+        await self._state.enter()
+        notes = self.notes_of(request.copy_id, request.term)
         notes.forget(request.after)
         rows: list[Write] = []
         last, byte_count = request.after, 0
@@ -138,16 +153,16 @@ class CopyingGroup(CoordinatedGroup):
             if len(rows) >= self.batch_rows or byte_count >= BATCH_BYTES:
                 return m.NotedRows(rows, last, has_more=True)
             last = number
-            if vshard not in self.fences.gone:  # Its tombstones are those of the sweep.
-                payload = self.group.newest(key) or TOMBSTONE
+            if vshard not in self._fences.gone:  # There the sweep writes the tombstones.
+                payload = self._group.newest(key) or TOMBSTONE
                 rows.append((vshard, key, payload))
                 byte_count += len(key) + len(payload)
         return m.NotedRows(rows, last, has_more=False)
 
-    # The new group
+    # The destination
 
     async def _begin_copy(self, request: m.BeginCopy) -> r.Done:
-        term = await self._enter()
+        term = await self._state.enter()
         hidden, copy_id = self._hidden, request.copy_id
         self._copied_at = self._now()
 
@@ -157,54 +172,55 @@ class CopyingGroup(CoordinatedGroup):
         if not is_done():
             if request.vshards and hidden.is_outdated(copy_id):
                 raise Refusal(r.LOCK_LEASE_OVER)
-            await self._propose(CopyBegun(copy_id, request.vshards), term)
+            await self._state.propose(CopyBegun(copy_id, request.vshards), term)
         if not is_done():
             raise Refusal(r.NOT_SERVED, detail="an earlier move is being cleaned up")
         return r.Done()
 
     async def _write_copy(self, request: m.WriteCopy) -> r.Done:
         self._newest.observe(request.timestamp)
-        term = await self._enter()
+        term = await self._state.enter()
         self._copied_at = self._now()
         try:
             self._replicator.retention.ensure(0, self._replicator.node_id)
         except DiskFull as error:
             raise Refusal(r.DISK_FULL, detail=error.detail or "") from error
         rows = CopiedRows(request.copy_id, request.timestamp, request.writes)
-        if not await self._propose(rows, term):
+        if not await self._state.propose(rows, term):
             raise Refusal(r.NOT_SERVED, detail="the leader has changed")
         if (self._hidden.copy_id, self._hidden.copied_at) != (rows.copy_id, rows.timestamp):
             raise Refusal(r.LOCK_LEASE_OVER)
         return r.Done()
 
-    # What happens when nobody asks
+    # Cleaning up
 
     def tick(self) -> None:
-        """Also drop the notes of a copy that was given up, whoever leads by now."""
-        if self.group.notes is not None and self._now() - self._copied_at > COPY_SECONDS:
-            self.group.notes = None
-        super().tick()
+        """Drop the notes of an abandoned copy, even if this replica no longer leads."""
+        if self._group.notes is not None and self._now() - self._copied_at > COPY_SECONDS:
+            self._group.notes = None
 
-    def _has_leftovers(self) -> bool:
-        return bool(self._hidden.arriving or self._hidden.stray) or super()._has_leftovers()
+    @property
+    def has_leftovers(self) -> bool:
+        """Tell whether the group holds rows that are arriving or have to be swept."""
+        return bool(self._hidden.arriving or self._hidden.stray)
 
-    def _drop_leftovers(self) -> None:
-        super()._drop_leftovers()
+    def drop_leftovers(self) -> None:
+        """Start a sweep if one is needed and none is running."""
         if not self._is_sweeping and (self._hidden.arriving or self._hidden.stray):
             self._is_sweeping = True
             Runner(self._sweep(), self._end_sweep).step()
 
     async def _sweep(self) -> None:
-        """Remove the stray rows by one pass over the group; nobody writes them meanwhile."""
-        hidden, term = self._hidden, self._term
+        """Remove the stray rows in one pass over the group; no transaction can write them."""
+        hidden, term = self._hidden, self._state.term
         if hidden.arriving and self._now() - self._copied_at > COPY_SECONDS:
-            await self._propose(CopyBegun(hidden.copy_id), term)
+            await self._state.propose(CopyBegun(hidden.copy_id), term)
         vshards = tuple(sorted(hidden.stray))
         bound: bytes | None = TABLE_KEYS[0]
-        while vshards and bound is not None and await self._enter() == term:
+        while vshards and bound is not None and await self._state.enter() == term:
             rows, bound = await self._find(vshards, bound)
             writes = [(vshard, key, TOMBSTONE) for vshard, key, _ in rows]
-            if not await self._propose(SweptRows(writes, () if bound else vshards), term):
+            if not await self._state.propose(SweptRows(writes, () if bound else vshards), term):
                 return
 
     def _end_sweep(self, error: BaseException | None) -> None:

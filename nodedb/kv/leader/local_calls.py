@@ -1,0 +1,122 @@
+"""Synchronous calls to a group's leader from its own process: no coroutine and no encoding.
+
+Such a call never waits. Where a request would wait for the lease, a lock or an outcome, the call
+does nothing and says so, and the caller falls back to sending the request.
+
+Under distributed coordination a row is locked in the group's table
+(``nodedb.kv.leader.lock_grants``). Under central coordination a row that is locked by a local call
+is only in the lock table of the process. That is enough: the leader looks there before it grants
+the row to a gateway transaction, and a later coordinator fences the group first. Such a *local
+lock* lasts as long as both the group's term and the coordinator's term (PROTOCOL rule 27).
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from nodedb.kv.leader.pending import Pending
+from nodedb.kv.leader.state import (
+    LeaderState,
+    Refusal,
+)
+from nodedb.kv.locks.table import ROW_SHARE_LOCK
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+
+    from nodedb.kv.leader.admission import SenderAdmission
+    from nodedb.kv.leader.validation import Validator
+    from nodedb.kv.recent_writes import ReadSet
+
+
+class LocalCalls:
+    """The calls that the transactions of this process make to one group."""
+
+    def __init__(
+        self, state: LeaderState, validator: Validator, admission: SenderAdmission
+    ) -> None:
+        self._state = state
+        self._pending = state.pending
+        self._core = state.core
+        self._now = state.now
+        self._validator = validator
+        self._admission = admission
+
+    def term_for(self, epoch: int) -> int:
+        """Return the group's term if this replica serves that epoch right now, else 0."""
+        return (
+            self._state.term
+            if self._admission.admits_epoch(epoch) and self._state.is_serving()
+            else 0
+        )
+
+    @property
+    def votes_alone(self) -> bool:
+        """Tell whether this is the only voter, so that an entry in its log is committed."""
+        core = self._core
+        return len(core.configuration.voters) == 1 and not core.conf_change_in_flight
+
+    def bounds(self) -> list[int]:
+        """Return the lower bounds of the commits that were validated in this term (rule 44)."""
+        return [each.bound for each in self._pending] if self._core.term == self._state.term else []
+
+    def is_free(self, key: bytes, mode: int) -> bool:
+        """Tell whether a key has no conflicting lock here and no pending write (rule 31)."""
+        return (
+            self._state.holders.locks.is_free(key, mode) and self._pending.writer_of((key,)) is None
+        )
+
+    def adopt(
+        self, transaction_id: int, term: int, epoch: int, locks: Iterable[tuple[bytes, int]]
+    ) -> int:
+        """Register the local locks that a transaction took in a term, for its later requests.
+
+        Returns their lock lease, or 0 if they were lost.
+        """
+        if not (
+            self._core.term == self._state.term == term and self._admission.admits_epoch(epoch)
+        ):
+            return 0
+        holders = self._state.holders
+        holder = holders.get(transaction_id) or holders.add(transaction_id)
+        holder.seen_at = self._now()
+        holder.is_declared = True
+        return holder.lock_lease if all(holders.take(holder, *lock) for lock in locks) else 0
+
+    def admits(
+        self,
+        transaction_id: int,
+        held: int,
+        keys: Sequence[bytes],
+        reads: ReadSet | None,
+        snapshot: int,
+    ) -> bool:
+        """Validate a commit that gets its timestamp and is proposed in this same step.
+
+        ``held`` is the lock lease of the locks that it took by request, or 0 if there are none.
+        """
+        holders, pending = self._state.holders, self._pending
+        if held and not holders.has_lock_lease(transaction_id, held):
+            return False
+        if reads is not None:
+            try:
+                self._validator.check_reads(reads.keys, reads.ranges, snapshot)
+            except Refusal:
+                return False
+        return (
+            pending.writer_of(keys) is None
+            and pending.holder_of(keys, transaction_id) is None
+            and not holders.locks.is_taken(keys, ROW_SHARE_LOCK, holders.get(transaction_id))
+        )
+
+    def add_pending(self, transaction_id: int, keys: Sequence[bytes], timestamp: int) -> None:
+        """Make readers wait for a validated commit, until ``remove_pending``.
+
+        It needs no read locks: it has its timestamp, so any writer of what it read gets a later
+        one.
+        """
+        self._pending.add(Pending(transaction_id, timestamp - 1, keys, None, self._now()))
+
+    def remove_pending(self, transaction_id: int, term: int) -> None:
+        """Release a transaction's pending writes and locks: its entry is applied or lost."""
+        self._state.end(transaction_id, term)

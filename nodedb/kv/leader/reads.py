@@ -1,0 +1,266 @@
+"""The reads that a data group's leader serves: keys, ranges, aggregates and whole vshards.
+
+A read at a timestamp first waits for every pending write to its keys that may still commit at or
+below that timestamp (``nodedb.kv.leader.pending``; PROTOCOL rules 0, 7). Otherwise a second read at
+the same timestamp could see a row that the first one missed.
+"""
+
+from __future__ import annotations
+
+from functools import cached_property, partial
+from typing import TYPE_CHECKING, Any, Final
+
+from nodedb.kv import request as r
+from nodedb.kv.copy_reads import read_changes, read_versions
+from nodedb.kv.journal_requests import JournalPage, ReadChunks, ReadJournal
+from nodedb.kv.keys import SEQUENCE_STORAGE_ID, storage_prefix
+from nodedb.kv.leader.pushdown import PushdownCache, PushdownFailed
+from nodedb.kv.leader.state import (
+    WAIT_SECONDS_MAX,
+    AtOnce,
+    Handlers,
+    LeaderState,
+    Refusal,
+    wake,
+)
+from nodedb.kv.log_commands import (
+    RowWrites,
+    Write,
+)
+from nodedb.kv.row_xmins import answer_read
+from nodedb.kv.vshard_fences import TABLE_KEYS
+from nodedb.runtime.waiter import Waiter
+from sql.errors import (
+    SnapshotTooOld,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from nodedb.kv.group import Item
+
+PUSHDOWN_ROWS: Final = 1024
+PUSHDOWN_BATCHES_MAX: Final = 64
+GROUPS_MAX: Final = 4096
+"""An aggregate's answer has at most this many groups, plus those of the last batch."""
+RESERVING_SECONDS: Final = 0.002
+_SEQUENCES: Final = storage_prefix(SEQUENCE_STORAGE_ID)
+_READING: Final = r.Get, r.Read, r.Look, r.Scan, r.Aggregate, r.ReadVersions, r.ReadChanges
+
+
+class Reads:
+    """Answers the requests that read one group."""
+
+    def __init__(self, state: LeaderState) -> None:
+        self._state = state
+        self._group = state.group
+        self._pending = state.pending
+        self._fences = state.fences
+        self._replica = state.replica
+        self._replicator = state.replicator
+        self._timers = state.timers
+        self._now = state.now
+        self._newest = state.newest
+        self.handlers: Handlers = {
+            r.Get: self._get,
+            r.Read: self._read,
+            r.ReadXmins: self._read,
+            r.Look: self._look,
+            r.Scan: self._scan,
+            r.Aggregate: self._aggregate,
+            r.ReadVersions: self._versions,
+            r.ReadChanges: self._changes,
+            ReadJournal: self._journal,
+            ReadChunks: self._chunks,
+            r.AskApplied: self._ask_applied,
+        }
+        self.at_once: AtOnce = {r.Get: self._get_at_once}
+
+    @cached_property
+    def _pushdowns(self) -> PushdownCache:
+        return PushdownCache()
+
+    def for_routing(self, last_cutover: int, request: r.Request, answer: r.Answer) -> r.Answer:
+        """Return an answer, or refuse a read whose sender has not heard of the last cutover.
+
+        The rows may be in another group by now. The sender retries until its routing table has
+        caught up, and then routes the read again.
+        """
+        if last_cutover < self._fences.last_cutover and isinstance(request, _READING):
+            return r.Refused(r.NOT_SERVED, detail="vshards have moved, which is not known here yet")
+        return answer
+
+    # Keys
+
+    def _get_at_once(self, request: r.Get, _epoch: int, reply: r.OnAnswer) -> bool:
+        try:
+            self._state.serve()
+            answer = self._get_unless_pending(request)
+        except (Refusal, SnapshotTooOld):
+            return False
+        if answer is None:
+            return False
+        reply(answer)
+        return True
+
+    async def _get(self, request: r.Get) -> r.Payloads:
+        await self._state.enter()
+        deadline = self._now() + WAIT_SECONDS_MAX
+        while (answer := self._get_unless_pending(request)) is None:
+            writer = self._pending.writer_of((request.key,), request.timestamp)
+            assert writer is not None
+            await self._state.wait_for(writer, deadline)
+        return answer
+
+    def _get_unless_pending(self, request: r.Get) -> r.Payloads | None:
+        key, timestamp = request.key, request.timestamp
+        if self._pending.writer_of((key,), timestamp) is not None:
+            return None
+        if timestamp >= 0:
+            self._newest.observe(timestamp)
+            return r.Payloads([self._group.read(key, timestamp)])
+        if request.vshard in self._fences.gone:
+            raise Refusal(r.MOVED)
+        return r.Payloads([self._group.newest(key)])
+
+    async def _read(self, request: r.Read) -> r.Payloads:
+        timestamp = request.timestamp
+        self._newest.observe(timestamp)
+        await self._state.enter()
+        deadline = self._now() + WAIT_SECONDS_MAX
+        while (writer := self._pending.writer_of(request.keys, timestamp)) is not None:
+            await self._state.wait_for(writer, deadline)
+        return answer_read(self._group, request)
+
+    async def _look(self, request: r.Look) -> r.Locked:
+        await self._state.enter()
+        deadline = self._now() + WAIT_SECONDS_MAX
+        while (writer := self._pending.writer_of(request.keys)) is not None:
+            await self._state.wait_for(writer, deadline)
+        newest = self._group.newest_version
+        return r.Locked(0, [newest(key) for key in request.keys])
+
+    async def _chunks(self, request: ReadChunks) -> r.Payloads:
+        await self._state.enter()
+        return r.Payloads(self._group.journal.chunks(request.keys))
+
+    async def _ask_applied(self, _request: r.AskApplied) -> r.AppliedUpTo:
+        await self._state.enter()
+        return r.AppliedUpTo(self._replica.applied_index)
+
+    # Ranges
+
+    async def _scan(self, request: r.Scan) -> r.Items:
+        await self._settle_range(request)
+        pushdown = self._pushdowns.find(request.pushdown) if request.pushdown else None
+        if pushdown is None:
+            items, bound = self._group.scan(
+                request.start,
+                request.end,
+                request.timestamp,
+                request.limit,
+                reverse=request.reverse,
+            )
+            return r.Items(items, bound)
+        filtering = pushdown.filtering(request.values, request.first)
+
+        def take(items: list[Item]) -> bool:
+            return filtering.add(items) >= request.limit and not request.first
+
+        scan = partial(self._group.scan, reverse=request.reverse)
+        bound = await self._pass_over(request, take, scan, reverse=request.reverse)
+        return r.Items(filtering.found, bound)
+
+    async def _aggregate(self, request: r.Aggregate) -> r.Groups:
+        await self._settle_range(request)
+        pushdown = self._pushdowns.find(request.pushdown)
+        if pushdown is None:
+            raise Refusal(r.NOT_PUSHED_DOWN)
+        groups = pushdown.grouping(request.values)
+
+        def take(items: list[Item]) -> bool:
+            return groups.add(items) >= GROUPS_MAX
+
+        try:
+            bound = await self._pass_over(request, take, self._group.scan)
+        except PushdownFailed as error:
+            raise Refusal(r.NOT_PUSHED_DOWN) from error
+        return r.Groups(groups.packed(), bound)
+
+    async def _versions(self, request: r.ReadVersions) -> r.Items:
+        await self._settle_range(request)
+        return read_versions(self._group, request)
+
+    async def _changes(self, request: r.ReadChanges) -> r.ChangedKeys:
+        await self._settle_range(request)
+        return read_changes(self._group, request, self._state.term)
+
+    async def _journal(self, request: ReadJournal) -> JournalPage:
+        await self._settle(_SEQUENCES, TABLE_KEYS[1], request.timestamp)
+        return self._group.journal.read(request, self._group.last_timestamp)
+
+    async def extract(self, request: r.Extract) -> r.Extracted:
+        """Return a batch of the rows that some vshards had at a timestamp."""
+        await self._settle_range(request)
+        scan = partial(
+            self._group.scan_vshards, frozenset(v.to_bytes(2, "big") for v in request.vshards)
+        )
+        found: list[Write] = []
+
+        def take(rows: list[Write]) -> bool:
+            found.extend(rows)
+            return len(found) >= PUSHDOWN_ROWS
+
+        bound = await self._pass_over(request, take, scan)
+        return r.Extracted(found, bound)
+
+    async def _settle_range(
+        self, request: r.Scan | r.Aggregate | r.ReadVersions | r.ReadChanges | r.Extract
+    ) -> None:
+        await self._settle(request.start, request.end, request.timestamp)
+
+    async def _settle(self, start: bytes, end: bytes, timestamp: int) -> None:
+        """Wait until nothing can commit in a range at or below a timestamp any more."""
+        self._newest.observe(timestamp)
+        await self._state.enter()
+        deadline = self._now() + WAIT_SECONDS_MAX
+        while (writer := self._pending.writer_in(start, end, timestamp)) is not None:
+            await self._state.wait_for(writer, deadline)
+        while start < TABLE_KEYS[0] and self._is_reserving(timestamp):
+            pause: Waiter[None] = Waiter()
+            self._timers.later(RESERVING_SECONDS, partial(wake, pause))
+            await pause
+            self._state.serve()
+
+    def _is_reserving(self, timestamp: int) -> bool:
+        """Tell whether a write to a sequence is in flight: it has no pending write to wait for."""
+        return any(
+            isinstance(value, RowWrites) and value.commit_timestamp <= timestamp
+            for value in self._replicator.in_flight(self._group.group_id)
+        )
+
+    async def _pass_over(
+        self,
+        request: r.Scan | r.Aggregate | r.Extract,
+        take: Callable[[list[Any]], bool],
+        scan: Callable[[bytes, bytes, int, int], tuple[list[Any], bytes | None]],
+        *,
+        reverse: bool = False,
+    ) -> bytes | None:
+        """Pass a range's rows to ``take`` until it has enough or the request has used its batches.
+
+        Other work runs between batches. Returns the key to continue from, or None at the end.
+        """
+        start, end, term = request.start, request.end, self._state.term
+        bound: bytes | None = None
+        for _ in range(PUSHDOWN_BATCHES_MAX):
+            items, bound = scan(start, end, request.timestamp, PUSHDOWN_ROWS)
+            if take(items) or bound is None:
+                break
+            start, end = (start, bound) if reverse else (bound, end)
+            pause: Waiter[None] = Waiter()
+            self._timers.soon(partial(wake, pause))
+            await pause
+            if self._state.serve() != term:
+                raise Refusal(r.NOT_SERVED)
+        return bound
