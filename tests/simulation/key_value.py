@@ -35,6 +35,8 @@ class KeyValueTransaction(Participants):
 
     def __init__(self, coordinator: Coordinator, timestamp: int, level: Level) -> None:
         super().__init__(coordinator, timestamp, level, NoLocalGroups(coordinator.newest))
+        self._writes = self.writes
+        """The name under which the workloads read the writes of any kind of transaction."""
 
     async def begin_statement(self) -> None:
         """Take a new snapshot where each statement has its own."""

@@ -38,6 +38,10 @@ async def _unconfirmed(_self: Deadlocks, first: WaitGraph) -> tuple[WaitGraph, s
     return first, set(first.waits())
 
 
+async def _unlock_uncounted(participants: Participants, group_id: int, request: Any) -> None:
+    await participants.coordinator.tell(group_id, request)
+
+
 CANARIES = {
     "75 a late unlock frees what was locked since": (Holders, "unlock", _unlock_whatever, "relies"),
     "79 who asks again goes to the end": (Holders, "turn_of", _queue_anew, "its place"),
@@ -45,7 +49,7 @@ CANARIES = {
     "79 locks on their way back count": (
         Participants,
         "_unlock",
-        Participants._tell,
+        _unlock_uncounted,
         "never stood",
     ),
     "79 nobody searches": (Deadlocks, "note_wait", lambda _: None, "left"),
