@@ -37,7 +37,7 @@ class CoordinationFacts(ABC):
     shares_sequences: ClassVar[bool] = False
     """Several processes draw from one sequence, so they ask the metadata leader for values."""
 
-    hurried_ttl_seconds: ClassVar[float] = REPLICATED_TTL_SECONDS_MIN
+    hurried_ttl_seconds: ClassVar[int] = REPLICATED_TTL_SECONDS_MIN
     """How long replaced versions are kept while the disk is nearly full."""
 
     @property

@@ -245,7 +245,7 @@ class TransactionManager:
         self.relocation_status = coordination.relocation_status
 
     @property
-    def hurried_ttl_seconds(self) -> float:
+    def hurried_ttl_seconds(self) -> int:
         """How long replaced versions are kept while the disk is nearly full."""
         return self.coordination.hurried_ttl_seconds
 

@@ -56,7 +56,7 @@ class Versions(Protocol):
     group: DataGroup
 
     @property
-    def hurried_ttl_seconds(self) -> float:
+    def hurried_ttl_seconds(self) -> int:
         """How long replaced versions are kept while the disk is nearly full."""
 
     @property
