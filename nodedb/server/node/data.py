@@ -1,4 +1,4 @@
-"""What a node makes of its log and its engine: the groups' replicas, and transactions over them."""
+"""Builds the groups' replicas, and transactions over them, on a node's log and engine."""
 
 from __future__ import annotations
 
@@ -165,13 +165,13 @@ class NodeData:
         """Let go of a group whose replica was removed."""
         group = self.groups.pop(group_id)
         group.row_cache.clear()
-        group.watermark = TIMESTAMP_MAX  # Whoever still reads it must not take it for empty.
+        group.watermark = TIMESTAMP_MAX  # A remaining reader must not take it for empty.
         collection = self._collection_of.pop(group_id)
         collection.stop()
         self.collections.remove(collection)
 
     def reload_group(self, group_id: int) -> None:
-        """Have a group's machine read its state again: a snapshot has replaced it."""
+        """Have a group's state machine read its state again: a snapshot has replaced it."""
         machine = self.replicator.replicas[group_id].machine
         assert isinstance(machine, (MetadataState, DataGroup))
         machine.reload()
