@@ -213,7 +213,7 @@ class DiskSpaceMonitor:
                 path,
             )
         elif level is FreeSpaceLevel.LOW and before is FreeSpaceLevel.AMPLE:
-            _LOGGER.warning('room is getting short in "%s": %d MiB are left', path, left)
+            _LOGGER.warning('free space is getting short in "%s": %d MiB are left', path, left)
         else:
             _LOGGER.info('there is free space again in "%s": %d MiB', path, left)
         if self._member is not None:

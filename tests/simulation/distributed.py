@@ -20,7 +20,7 @@ from cluster.metadata.command import ClusterVersionBump
 from cluster.metadata.data import DISTRIBUTED_VERSION
 from cluster.transport.methods import CATALOG
 from nodedb.runtime.waiter import Interrupts
-from nodedb.server.member.global_locks import Booking
+from nodedb.server.member.global_locks import GlobalLockWiring
 from nodedb.txn.local_groups import NotLocal
 from nodedb.txn.timestamps import leader_has_changed
 from sql.errors import SnapshotTooOld
@@ -58,9 +58,9 @@ class DistributedMember(MovingMember):
         self.metadata.on_cluster_change.append(partial(self.world.note_epochs, self))
         self.repeat("liveness", 0.2, partial(self.liveness.tick, self._is_live))
         # Groups ask for the outcome of a cutover; other global locks would need sessions.
-        booking = Booking.__new__(Booking)
-        booking._transactions, booking._liveness = self.manager, self.liveness
-        self.liveness.on_call(CATALOG, booking._on_question)
+        wiring = GlobalLockWiring.__new__(GlobalLockWiring)
+        wiring._transactions, wiring._liveness = self.manager, self.liveness
+        self.liveness.on_call(CATALOG, wiring._on_question)
 
     def _give_noted(self, count: int = 1) -> int:
         first = self._give(count)

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 TICK_SECONDS: Final = 0.25
 
 
-class Booking:
+class GlobalLockWiring:
     """Runs a lock client for each epoch of this process, and a server for each leader term."""
 
     def __init__(self, member: ClusterMember, sessions: SessionManager) -> None:

@@ -6,7 +6,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from cluster.transport.methods import MAINTENANCE, SCHEDULER_REST
-from nodedb.server.member.global_locks import Booking
+from nodedb.server.member.global_locks import GlobalLockWiring
 from nodedb.server.member.left_storage import SWEEP_SECONDS, LeftStorage
 from nodedb.server.member.notify_calls import NotifyCalls
 from nodedb.server.member.sequence_calls import SequenceCalls
@@ -53,7 +53,7 @@ def join_sessions(
         sessions.timers,
         partial(_end_listeners, sessions),
     ).attach()
-    Booking(member, sessions).attach()
+    GlobalLockWiring(member, sessions).attach()
     left_storage = LeftStorage(groups.router, sessions.metadata)
     liveness.when_started(
         lambda: member.tasks.repeat("left storage", SWEEP_SECONDS, left_storage.tick)
