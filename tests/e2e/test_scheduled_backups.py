@@ -73,7 +73,7 @@ def workers(node: NodeProcess) -> list[int]:
     found = []
     for child in psutil.Process(node.process_id).children(recursive=True):
         try:
-            found += [child.pid] if "backup_worker" in " ".join(child.cmdline()) else []
+            found += [child.pid] if "cli.backup.worker" in " ".join(child.cmdline()) else []
         except psutil.NoSuchProcess:
             continue
     return found

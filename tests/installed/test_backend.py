@@ -19,6 +19,7 @@ FILES = (
     "LICENSE",
     "tools/wheel/backend.py",
     "nodedb/__init__.py",
+    "nodedb/runtime/__init__.py",
     "nodedb/runtime/version.py",
 )
 NO_COMPILER = {"CC": "no-such-compiler"}
@@ -29,7 +30,7 @@ def project(tmp_path: Path) -> Path:
     for name in FILES:
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(ROOT / name, tmp_path / name)
-    (tmp_path / "tools/wheel/compiled.txt").write_text("# One.\n\nnodedb/version.py\n")
+    (tmp_path / "tools/wheel/compiled.txt").write_text("# One.\n\nnodedb/runtime/version.py\n")
     return tmp_path
 
 

@@ -87,7 +87,9 @@ class SpreadingMember(PlacementMember):
             self.metadata,
             router,
             self,
-            lambda _: SimpleNamespace(is_handing_over=False, is_in_use=False),
+            lambda _: SimpleNamespace(
+                state=SimpleNamespace(is_handing_over=False, is_in_use=False)
+            ),
             lambda: self.statement_count,
         )
         self.replicas.attach()

@@ -1,4 +1,4 @@
--- UPDATE, DELETE and MERGE of tables with partitions or heirs.
+-- UPDATE, DELETE and MERGE of tables with partitions or child tables.
 -- @exact
 create table task (id int, stage int, cost int check (cost >= 0), primary key (id, stage)) partition by range (stage);
 create table task_new partition of task for values from (0) to (10);

@@ -1,4 +1,4 @@
--- Triggers of tables with partitions or heirs.
+-- Triggers of tables with partitions or child tables.
 -- @exact
 create function tell() returns trigger language plpgsql as $$
 begin
