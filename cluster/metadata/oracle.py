@@ -21,6 +21,12 @@ COUNTER_BITS: Final = 18
 COUNTER_MASK: Final = (1 << COUNTER_BITS) - 1
 PHYSICAL_BITS: Final = 46
 WINDOW_MS: Final = 3_000
+AHEAD_WINDOW_MS: Final = 250
+"""The window of timestamps that are ahead of the clock; at their slow pace it lasts four seconds.
+
+The next oracle starts at the window's end. With a whole window, each of several quick restarts
+would add three seconds to the lead, until the clock seemed to have been set back.
+"""
 LEAD_MS_MAX: Final = 5_000
 START_SLOWNESS: Final = 16
 """While the clock catches up with a new oracle, it goes so many times as fast."""
@@ -108,8 +114,13 @@ class TimestampOracle:
         assert not self.last >> COUNTER_BITS + PHYSICAL_BITS, "the clock is past the year 4199"
         if self.last < self.reserved_until:
             return Allocation(timestamp, None)
-        self.reserved_until = pack_timestamp(physical_ms(self.last) + WINDOW_MS)
-        return Allocation(timestamp, self.reserved_until)
+        return Allocation(timestamp, self._reserve(now_ms))
+
+    def _reserve(self, now_ms: int) -> int:
+        """Raise the window, and return its new end."""
+        end_ms = max(now_ms + WINDOW_MS, physical_ms(self.last) + AHEAD_WINDOW_MS)
+        self.reserved_until = pack_timestamp(end_ms)
+        return self.reserved_until
 
     def covers(self, now_ms: int) -> bool:
         """Tell whether the next timestamp lies inside the window that is durable already."""
@@ -124,11 +135,11 @@ class TimestampOracle:
 
         For an oracle whose window takes a quorum to raise: asked for ahead, nobody waits for it.
         """
-        newest = max(now_ms, self.last >> COUNTER_BITS)
-        if (self.reserved_until >> COUNTER_BITS) - newest > WINDOW_MS // 2:
+        end_ms = self.reserved_until >> COUNTER_BITS
+        left_ms = end_ms - (self.last >> COUNTER_BITS)
+        if end_ms - now_ms > WINDOW_MS // 2 and left_ms > AHEAD_WINDOW_MS // 2:
             return None
-        self.reserved_until = pack_timestamp(newest + WINDOW_MS)
-        return self.reserved_until
+        return self._reserve(now_ms)
 
     @property
     def is_ahead(self) -> bool:

@@ -471,7 +471,10 @@ def test_times_just_after_a_restart_are_those_of_the_clock(
         archived, times = Archived([node], tmp_path), []
         archived.archiver.step()
         archived.back_up()
-        for _ in range(2):
+        for restart_count in range(20):
+            # A restart that outlasts the window of timestamps does not start ahead of the clock.
+            if restart_count >= 3 and archived.archiver.step().starts.starts:
+                break
             archived.archiver.close()
             node.kill()
             node.start()
@@ -484,11 +487,11 @@ def test_times_just_after_a_restart_are_those_of_the_clock(
         query(node, "DROP TABLE t")
         status = archived.archiver.step()
         archived.archiver.close()
-    assert [len(values(archived, at)) for at in times] == [1, 2, 3, 4]
+    assert [len(values(archived, at)) for at in times] == list(range(1, len(times) + 1))
     place = "--repository", archived.location, "--json"
     changes = "backup", "changes", *place, "--name", "t", "--since", times[-1]
     (event,) = json.loads(command(capsys, *changes))
-    assert len(values(archived, event["before"])) == 4
+    assert len(values(archived, event["before"])) == len(times)
     (span,) = json.loads(command(capsys, "backup", "list", *place))["restorable"]
     assert span["to"] == moment_of(status.until_time)
     assert archived.rows(event["at"], "t") is archived.rows(span["to"], "t") is None

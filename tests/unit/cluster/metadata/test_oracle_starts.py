@@ -6,7 +6,7 @@ import random
 
 import pytest
 
-from cluster.metadata.oracle import OracleStart, TimestampOracle, pack_timestamp
+from cluster.metadata.oracle import WINDOW_MS, OracleStart, TimestampOracle, pack_timestamp
 from cluster.metadata.oracle_starts import STARTS_MAX, OracleStarts, read_oracle_starts
 from cluster.metadata.settings import ORACLE_STARTS
 from cluster.metadata.state import SETTING_BYTES_MAX
@@ -37,3 +37,15 @@ def test_times_before_the_starts_that_are_kept_are_unknown() -> None:
         starts = starts.with_start(OracleStart(NOW + number, NOW + number + 10_000))
     assert (starts.knows(NOW), starts.knows(NOW + 1)) == (False, True)
     assert len(ORACLE_STARTS + starts.text()) <= SETTING_BYTES_MAX
+
+
+@pytest.mark.parametrize("renews", [False, True])
+def test_quick_restarts_do_not_add_up_to_a_longer_lead(renews: bool) -> None:
+    """A lead above five seconds would count as a clock that was set back."""
+    oracle = TimestampOracle(pack_timestamp(NOW + WINDOW_MS))
+    for now_ms in range(NOW, NOW + 10_000, 300):
+        oracle = TimestampOracle(oracle.reserved_until)
+        assert 0 < oracle.start_at(now_ms).first_ms - now_ms <= WINDOW_MS
+        if renews:
+            assert oracle.renewal(now_ms) is not None
+        assert oracle.allocate(now_ms).timestamp < oracle.reserved_until
