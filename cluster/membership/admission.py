@@ -312,7 +312,7 @@ def join_response(
         success=True,
         cluster_id=data.cluster_id,
         nodes=member_nodes(data, groups),
-        vshard_to_group=tuple(data.vshard_groups()),
+        vshard_to_group=tuple(data.hashed_groups()),
         groups=groups,
         node_id=node_id,
         topology_version=data.topology_version,

@@ -81,7 +81,7 @@ def lack_of_machines(cluster: ClusterState) -> str:
 def groups_with_rows(cluster: ClusterState) -> set[int]:
     """Return the groups that will have vshards when those that are to move have."""
     if not cluster.wanted:
-        return {each.group_id for each in cluster.vshards}
+        return cluster.groups_with_vshards()
     return {cluster.wanted.get(*placed) for placed in enumerate(cluster.vshard_groups())}
 
 

@@ -218,6 +218,13 @@ class MoveVshards(_Strict, frozen=True, tag=27):
     fence: int = 0
 
 
+class CreateHome(_Strict, frozen=True, tag=100):
+    """Give a database or a schema a home in a group, unless it has one."""
+
+    owner_id: int
+    group_id: int
+
+
 class RemoveMember(_Strict, frozen=True, tag=13):
     """A node has no replica of a group any more."""
 
@@ -369,6 +376,7 @@ Command = Union[
     ReassignVshards,
     WantVshards,
     MoveVshards,
+    CreateHome,
     RemoveMember,
     LeadershipTransfer,
     ClusterVersionBump,

@@ -17,6 +17,7 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, TypeVar
 
 import msgspec
+from msgspec.structs import astuple
 
 from cluster.ids import FIRST_DATA_GROUP, VSHARD_COUNT
 from cluster.metadata.catalog_order import CatalogOrder
@@ -26,9 +27,12 @@ from cluster.metadata.machines import MACHINE
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-DATA_FORMAT: Final = 1
+DATA_FORMAT: Final = 2
+FORMAT_WITHOUT_HOMES: Final = 1
+"""It is written as long as there is no home, so that nodes of earlier releases can read it."""
 FIRST_CLUSTER_VERSION: Final = 1
 DISTRIBUTED_VERSION: Final = 9
+HOMES_VERSION: Final = 11
 FIRST_EPOCH: Final = 1 << 32
 """An epoch is this plus the index of the entry that began it: above every leader's term."""
 _GROUPS_WITHOUT_CHOICE: Final = 2
@@ -85,6 +89,13 @@ class MovedVshard(msgspec.Struct, frozen=True, gc=False, array_like=True):
     until: int
 
 
+class HomeRecord(msgspec.Struct, frozen=True, gc=False, array_like=True):
+    """A vshard that holds all tables of a database or of a schema, and the group that has it."""
+
+    owner_id: int
+    group_id: int
+
+
 class TokenRecord(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """A join token by its hash; ``address`` and ``changed_at`` say who uses it, and since when."""
 
@@ -135,8 +146,12 @@ class _Saved(msgspec.Struct, frozen=True, array_like=True):
     slots_version: int = 0
 
 
+class _SavedWithHomes(_Saved, frozen=True):
+    homes: tuple[HomeRecord, ...] = ()
+
+
 _encoder: Final = msgspec.msgpack.Encoder()
-_decoder: Final = msgspec.msgpack.Decoder(_Saved)
+_decoder: Final = msgspec.msgpack.Decoder(_SavedWithHomes)
 _MARKED: Final = (
     "applied_index",
     "cluster_id",
@@ -149,6 +164,7 @@ _MARKED: Final = (
     "last_join_order",
     "fence",
     "vshards",
+    "homes",
     "moved",
     "epochs_version",
     "catalog_order",
@@ -193,7 +209,9 @@ class ClusterData:
         """Store ids of the nodes that are gone."""
         self.groups: dict[int, GroupRecord] = {}
         self.vshards: tuple[VshardRange, ...] = ALL_VSHARDS_IN_FIRST_GROUP
-        """All vshards in order, neighbours of one group joined."""
+        """The vshards of hashed tables in order, neighbours of one group joined."""
+        self.homes: tuple[HomeRecord, ...] = ()
+        """The vshards from ``VSHARD_COUNT`` on, in order."""
         self.settings: dict[tuple[int, str], str] = {}
         """By (node or 0, name)."""
         self.ca_certificates: dict[str, bytes] = {}
@@ -260,14 +278,16 @@ class ClusterData:
             slots=_by_key(self.slots),
             slots_version=self.slots_version,
         )
-        return bytes((DATA_FORMAT,)) + _encoder.encode(saved)
+        if not self.homes:
+            return bytes((FORMAT_WITHOUT_HOMES,)) + _encoder.encode(saved)
+        return bytes((DATA_FORMAT,)) + _encoder.encode((*astuple(saved), self.homes))
 
     def restore(self, encoded: bytes) -> None:
         """Become the state that was encoded. Raises DamagedState, and is unchanged then."""
         if not encoded:
             self.rollback(ClusterData().mark())
             return
-        if encoded[0] != DATA_FORMAT:
+        if encoded[0] not in (FORMAT_WITHOUT_HOMES, DATA_FORMAT):
             raise DamagedState(f"the cluster state has format {encoded[0]}, not {DATA_FORMAT}")
         try:
             saved = _decoder.decode(encoded[1:])
@@ -330,13 +350,28 @@ class ClusterData:
 
     def group_of_vshard(self, vshard: int) -> int:
         """Return the group that holds a vshard."""
-        assert 0 <= vshard < VSHARD_COUNT, vshard
+        assert vshard >= 0, vshard
+        if vshard >= VSHARD_COUNT:
+            return self.homes[vshard - VSHARD_COUNT].group_id
         place = bisect_right(self.vshards, vshard, key=_START)
         return self.vshards[place - 1].group_id
 
     def vshard_groups(self) -> list[int]:
-        """Return the group of each vshard."""
+        """Return the group of each vshard, homes included."""
+        return self.hashed_groups() + [home.group_id for home in self.homes]
+
+    def hashed_groups(self) -> list[int]:
+        """Return the group of each vshard of hashed tables."""
         return [r.group_id for r in self.vshards for _ in range(r.start, r.end)]
+
+    def groups_with_vshards(self) -> set[int]:
+        """Return the groups that have a vshard of hashed tables or a home."""
+        return {each.group_id for each in self.vshards} | {home.group_id for home in self.homes}
+
+    def home_of(self, owner_id: int) -> int:
+        """Return the vshard of a database's or a schema's home, 0 if it has none."""
+        homes = enumerate(self.homes, VSHARD_COUNT)
+        return next((vshard for vshard, home in homes if home.owner_id == owner_id), 0)
 
     def machine_of(self, node_id: int) -> int:
         """Return the id of the first process of a member's machine."""

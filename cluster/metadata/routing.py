@@ -6,14 +6,15 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP, VSHARD_COUNT
-from cluster.metadata.data import GroupRecord, MovedVshard, as_record, joined_ranges
+from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP, VSHARD_COUNT, VSHARD_LIMIT
+from cluster.metadata.data import GroupRecord, HomeRecord, MovedVshard, as_record, joined_ranges
 from cluster.metadata.oracle import pack_timestamp
 from cluster.metadata.outcome import APPLIED, CommandRefused
 
 if TYPE_CHECKING:
     from cluster.metadata.command import (
         BootstrapGroup,
+        CreateHome,
         LeadershipTransfer,
         MoveVshards,
         ReassignVshards,
@@ -76,7 +77,7 @@ def bootstrap_group(data: ClusterData, command: BootstrapGroup, index: int) -> O
 
 def reassign_vshards(data: ClusterData, command: ReassignVshards, index: int) -> Outcome:
     """Give ranges of vshards to other groups."""
-    groups = data.vshard_groups()
+    groups = data.hashed_groups()
     for given in command.ranges:
         if not 0 <= given.start < given.end <= VSHARD_COUNT:
             return CommandRefused(f"invalid range of vshards {given.start} to {given.end}", "limit")
@@ -122,7 +123,26 @@ def move_vshards(data: ClusterData, command: MoveVshards, index: int) -> Outcome
         groups[vshard] = command.group_id
         if data.wanted.get(vshard) == command.group_id:
             del data.wanted[vshard]
-    data.vshards = joined_ranges(groups)
+    data.vshards = joined_ranges(groups[:VSHARD_COUNT])
+    data.homes = tuple(
+        replace(home, group_id=group_id)
+        for home, group_id in zip(data.homes, groups[VSHARD_COUNT:], strict=True)
+    )
+    data.routing_version = index
+    return APPLIED
+
+
+def create_home(data: ClusterData, command: CreateHome, index: int) -> Outcome:
+    """Give a database or a schema the next free vshard. If it has a home, nothing changes."""
+    if data.home_of(command.owner_id):
+        return APPLIED
+    if command.group_id != FIRST_DATA_GROUP and (
+        refused := _check_places(data, command.group_id, ())
+    ):
+        return refused
+    if VSHARD_COUNT + len(data.homes) >= VSHARD_LIMIT:
+        return CommandRefused(f"there are {len(data.homes)} homes already", "limit")
+    data.homes = (*data.homes, HomeRecord(command.owner_id, command.group_id))
     data.routing_version = index
     return APPLIED
 
@@ -134,8 +154,9 @@ def _check_places(
         return CommandRefused("the metadata group holds no vshards", "conflict")
     if group_id not in data.groups:
         return CommandRefused(f"group {group_id} does not exist", "unknown")
-    if any(not 0 <= vshard < VSHARD_COUNT for vshard in vshards):
-        return CommandRefused(f"vshards are numbered from 0 to {VSHARD_COUNT - 1}", "limit")
+    count = VSHARD_COUNT + len(data.homes)
+    if any(not 0 <= vshard < count for vshard in vshards):
+        return CommandRefused(f"vshards are numbered from 0 to {count - 1}", "limit")
     return None
 
 

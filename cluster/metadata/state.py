@@ -35,6 +35,7 @@ from cluster.metadata.command import (
     ChangeSlot,
     ClusterVersionBump,
     Command,
+    CreateHome,
     EndEpoch,
     FinishDecommission,
     ForgetDecisions,
@@ -123,6 +124,8 @@ class ClusterState(ClusterData):
                 return routing.want_vshards(self, command, index)
             case MoveVshards():
                 return _move_vshards(self, command, index)
+            case CreateHome():
+                return routing.create_home(self, command, index)
             case RemoveMember():
                 return routing.remove_member(self, command, index)
             case LeadershipTransfer():

@@ -29,7 +29,7 @@ from typing import TYPE_CHECKING, Final, cast
 
 import msgspec
 
-from cluster.ids import VSHARD_COUNT
+from cluster.ids import VSHARD_LIMIT
 from nodedb.kv.change_log import ChangeLogs
 from nodedb.kv.completions import CompletionRecord, CompletionTable
 from nodedb.kv.dead_ranges import TOMBSTONES_MIN, DeadRanges
@@ -41,7 +41,9 @@ from nodedb.kv.keys import (
     PREFIX,
     TIMESTAMP_MAX,
     VSHARD_HEADERS,
+    for_all_vshards,
     prefix_range,
+    without_unused_homes,
 )
 from nodedb.kv.log_commands import (
     ClearStorage,
@@ -157,8 +159,8 @@ class DataGroup:
         )
         """The intents and decisions of transactions that span groups."""
         self._hidden = self.records.vshard_fences.hidden
-        self.vshard_keys = [0] * VSHARD_COUNT
-        self.vshard_bytes = [0] * VSHARD_COUNT
+        self.vshard_keys = [0] * VSHARD_LIMIT
+        self.vshard_bytes = [0] * VSHARD_LIMIT
         self.row_cache = RowCache()
         self.changes = ChangeLogs()
         self.journal = Journal(self._meta, self.rows)
@@ -186,8 +188,8 @@ class DataGroup:
         self.last_timestamp = state.last_timestamp
         self.watermark = state.watermark
         self.clearing, self._dropped_in = list(state.clearing), dict.fromkeys(state.clearing, 0)
-        self.vshard_keys = list(state.vshard_keys)
-        self.vshard_bytes = list(state.vshard_bytes)
+        self.vshard_keys = for_all_vshards(state.vshard_keys)
+        self.vshard_bytes = for_all_vshards(state.vshard_bytes)
 
     def reload(self) -> None:
         """Reload all state after a Raft snapshot has replaced this group's spaces.
@@ -202,8 +204,8 @@ class DataGroup:
         self.watermark = 0
         self.clearing, self._dropped_in = [], {}
         self.amid_timestamp = 0
-        self.vshard_keys = [0] * VSHARD_COUNT
-        self.vshard_bytes = [0] * VSHARD_COUNT
+        self.vshard_keys = [0] * VSHARD_LIMIT
+        self.vshard_bytes = [0] * VSHARD_LIMIT
         self._load()
 
     def save(self) -> None:
@@ -216,8 +218,8 @@ class DataGroup:
         state = SavedGroup(
             self.last_timestamp,
             self.watermark,
-            self.vshard_keys,
-            self.vshard_bytes,
+            without_unused_homes(self.vshard_keys),
+            without_unused_homes(self.vshard_bytes),
             self.clearing,
         )
         self._meta.put(_STATE_KEY, msgspec.msgpack.encode(state))

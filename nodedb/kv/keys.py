@@ -9,17 +9,17 @@ tombstone. The vshard is stored in the value so that moving one is a scan with a
 """
 
 import struct
-from collections.abc import Iterable
+from collections.abc import Sequence
 from functools import cache
 from typing import Final
 from zlib import crc32
 
-from cluster.ids import VSHARD_COUNT
+from cluster.ids import VSHARD_COUNT, VSHARD_LIMIT
 
 PREFIX: Final = struct.Struct(">IH")
 HEADER: Final = struct.Struct(">QH")
 HEADER_BYTES: Final = HEADER.size
-VSHARDS: Final = tuple(range(VSHARD_COUNT))
+VSHARDS: Final = tuple(range(VSHARD_LIMIT))
 """Shared integer objects, so that a million writes do not allocate one each."""
 VSHARD_HEADERS: Final = tuple(vshard.to_bytes(2, "big") for vshard in VSHARDS)
 """The vshards as they are encoded in a value's header."""
@@ -62,8 +62,18 @@ def vshard_of(distribution_key: bytes) -> int:
     return VSHARDS[crc32(distribution_key) % VSHARD_COUNT]
 
 
-def vshards_of_keys(keys: Iterable[bytes]) -> list[int]:
-    """Return the vshards of keys whose distribution key is everything after their prefix."""
+def vshard_of_key(key: bytes, home: int) -> int:
+    """Return a key's vshard: its storage's ``home``, or if that is 0 the hash of the key.
+
+    ``key`` has its prefix, and ends where its distribution key does.
+    """
+    return home or VSHARDS[crc32(key[6:]) % VSHARD_COUNT]
+
+
+def vshards_of_keys(keys: Sequence[bytes], home: int) -> list[int]:
+    """Like ``vshard_of_key``, for many keys of one storage."""
+    if home:
+        return [home] * len(keys)
     return [VSHARDS[crc32(key[6:]) % VSHARD_COUNT] for key in keys]
 
 
@@ -74,7 +84,7 @@ def counting_order() -> tuple[int, ...]:
     A CRC is linear, so this is far from random: the first 127 are all in the upper half.
     """
     keys = (((1 << 63) + number).to_bytes(8, "big") for number in range(1, 4 * VSHARD_COUNT))
-    return tuple(dict.fromkeys((*map(vshard_of, keys), *VSHARDS)))
+    return tuple(dict.fromkeys((*map(vshard_of, keys), *VSHARDS[:VSHARD_COUNT])))
 
 
 def history_key(key: bytes, timestamp: int) -> bytes:
@@ -100,3 +110,16 @@ def widen_spans(spans: dict[bytes, tuple[bytes, bytes]], keys: list[bytes]) -> N
         if prefix in spans:
             first, last = min(first, spans[prefix][0]), max(last, spans[prefix][1])
         spans[prefix] = first, last
+
+
+def without_unused_homes(counts: list[int]) -> list[int]:
+    """Return counts by vshard without the zeros at the end that belong to homes."""
+    end = len(counts)
+    while end > VSHARD_COUNT and not any(counts[max(end - 256, VSHARD_COUNT) : end]):
+        end = max(end - 256, VSHARD_COUNT)
+    return counts[:end]
+
+
+def for_all_vshards(counts: list[int]) -> list[int]:
+    """Return counts by vshard, with a zero for each possible home that they leave out."""
+    return counts + [0] * (VSHARD_LIMIT - len(counts))

@@ -23,7 +23,13 @@ import msgspec
 
 from nodedb.kv.group import DataGroup
 from nodedb.kv.journal import JOURNAL_PREFIX
-from nodedb.kv.keys import HEADER, HEADER_BYTES, history_timestamp, prefix_range
+from nodedb.kv.keys import (
+    HEADER,
+    HEADER_BYTES,
+    history_timestamp,
+    prefix_range,
+    without_unused_homes,
+)
 from nodedb.storage.engine import Engine, KeyValue, Snapshot
 from nodedb.storage.snapshot_digest import GroupDigest, digest
 
@@ -57,6 +63,7 @@ class _View:
                         vshard = HEADER.unpack_from(value)[1]
                         keys[vshard] -= 1
                         sizes[vshard] -= len(key) + len(value) - HEADER_BYTES
+        keys, sizes = without_unused_homes(keys), without_unused_homes(sizes)
         self._state = msgspec.msgpack.encode((group.last_timestamp, group.watermark, keys, sizes))
 
     def keep(self, name: str, pairs: list[KeyValue]) -> list[KeyValue]:

@@ -174,6 +174,8 @@ class Participants:
         self.left: dict[bytes, list[tuple[int, bytes | None]]] = {}
         """For each key, when its row got another key and which, as the leaders reported."""
         self.vshards: dict[bytes, int] = {}
+        self.homes: dict[bytes, int] = {}
+        """The vshards of the storages at home that it has used, by their prefixes."""
         self.distributions: dict[bytes, Callable[[bytes], int]] = {}
         """Where the distribution key ends in a row's key, by the table's prefix."""
         self.vshards_locked: set[int] = set()
@@ -408,8 +410,8 @@ class Participants:
         )
 
     def vshard_of(self, key: bytes) -> int:
-        """Return the vshard of a key: by its distribution key, or by all of it."""
-        noted = self.vshards.get(key)
+        """Return the vshard of a key: its home, or by its distribution key."""
+        noted = self.homes.get(key[:4]) or self.vshards.get(key)
         if noted is not None:
             return noted
         end = self.distributions.get(key[:6])

@@ -10,7 +10,7 @@ A unique entry with a NULL in its key (and NULLs distinct) takes the second form
 with nothing. So do the entries of a deferrable unique constraint, which two rows may share until it
 is checked (``nodedb.txn.rows.deferred``). Unique entries are distributed by their own key, as are
 those of a deferrable constraint; the others live with their row. ``nodedb.txn.token_entries``
-describes the entries of inverted indexes.
+describes the entries of inverted indexes. All keys of a table at home are in that one vshard.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from zlib import crc32
 
 from cluster.ids import VSHARD_COUNT
-from nodedb.kv.keys import PREFIX, VSHARDS, index_prefix, vshard_of, vshards_of_keys
+from nodedb.kv.keys import PREFIX, VSHARDS, index_prefix, vshard_of_key, vshards_of_keys
 from nodedb.storage.key_codec import (
     KeyColumn,
     is_decodable,
@@ -311,6 +311,7 @@ class TableCodec:
         "has_numbers",
         "has_one_form",
         "has_settled_indexes",
+        "home",
         "index_by_id",
         "indexes",
         "long_positions",
@@ -323,6 +324,7 @@ class TableCodec:
 
     def __init__(self, table: Table) -> None:
         self.table = table
+        self.home = table.home
         types = [BOOL if column.dropped else column.stored_type for column in table.columns]
         codec = row_codec(types, [_missing(column) for column in table.columns])
         self.encode = codec.encode
@@ -366,7 +368,9 @@ class TableCodec:
         hidden = [column.position for column in clustering if column.hidden]
         self.rowid_position = hidden[0] if hidden else -1
         count = len(table.distribute_by)
-        self.vshard_positions = count if 0 < count < len(table.clustering_key) else 0
+        self.vshard_positions = (
+            count if 0 < count < len(table.clustering_key) and not self.home else 0
+        )
         self.distribution_end = None
         """From a row's key to the end of its distribution key, where that is shorter."""
         if self.vshard_positions:
@@ -409,7 +413,7 @@ class TableCodec:
         """Return the vshards of many rows, which have these keys."""
         if self.vshard_positions:
             return list(map(self.vshard, keys, map(self.clustering_of, rows)))
-        return vshards_of_keys(keys)
+        return vshards_of_keys(keys, self.home)
 
     def is_respelled(self, old: Row, new: Row) -> bool:
         """Tell whether an equal clustering key is written otherwise: entries hold it as written."""
@@ -426,14 +430,15 @@ class TableCodec:
     def vshard(self, key: bytes, clustering: Values) -> int:
         """Return the vshard of a row's key."""
         if self.vshard_positions:
-            return vshard_of(self.rows.partial(clustering[: self.vshard_positions])[6:])
-        return VSHARDS[crc32(key[6:]) % VSHARD_COUNT]  # ``vshard_of``, for every row written.
+            return vshard_of_key(self.rows.partial(clustering[: self.vshard_positions]), 0)
+        # This is ``vshard_of_key``, without a call for every row written.
+        return self.home or VSHARDS[crc32(key[6:]) % VSHARD_COUNT]
 
     def entry_vshard(self, unique_key: bytes | None, clustering: Values) -> int:
         """Return the vshard of an index entry: its unique key's, or without one its row's."""
         if unique_key is not None:
-            return vshard_of(unique_key[6:])
-        return self.vshard(self.rows.key(clustering), clustering)
+            return vshard_of_key(unique_key, self.home)
+        return self.home or self.vshard(self.rows.key(clustering), clustering)
 
 
 def _missing(column: Any) -> Datum:

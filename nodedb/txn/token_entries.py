@@ -68,7 +68,7 @@ def token_in(key: bytes) -> bytes:
 
 def has_vshard_in_pointer(table: Table) -> bool:
     """Tell whether a row's vshard follows from a part of its key only."""
-    return 0 < len(table.distribute_by) < len(table.clustering_key)
+    return not table.home and 0 < len(table.distribute_by) < len(table.clustering_key)
 
 
 def pointer_reader(

@@ -515,6 +515,13 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     """Of a foreign table, which stores no rows and has neither keys nor indexes."""
     method_id: int = 0
     """The access method that it names; 0 is the heap."""
+    home: int = 0
+    """The vshard that has all keys of its storage; 0 if they are hashed over all vshards.
+
+    A storage keeps its distribution for good, so this changes only together with ``storage_id``.
+    """
+    has_fixed_distribution: bool = False
+    """A user has chosen its distribution, so the cluster does not hash it when it grows."""
 
     def publish(self) -> None:
         """Have its row type found by OID, and named as the relation now is."""

@@ -91,6 +91,16 @@ class DdlEnvironment(Protocol):
         """The access method of a new table that names none."""
 
     @property
+    def default_distribution(self) -> str:
+        """The distribution of a new table that names none: "auto", "home" or "hash"."""
+
+    async def home_for(self, schema_id: int, *, is_required: bool) -> int:
+        """Return the home of a schema's new tables, and create it if there is none yet.
+
+        Below the cluster version of homes that is 0, or if ``is_required`` an error (55000).
+        """
+
+    @property
     def is_utc(self) -> bool:
         """Tell whether the session's time zone is UTC."""
 

@@ -26,6 +26,9 @@ if TYPE_CHECKING:
     from sql.catalog.operator_classes import AccessMethod, Option
 
 DISTRIBUTE_BY: Final = "distribute_by"
+DISTRIBUTION: Final = "distribution"
+"""It is kept out of a table's stored options, so that PostgreSQL can load a dump."""
+DISTRIBUTIONS: Final = ("auto", "home", "hash")
 WRITER_NODE: Final = "writer_node"
 """Only clients of this node write the table's rows."""
 CHECK_OPTION: Final = "check_option"
@@ -109,6 +112,8 @@ def check_options(kind: str, options: tuple[StorageOption, ...]) -> tuple[tuple[
             _check_enum(name, text, _ENUMS[kind][name])
         elif name in _BOOLEANS[kind]:
             _check_boolean(name, text)
+        elif name == DISTRIBUTION and kind == "table":
+            _check_distribution(text)
         elif name != DISTRIBUTE_BY or kind != "table":
             raise InvalidParameterValue(f'unrecognized parameter "{name}"')
         if option.name in result:
@@ -167,6 +172,14 @@ def _each_once(options: tuple[StorageOption, ...]) -> tuple[tuple[str, str], ...
             raise InvalidParameterValue(f'parameter "{option.name}" specified more than once')
         result[option.name] = option_text(option.value)
     return tuple(result.items())
+
+
+def _check_distribution(text: str) -> None:
+    if text.lower() not in DISTRIBUTIONS:
+        raise InvalidParameterValue(
+            f'invalid value for enum option "{DISTRIBUTION}": {text}',
+            hint=f"Available values: {', '.join(DISTRIBUTIONS)}.",
+        )
 
 
 def _check_boolean(name: str, text: str) -> None:

@@ -39,6 +39,7 @@ from sql.ddl.columns import (
     set_generated,
 )
 from sql.ddl.constraints import add_check, add_foreign_key, add_key, merge_check
+from sql.ddl.distribution import distributed
 from sql.ddl.editor import TableEditor
 from sql.ddl.enums import refuse_type_name
 from sql.ddl.exclusion import add_exclusion
@@ -197,7 +198,13 @@ async def finish_new(editor: TableEditor) -> Table:
             name="rowid", type_oid=INT8.oid, position=position, number=0, not_null=True, hidden=True
         )
         editor.change(columns=(*table.columns, rowid), clustering_key=(position,))
-    editor.change(distribute_by=distribution(editor.table))
+    placed = await distributed(editor.env, editor.table)
+    editor.change(
+        distribute_by=distribution(placed),
+        options=placed.options,
+        home=placed.home,
+        has_fixed_distribution=placed.has_fixed_distribution,
+    )
     await editor.store()
     return editor.table
 

@@ -18,6 +18,7 @@ LAST_COMMITS = {
     7: "3b85f64",
     8: "ac31925",
     9: "4457c64",
+    10: "e482360",
 }
 """For each earlier wire version, the last commit that spoke no newer one."""
 

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from msgspec.msgpack import Ext
 
-from nodedb.kv.keys import HEADER_BYTES, PREFIX, vshard_of
+from nodedb.kv.keys import HEADER_BYTES, vshard_of_key
 from nodedb.kv.locks.table import ROW_SHARE_LOCK, ROW_UPDATE
 from nodedb.storage.long_values import MARK, HasLongValues
 from nodedb.txn.rows.row_batches import BatchWriter
@@ -171,7 +171,9 @@ async def _fill_items(
             clustering = codec.clustering_of(row)
             found.append(_Entry(number, values, clustering, *index.entry_key(values, clustering)))
     _put_tokens(transaction, tokens)
-    unique = [(entry.key, vshard_of(entry.key[PREFIX.size :])) for entry in found if entry.is_alone]
+    unique = [
+        (entry.key, vshard_of_key(entry.key, codec.home)) for entry in found if entry.is_alone
+    ]
     free_count = await store.lock_free(unique, ROW_UPDATE)
     taken = unique[free_count][0] if free_count < len(unique) else None
     for entry in found:

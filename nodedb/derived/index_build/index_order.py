@@ -97,7 +97,11 @@ class OrderedStretch:
         entries = index.keys_of(rows)
         if entries is None:  # Some are unique and some are not: these tell the order alone.
             entries, self._is_in_doubt = index.entries.keys_of(rows, index.positions), True
-        vshards = vshards_of_keys(entries) if index.is_unique else codec.vshards_of(keys, rows)
+        vshards = (
+            vshards_of_keys(entries, codec.home)
+            if index.is_unique
+            else codec.vshards_of(keys, rows)
+        )
         pointers, tail = codec.pointers_of(rows), _TAIL.pack
         read = [
             b"".join((entry, key, pointer, tail(len(entry), len(entry) + len(key), vshard)))

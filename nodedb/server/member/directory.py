@@ -113,7 +113,7 @@ class GroupDirectory:
     def space_shortage(self) -> str:
         """Return why some group with vshards cannot take more rows, or "" if all can."""
         full = self.board.full
-        for group_id in {each.group_id for each in self._metadata.cluster.vshards} if full else ():
+        for group_id in self._metadata.cluster.groups_with_vshards() if full else ():
             voters = self.configuration_of(group_id).voters
             lacking = [voter for voter in voters if voter in full]
             if lacking and (self.leader_of(group_id) in full or 2 * len(lacking) >= len(voters)):

@@ -280,7 +280,7 @@ class ClusterMember:
         self._entrance.file.save_routing(
             RoutingSnapshot(
                 cluster.routing_version,
-                tuple(cluster.vshard_groups()),
+                tuple(cluster.hashed_groups()),
                 self.directory.member_groups(),
             )
         )

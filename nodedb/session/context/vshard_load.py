@@ -16,6 +16,7 @@ figures fall to nothing when nobody asks for rows any more.
 from __future__ import annotations
 
 import random
+from itertools import zip_longest
 from typing import TYPE_CHECKING, Final
 
 from cluster.ids import VSHARD_COUNT
@@ -85,6 +86,8 @@ class VshardCounters:
         """
         weight = stride = self._stride
         if vshard >= 0:
+            if (missing := (vshard + 1) * BUCKET_COUNT - len(self._counts)) > 0:
+                self._counts += [0] * missing  # It is a home.
             self._counts[vshard * BUCKET_COUNT + bucket] += stride
         count = self._latency.count
         if stride == 1 and count - self._seen > _EXACT_MAX:
@@ -103,7 +106,7 @@ class VshardCounters:
     def recent(self) -> tuple[float, dict[int, int]]:
         """Return the length of the recent past in seconds, and its counts but for the zeros."""
         since, before, _ = self._marks[0]
-        pairs = enumerate(zip(self._counts, before, strict=True))
+        pairs = enumerate(zip_longest(self._counts, before, fillvalue=0))
         counts = {cell: count - old for cell, (count, old) in pairs if count != old}
         return self._clock.monotonic() - since, counts
 

@@ -69,7 +69,7 @@ async def sample_table(
     """Sample each group here if it has a vote here, else at its leader."""
     cluster, view = node.metadata.cluster, node.cluster
     places: dict[int, list[int]] = {}
-    for group_id in sorted({each.group_id for each in cluster.vshards}):
+    for group_id in sorted(cluster.groups_with_vshards()):
         is_here = not cluster.places_replicas or node.node_id in view.replicas_of_group(group_id)
         place = node.node_id if is_here else view.leader_of_group(group_id)
         places.setdefault(place, []).append(group_id)

@@ -2888,6 +2888,18 @@ VARIABLES: Final = (
         "Lets workers compute large queries on columnar copies of their tables; always: small ones too.",
     ),
     (
+        "nodedb.distribution",
+        "enum",
+        "hash",
+        "",
+        "",
+        "",
+        "auto/home/hash",
+        "user",
+        "nodedb",
+        "Where a new table's rows go: to its home, hashed over all groups, or (auto) home until it is large.",
+    ),
+    (
         "nodedb.inject_retry_errors",
         "bool",
         "off",

@@ -9,8 +9,8 @@ The answers carry the newest versions, which stay final until the transaction en
 If the batch turns out to need one more key, it stops as it would at a key that another transaction
 has locked, and that key is requested separately.
 
-A key's vshard is ``vshard_of`` its distribution key, and the routing table gives the vshard's
-group.
+A key's vshard is its table's home, or the hash of its distribution key. The routing table gives the
+vshard's group.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from itertools import compress, islice, repeat
 from operator import gt, itemgetter
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.kv.keys import PREFIX, TIMESTAMP_MAX, vshard_of, vshards_of_keys
+from nodedb.kv.keys import PREFIX, TIMESTAMP_MAX, vshard_of_key, vshards_of_keys
 from nodedb.kv.leader.lock_grants import BATCH_KEYS_MIN
 from nodedb.kv.locks.table import ROW_KEY_SHARE, ROW_UPDATE, LockOwner
 from nodedb.kv.ranged_dict import get_all
@@ -94,11 +94,17 @@ class RoutedKeys:
 
     # Places
 
+    def note_home(self, codec: TableCodec) -> None:
+        """Remember the vshard of a storage that is at home, because its keys do not tell it."""
+        self.participants.homes[codec.rows.prefix[:4]] = codec.home
+
     def row_place(self, codec: TableCodec, clustering: Values) -> ShardedKey:
         """Return a row's key and vshard; remember the vshard if the whole key does not give it."""
         key = codec.rows.key(clustering)
         vshard = codec.vshard(key, clustering)
-        if codec.vshard_positions:
+        if codec.home:
+            self.note_home(codec)
+        elif codec.vshard_positions:
             if codec.distribution_end is None:
                 self.participants.vshards[key] = vshard
             else:
@@ -109,8 +115,10 @@ class RoutedKeys:
         """Like ``row_place``, for many rows."""
         if len(rows) < BATCH_KEYS_MIN or codec.vshard_positions:
             return [self.row_place(codec, codec.clustering_of(row)) for row in rows]
+        if codec.home:
+            self.note_home(codec)
         keys = codec.keys_of(rows)
-        return list(zip(keys, vshards_of_keys(keys), strict=True))
+        return list(zip(keys, vshards_of_keys(keys, codec.home), strict=True))
 
     def _group_of(self, key: bytes, timestamp: int = TIMESTAMP_MAX) -> int:
         return self.router.routing.group_of(key, self.participants.vshard_of(key), timestamp)
@@ -507,7 +515,7 @@ def _unique_places(
         return []
     is_plain = len(rows) >= BATCH_KEYS_MIN and index.is_unique and index.columns is not None
     if is_plain and (keys := index.keys_of(rows)) is not None:
-        return list(zip(keys, vshards_of_keys(keys), strict=True))
+        return list(zip(keys, vshards_of_keys(keys, codec.home), strict=True))
     places = []
     for row in rows:
         values = former_values(index, makers, row)
@@ -516,5 +524,5 @@ def _unique_places(
         key, is_alone = index.entry_key(values, codec.clustering_of(row))
         locked = key if is_alone else index.shared_key(values) if index.is_deferrable else None
         if locked is not None:
-            places.append((locked, vshard_of(locked[6:])))
+            places.append((locked, vshard_of_key(locked, codec.home)))
     return places

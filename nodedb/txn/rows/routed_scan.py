@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from nodedb.kv.keys import vshard_of
+from nodedb.kv.keys import vshard_of_key
 from nodedb.txn.rows.scan import (
     BATCH_ROWS,
     EMPTY_READS_MAX,
@@ -40,6 +40,8 @@ def only_key(codec: TableCodec, spans: Sequence[KeySpan] | None) -> Values | Non
 
 def vshards_of(codec: TableCodec, spans: Sequence[KeySpan] | None) -> frozenset[int]:
     """Return the vshards of some spans' rows if each span has one distribution key, else none."""
+    if codec.home:
+        return frozenset((codec.home,))
     count = codec.vshard_positions or len(codec.table.clustering_key)
     found: set[int] = set()
     for span in spans or ():
@@ -49,7 +51,7 @@ def vshards_of(codec: TableCodec, spans: Sequence[KeySpan] | None) -> frozenset[
         key = codec.rows.partial(first)
         if key != codec.rows.partial(last):
             return frozenset()
-        found.add(vshard_of(key[6:]))
+        found.add(vshard_of_key(key, 0))
     return frozenset(found)
 
 
@@ -168,10 +170,12 @@ class RoutedScan(BufferedScan):
     async def _fetch(self, start: bytes, end: bytes, limit: int) -> tuple[list[Item], bytes | None]:
         """Ask all groups for the start of a range; return the part that all answers cover."""
         routing, version = self._keys.router.routing, -1
+        home = self._keys.participants.homes.get(start[:4])
+        vshards = (home,) if home else self.vshards
         answers: list[r.Items] = []
         while version != routing.version:
             version = routing.version
-            groups = routing.groups_of(start, self.vshards, self._timestamp)
+            groups = routing.groups_of(start, vshards, self._timestamp)
             share = limit if len(groups) == 1 else limit // len(groups) + limit // 8 + 4
             answers = await self._keys.participants.scan_at(
                 groups,
@@ -182,7 +186,7 @@ class RoutedScan(BufferedScan):
                 pushdown=self.pushdown,
                 interrupts=self._transaction.interrupts,
             )
-            if groups == routing.groups_of(start, self.vshards, self._timestamp):
+            if groups == routing.groups_of(start, vshards, self._timestamp):
                 break  # Whatever has moved meanwhile, these had the rows.
         bounds = [answer.bound for answer in answers if answer.bound is not None]
         items = [item for answer in answers for item in answer.items]

@@ -36,7 +36,7 @@ def rowid_nearby(store: RowView, codec: TableCodec) -> int:
     """
     assert store.routed is not None
     router, groups = store.routed.router, store.routed.participants.lock_leases
-    if not groups or len(codec.table.clustering_key) > 1:
+    if not groups or codec.home or len(codec.table.clustering_key) > 1:
         return router.coordination.take_rowids(1)
     first = router.coordination.take_rowids(_ROWID_TRIES)
     for rowid in range(first, first + _ROWID_TRIES):

@@ -34,11 +34,6 @@ from nodedb.txn.rows.row_batches import (
     BATCH_ROWS_MIN,
 )
 from nodedb.txn.rows.row_view import RowView, not_serializable
-from nodedb.txn.table_codec import (
-    TableCodec,
-    Values,
-    codec_of,
-)
 from nodedb.txn.transaction import COMMAND_MAX, Transaction
 from sql.catalog.keys import key_positions
 from sql.errors import (
@@ -53,6 +48,10 @@ if TYPE_CHECKING:
 
     from nodedb.kv.locks.table import LockOwner
     from nodedb.txn.rows.routed_keys import RoutedKeys, ShardedKey
+    from nodedb.txn.table_codec import (
+        TableCodec,
+        Values,
+    )
     from sql.catalog.descriptor import Table
     from sql.types.base import Row
 
@@ -74,7 +73,7 @@ async def lock(
     purpose: str = "locking",
 ) -> list[LockedRow]:
     """Lock rows by their clustering key and tell which changed since they were read."""
-    codec = codec_of(table)
+    codec = store.codec_of(table)
     mode = STRENGTHS[strength]
     if len(rows) >= BATCH_ROWS_MIN and _lock_unchanged(store, codec, rows, mode):
         return _unchanged(rows)
@@ -201,7 +200,7 @@ async def _lock_moved(
     if payload is None:
         return gone
     _note_renewed(store, current)
-    return LockedRow(await _whole(store, codec_of(table), payload), changed=True)
+    return LockedRow(await _whole(store, store.codec_of(table), payload), changed=True)
 
 
 def _note_renewed(store: RowView, key: bytes) -> None:
@@ -255,7 +254,7 @@ def successor(store: RowView, table: Table, key: Values, since: int, undo: int) 
     The cursor read the row under ``key`` at the timestamp ``since``, when the transaction's undo
     list had ``undo`` entries.
     """
-    codec = codec_of(table)
+    codec = store.codec_of(table)
     encoded = store.row_key(codec, key)
     if store.routed is not None and store.routed.at_leaders is not None:
         current = _on_own_fiber(store.routed.successor(encoded, since))

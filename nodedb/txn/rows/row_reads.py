@@ -39,12 +39,6 @@ from nodedb.txn.rows.scan import (
     RowScan,
     StoredScan,
 )
-from nodedb.txn.table_codec import (
-    IndexCodec,
-    TableCodec,
-    Values,
-    codec_of,
-)
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Table
 
 if TYPE_CHECKING:
@@ -54,6 +48,11 @@ if TYPE_CHECKING:
     from nodedb.kv.posting_cache import CachedToken
     from nodedb.kv.row_cache import CachedScan
     from nodedb.txn.rows.row_view import RowView
+    from nodedb.txn.table_codec import (
+        IndexCodec,
+        TableCodec,
+        Values,
+    )
     from sql.executor.store import Cursor, GroupCursor, KeySpan, LockStrength, Pushdown, TableAccess
     from sql.types.base import Row
 
@@ -73,7 +72,7 @@ def scan(
     lock: LockStrength | None = None,
 ) -> Cursor:
     """Scan the clustered rows in key order."""
-    codec, routed = codec_of(table), store.routed
+    codec, routed = store.codec_of(table), store.routed
     if routed is not None:
         ranges = codec.rows.ranges(spans)
         asked = RoutedScan(routed, ranges, reverse=reverse, limit=limit)
@@ -149,7 +148,7 @@ def aggregate(
     """Have each data group aggregate its rows; None leaves it to the executor."""
     if store.routed is None or (spans is not None and not spans):
         return None
-    codec = codec_of(table)
+    codec = store.codec_of(table)
     ranges = codec.rows.ranges(spans)
     form = None if store.has_written_in(ranges) else pushdown()
     if form is None:
@@ -159,7 +158,7 @@ def aggregate(
 
 def scan_stored(store: RowView, table: Table) -> StoredScan:
     """Scan all clustered rows in key order, in the form in which they are stored."""
-    ranges = [codec_of(table).rows.whole()]
+    ranges = [store.codec_of(table).rows.whole()]
     return StoredScan(store.scan_keys(ranges), partial(_inline, store, table))
 
 
@@ -187,7 +186,7 @@ def scan_index(
     columns: frozenset[int] | None = None,
 ) -> Cursor:
     """Scan a secondary index in its order; yields the table's rows."""
-    codec = codec_of(access.table)
+    codec = store.codec_of(access.table)
     space = codec.index_by_id[index_id].entries
     source = store.scan_keys(space.ranges(spans), reverse=reverse, limit=limit)
     reader = codec.index_by_id[index_id].reader(codec, columns)
@@ -210,7 +209,7 @@ async def get_by_index(
     columns: frozenset[int] | None = None,
 ) -> list[list[Row]]:
     """Return the matching rows for each full or prefix key. The view must not be routed."""
-    codec = codec_of(access.table)
+    codec = store.codec_of(access.table)
     index = None if index_id == PRIMARY_INDEX_ID else codec.index_by_id[index_id]
     space = codec.rows if index is None else index.entries
     entries: list[Item] = []
@@ -262,7 +261,7 @@ def first_rows(
     """Return the first rows of some spans, or None if that would have to wait."""
     if store.routed is not None:
         return None
-    codec = codec_of(table)
+    codec = store.codec_of(table)
     index = None if index_id == PRIMARY_INDEX_ID else codec.index_by_id[index_id]
     space = codec.rows if index is None else index.entries
     found, rest = _first_items(store, space.ranges(spans), count, reverse=reverse)

@@ -131,6 +131,13 @@ class RowView:
         self.transaction.preconditions = keys
         self.latest = self.locks = keys  # type: ignore[assignment]  # such a row takes no more
 
+    def codec_of(self, table: Table) -> TableCodec:
+        """Return a table's codec, and let the transaction route the table's keys from now on."""
+        codec = codec_of(table)
+        if self.routed is not None and codec.home:
+            self.routed.note_home(codec)
+        return codec
+
     # Other views of the same transaction
 
     def newest(self) -> Self:
@@ -250,7 +257,7 @@ class RowView:
             return None
         if self.routed is not None:
             return (await self.get_many(table, (key,)))[0]
-        codec = codec_of(table)
+        codec = self.codec_of(table)
         payload = self.read_payload(codec.rows.key(key))
         try:
             return None if payload is None else codec.decode(payload)
@@ -261,7 +268,7 @@ class RowView:
         self, table: Table, keys: Sequence[Values], columns: frozenset[int] | None = None
     ) -> list[Row | None]:
         """Return rows by clustering key, in order."""
-        codec = codec_of(table)
+        codec = self.codec_of(table)
         whole = [key for key in keys if None not in key]
         payloads, skipped = await self.read_rows(codec, whole)
         present = [payload for payload in payloads if payload is not None]
@@ -289,7 +296,7 @@ class RowView:
         """
         transaction = self.transaction
         write, routed = transaction.writes.get(key), self.routed
-        if routed is not None and codec.vshard_positions:
+        if routed is not None and (codec.home or codec.vshard_positions):
             routed.row_place(codec, clustering)
         if write is not None:
             return write[PAYLOAD] or None
@@ -306,7 +313,7 @@ class RowView:
 
     def row_key(self, codec: TableCodec, clustering: Values) -> bytes:
         """Return the key of a row that is about to be locked or inspected."""
-        if codec.vshard_positions and self.routed is not None:
+        if self.routed is not None and (codec.home or codec.vshard_positions):
             return self.routed.row_place(codec, clustering)[0]
         return codec.rows.key(clustering)
 
@@ -352,7 +359,7 @@ class RowView:
 
     def versions(self, table: Table) -> TableVersions:
         """Return the source from which a shared copy of the table is kept up to date."""
-        keys = codec_of(table).rows.whole()
+        keys = self.codec_of(table).rows.whole()
         if self.routed is not None:
             return RoutedVersions(self.routed, keys)
         return TableVersions(

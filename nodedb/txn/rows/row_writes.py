@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any, Final
 from zlib import crc32
 
 from cluster.ids import VSHARD_COUNT
-from nodedb.kv.keys import VSHARDS, vshard_of
+from nodedb.kv.keys import VSHARDS, vshard_of_key
 from nodedb.kv.locks.table import (
     ACCESS_EXCLUSIVE,
     ROW_SHARE_LOCK,
@@ -45,7 +45,6 @@ from nodedb.txn.table_codec import (
     IndexCodec,
     TableCodec,
     Values,
-    codec_of,
     former_values,
     index_values,
     token_changes,
@@ -85,7 +84,7 @@ async def insert(store: RowView, access: TableAccess, rows: Sequence[Row]) -> No
     It waits only at a key that another transaction has locked. The rows before that key are
     inserted without a pause.
     """
-    codec = codec_of(access.table)
+    codec = store.codec_of(access.table)
     store.count_written(access.table, "insert", len(rows))
     makers = dict(access.makers) if access.makers else _NO_MAKERS
     position = codec.rowid_position
@@ -173,7 +172,7 @@ def insert_row(store: RowView, codec: TableCodec, makers: dict[int, Any], row: R
             key = codec.rows.key(clustering)
             store.transaction.put(key, codec.encode(row), codec.vshard(key, clustering))
             return True
-    if codec.vshard_positions and store.routed is not None:
+    if store.routed is not None and (codec.home or codec.vshard_positions):
         store.routed.row_place(codec, codec.clustering_of(row))
     return _insert_from(store, codec, makers, (row,), 0) == 1
 
@@ -219,7 +218,7 @@ def _insert_from(
     claim, writes, undo = store.locks.claim, transaction.writes, transaction.undo
     clustering_of, encode_key, encode = codec.clustering_of, codec.rows.key, codec.encode
     indexes, command = codec.filled_indexes, transaction.command
-    is_plain = not codec.vshard_positions
+    is_plain, home = not codec.vshard_positions, codec.home
     keys = [encode_key(clustering_of(row)) for row in (rows[at:] if at else rows)]
     get: Callable[[bytes], bytes | None] = store.latest.newest
     # An index expression may be suspended, and other statements may then write to this range.
@@ -249,7 +248,7 @@ def _insert_from(
             if write is not None:
                 transaction.note_move(len(undo), key, None)
             payload = encode(row)
-            vshard = (
+            vshard = home or (
                 VSHARDS[crc32(key[6:]) % VSHARD_COUNT]
                 if is_plain
                 else codec.vshard(key, clustering_of(row))
@@ -318,12 +317,12 @@ def _enter(store: RowView, codec: TableCodec, makers: dict[int, Any], row: Row, 
                     raise _taken(store, entry_key, entry_violation(codec, index, values))
                 if index.is_public or not _claim_stray(store, entry_key):
                     return False
-            entries.append((entry_key, vshard_of(entry_key[6:])))
+            entries.append((entry_key, vshard_of_key(entry_key, codec.home)))
         elif index.is_deferrable and (shared := index.shared_key(values)) is not None:
             if not _claim_all(store, shared):
                 return False
             _check_later(store, codec, index, values, shared)
-            entries.append((entry_key, vshard_of(shared[6:])))
+            entries.append((entry_key, vshard_of_key(shared, codec.home)))
         else:
             entries.append((entry_key, vshard))
     payload = codec.encode_clustering(clustering)
@@ -361,7 +360,7 @@ async def add_index_entries(
     The caller holds a table lock that keeps all writers out, so the entries need no locks of
     their own.
     """
-    codec = codec_of(access.table)
+    codec = store.codec_of(access.table)
     index, makers = codec.index_by_id[index_id], dict(access.makers)
     if index.tokens is not None:
         async for part in portions(store.let_others_run, len(rows)):
@@ -408,7 +407,7 @@ async def insert_or_conflict(
     the key is absent and stays locked by this transaction until the new row is in.
     """
     mode = None if strength is None else STRENGTHS[strength]
-    codec = codec_of(access.table)
+    codec = store.codec_of(access.table)
     makers = dict(access.makers)
     if codec.rowid_position >= 0:
         (row,) = await with_rowids(store, codec, (row,))
@@ -445,7 +444,7 @@ async def update(
     store: RowView, access: TableAccess, old_rows: Sequence[Row], new_rows: Sequence[Row]
 ) -> None:
     """Replace locked rows, one after the other."""
-    codec = codec_of(access.table)
+    codec = store.codec_of(access.table)
     store.count_written(access.table, "update", len(old_rows))
     makers = dict(access.makers) if access.makers else _NO_MAKERS
     if not has_long_values(codec, new_rows) and not has_references(store, codec, old_rows):
@@ -597,7 +596,7 @@ def _carry_out(store: RowView, change: RowChange) -> None:
 
 async def delete(store: RowView, access: TableAccess, rows: Sequence[Row]) -> None:
     """Delete locked rows and their index entries."""
-    codec = codec_of(access.table)
+    codec = store.codec_of(access.table)
     store.count_written(access.table, "delete", len(rows))
     makers = dict(access.makers) if access.makers else _NO_MAKERS
     if not has_references(store, codec, rows):

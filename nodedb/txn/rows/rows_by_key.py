@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from nodedb.txn.table_codec import Values, codec_of
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.executor.store import KeySpan
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from nodedb.txn.table_codec import Values
     from sql.executor.store import Cursor, Store, TableAccess
     from sql.types.base import Row
 
@@ -23,7 +23,7 @@ async def rows_by_key(
     columns: frozenset[int] | None,
 ) -> list[list[Row]]:
     """Return the rows of each full or prefix key; a key with a NULL has none."""
-    table, codec = access.table, codec_of(access.table)
+    table, codec = access.table, store.codec_of(access.table)
     index = None if index_id == PRIMARY_INDEX_ID else codec.index_by_id[index_id]
     space = codec.rows if index is None else index.entries
     found: dict[bytes, list[Row]] = {space.partial(k): [] for k in keys if None not in k}

@@ -13,11 +13,6 @@ from nodedb.txn.rows.row_versions import RowVersions
 from nodedb.txn.rows.row_view import RowView
 from nodedb.txn.rows.rows_by_key import rows_by_key
 from nodedb.txn.rows.token_search import TokenSearch
-from nodedb.txn.table_codec import (
-    TableCodec,
-    Values,
-    codec_of,
-)
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine, Sequence
@@ -26,6 +21,10 @@ if TYPE_CHECKING:
     from nodedb.kv.row_cache import CachedScan
     from nodedb.txn.rows.scan import (
         StoredScan,
+    )
+    from nodedb.txn.table_codec import (
+        TableCodec,
+        Values,
     )
     from sql.catalog.descriptor import Table
     from sql.executor.store import (
@@ -128,7 +127,7 @@ class StatementStore(RowView):
 
     def searcher(self, table: Table) -> TokenSearch:
         """Return what answers token queries from a table's inverted indexes."""
-        return TokenSearch(self, codec_of(table))
+        return TokenSearch(self, self.codec_of(table))
 
     def cached_fetches(
         self, codec: TableCodec, columns: frozenset[int] | None

@@ -104,6 +104,7 @@ class TokenSearch:
         self._store = store
         self._codec = codec
         self._storage = storage_prefix(codec.table.storage_id)
+        self._home = codec.home
         self._has_vshard = has_vshard_in_pointer(codec.table)
         self._postings: dict[TokenQuery, Postings] = {}
         self._counts: dict[tuple[TokenQuery, ...], _Ranking | None] = {}
@@ -306,7 +307,8 @@ class TokenSearch:
             vshards = [int.from_bytes(pointer[-2:]) for pointer in pointers]
             pointers = [pointer[:-2] for pointer in pointers]
         elif self._store.is_routed:
-            vshards = list(map(vshard_of, pointers))
+            home = self._home
+            vshards = [home] * len(pointers) if home else list(map(vshard_of, pointers))
         return await self._store.read_at([head + pointer for pointer in pointers], vshards)
 
     def _postings_of(self, query: TokenQuery) -> Postings | None:

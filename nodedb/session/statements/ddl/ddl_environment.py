@@ -26,6 +26,7 @@ from nodedb.session.statements.ddl import (
     templates,
 )
 from nodedb.session.statements.ddl.foreign_tables import foreign_schema, truncate_foreign
+from nodedb.session.statements.ddl.homes import home_for
 from nodedb.session.statements.ddl.lock_modes import LOCK_MODES
 from nodedb.session.statements.ddl.owners_work import as_owner_if_asked
 from nodedb.session.statements.ddl.truncate_triggers import fire_truncate
@@ -130,6 +131,16 @@ class SessionDdlEnvironment:
     def default_table_method(self) -> str:
         """The access method of a new table that names none."""
         return self._session.settings.get("default_table_access_method")
+
+    @property
+    def default_distribution(self) -> str:
+        """The distribution of a new table that names none."""
+        return self._session.settings.get("nodedb.distribution")
+
+    async def home_for(self, schema_id: int, *, is_required: bool) -> int:
+        """Return the home of a schema's new tables; 0 if the cluster has no homes yet."""
+        del schema_id
+        return await home_for(self._session, self._session.database_id, is_required=is_required)
 
     @property
     def is_utc(self) -> bool:

@@ -1,0 +1,31 @@
+"""Chooses whether a new table is at home or hashed."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from sql.ddl.options import DISTRIBUTE_BY, DISTRIBUTION
+from sql.errors import InvalidParameterValue
+
+if TYPE_CHECKING:
+    from sql.catalog.descriptor import Table
+    from sql.ddl.environment import DdlEnvironment
+
+
+async def distributed(env: DdlEnvironment, table: Table) -> Table:
+    """Return a new table with the distribution that its options or the session ask for."""
+    options = dict(table.options)
+    given = options.pop(DISTRIBUTION, "").lower()
+    if DISTRIBUTE_BY in options:
+        if given == "home":
+            raise InvalidParameterValue(f"a table with {DISTRIBUTE_BY} cannot be at home")
+        given = "hash"
+    chosen = given or env.default_distribution
+    home = 0
+    if chosen != "hash" and table.foreign is None:
+        home = await env.home_for(table.schema_id, is_required=given == "home")
+    return replace(
+        table, options=tuple(options.items()), home=home, has_fixed_distribution=chosen != "auto"
+    )
