@@ -6,18 +6,22 @@ they are not, the most loaded one gives vshards to the least loaded one, the hea
 half of the difference is gone; then the next two. Each group takes part in one move of a round, and
 a round copies at most ``bytes_max``: what is left is seen again in the next, from new measurements.
 
-A group is split when its rows take more than ``Limits.split_bytes``. While there are more than the
-cluster is to have (``groups_min``), the two with the fewest requests become one if together they
-take less than a quarter of that, and have no more than ``Limits.cold_rate`` requests a second: a
-group that was split because it is hot stays so. What is left without vshards then takes no part: it
-is kept for a split.
+That concerns the vshards of hashed tables. Homes are placed before them, by rules of their own
+(``cluster.rebalance.homes``), and do not count here: a busy home would otherwise push hashed rows
+to and fro with every change of its load.
+
+A group is split when its rows, without its largest home, take more than ``Limits.split_bytes``.
+While there are more than the cluster is to have (``groups_min``), the two with the fewest requests
+become one if together they take less than a quarter of that, and have no more than
+``Limits.cold_rate`` requests a second: a group that was split because it is hot stays so. What is
+left without vshards then takes no part: it is kept for a split.
 
 Before all that, a store that is much fuller than others gives rows away, and none is made so
 (``cluster.rebalance.free_space``).
 
-Nothing moves while it would hurt: while a group has no leader, or vshards are still on their way;
-and only for free space while a node is short of processor time. Every decision is a sentence too,
-those to leave things as they are included.
+Nothing moves while a group has no leader, or vshards are still on their way. While a node is short
+of processor time, only homes move, and rows for which there is no space. Every decision is a
+sentence too, those to leave things as they are included.
 """
 
 from __future__ import annotations
@@ -25,28 +29,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from cluster.rebalance.free_space import Fullness, Stores
+from cluster.rebalance.homes import home_moves, why_homes_stay
+from cluster.rebalance.load import MIB, Groups, Move, VshardLoad, bytes_of, in_mib, numbers_of
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
-
-_MIB: Final = 1 << 20
-
-
-class VshardLoad(NamedTuple):
-    """A vshard as measured; ``rate`` in requests a second."""
-
-    vshard: int
-    group_id: int
-    rate: float
-    byte_count: int
-
-    @property
-    def score(self) -> float:
-        """Return its load."""
-        return 1.0 + self.byte_count / _MIB + self.rate
-
-
-Groups = dict[int, list[VshardLoad]]
 
 
 class Limits(NamedTuple):
@@ -55,7 +42,7 @@ class Limits(NamedTuple):
     threshold: float = 0.2
     cpu_max: float = 0.8
     moves_max: int = 10
-    bytes_max: int = 256 * _MIB
+    bytes_max: int = 256 * MIB
     split_bytes: int = 0
     """0: groups are neither split nor merged."""
     groups_min: int = 1
@@ -66,15 +53,6 @@ class Limits(NamedTuple):
 
 DEFAULT_LIMITS: Final = Limits()
 UNKNOWN_STORES: Final = Stores()
-
-
-class Move(NamedTuple):
-    """Vshards to give to another group."""
-
-    vshards: tuple[int, ...]
-    source: int
-    target: int
-    reason: str
 
 
 class Plan(NamedTuple):
@@ -107,16 +85,27 @@ def plan(
     groups: Groups = {group_id: [] for group_id in _in_use(vshards, leaders, limits)}
     for each in vshards:
         groups[each.group_id].append(each)
-    fullness = Fullness({group_id: _bytes(held) for group_id, held in groups.items()}, stores)
+    fullness = Fullness({group_id: bytes_of(held) for group_id, held in groups.items()}, stores)
     if relieving := _relieved(groups, fullness, limits):
         return Plan((relieving,), ())
     if is_for_space:
         return Plan((), ())
+    if moves := home_moves(groups, fullness):
+        return Plan(moves, ())
+    planned = _for_hashed(groups, fullness, cpu, limits)
+    return planned._replace(notes=planned.notes + why_homes_stay(groups))
+
+
+def _for_hashed(
+    groups: Groups, fullness: Fullness, cpu: Mapping[int, float], limits: Limits
+) -> Plan:
+    """Plan a round in which no home has to move for its own sake."""
     for node_id, share in sorted(cpu.items()):
         if share > limits.cpu_max:
             note = f"node {node_id} uses {share:.0%} of a core, above {limits.cpu_max:.0%}"
             return Plan((), (note,))
-    return _resized(groups, fullness, limits) or _evened(groups, fullness, limits)
+    hashed = {group_id: [v for v in held if not v.is_home] for group_id, held in groups.items()}
+    return _resized(groups, fullness, limits) or _evened(hashed, fullness, limits)
 
 
 def _relieved(groups: Groups, fullness: Fullness, limits: Limits) -> Move | None:
@@ -126,14 +115,17 @@ def _relieved(groups: Groups, fullness: Fullness, limits: Limits) -> Move | None
         return None
     byte_count = min(relief.byte_count, limits.bytes_max)
     offers = [_largest(groups[source], byte_count) for source in relief.sources]
-    if not (chosen := max(offers, key=_bytes)):
+    # A home that is larger than a round's bytes goes alone.
+    homes = (each for source in relief.sources for each in groups[source] if each.is_home)
+    offers += [[home] for home in homes if byte_count < home.byte_count <= relief.byte_count]
+    if not (chosen := max(offers, key=bytes_of)):
         return None
     reason = (
         f"rows fill {fullness.of_node[relief.node_id]:.0%} of the store of node {relief.node_id}, "
         f"and {fullness.of_group[relief.target]:.0%} under group {relief.target}: "
-        f"{_mib(_bytes(chosen))} move there"
+        f"{in_mib(bytes_of(chosen))} move there"
     )
-    return Move(_numbers(chosen), chosen[0].group_id, relief.target, reason)
+    return Move(numbers_of(chosen), chosen[0].group_id, relief.target, reason)
 
 
 def _largest(vshards: Sequence[VshardLoad], byte_count: int) -> list[VshardLoad]:
@@ -173,11 +165,11 @@ def _evened(groups: Groups, fullness: Fullness, limits: Limits) -> Plan:
         if not chosen:
             notes.append(f"{state}, and no vshard that group {cold} could take to make it even")
             continue
-        room -= _bytes(chosen)
-        fullness.reserve(cold, _bytes(chosen))
+        room -= bytes_of(chosen)
+        fullness.reserve(cold, bytes_of(chosen))
         share = sum(each.score for each in chosen) / loads[hot]
         reason = f"{state}, group {cold} {loads[cold] / mean:.0%}: {share:.0%} of it move there"
-        moves.append(Move(_numbers(chosen), hot, cold, reason))
+        moves.append(Move(numbers_of(chosen), hot, cold, reason))
     if not moves and not notes:
         spread = (max(loads.values()) - min(loads.values())) / mean
         notes.append(
@@ -199,11 +191,15 @@ def _resized(in_use: Groups, fullness: Fullness, limits: Limits) -> Plan | None:
     if not limits.split_bytes:
         return None
     groups = {group_id: members for group_id, members in in_use.items() if members}
-    sizes = {group_id: _bytes(members) for group_id, members in groups.items()}
+    sizes = {group_id: bytes_of(members) for group_id, members in groups.items()}
     ordered = sorted(sizes, key=lambda group_id: (sizes[group_id], -group_id))
-    largest = ordered[-1]
-    if sizes[largest] > limits.split_bytes and len(groups[largest]) > 1:
-        note = f"group {largest} has {_mib(sizes[largest])}, above {_mib(limits.split_bytes)}"
+    divisible = {
+        group_id: sizes[group_id] - max((v.byte_count for v in members if v.is_home), default=0)
+        for group_id, members in groups.items()
+    }
+    largest = max(reversed(ordered), key=divisible.__getitem__)
+    if divisible[largest] > limits.split_bytes and len(groups[largest]) > 1:
+        note = f"group {largest} has {in_mib(sizes[largest])}, above {in_mib(limits.split_bytes)}"
         return Plan((), (f"{note}: it is split",), largest)
     if len(groups) <= limits.groups_min:
         return None
@@ -215,20 +211,8 @@ def _resized(in_use: Groups, fullness: Fullness, limits: Limits) -> Plan | None:
         return None
     if sizes[small] > fullness.headroom(small, target):
         return None
-    reason = f"groups {small} and {target} have {_mib(together)} together: one is enough"
-    return Plan((Move(_numbers(groups[small]), small, target, reason),), ())
-
-
-def _bytes(vshards: Sequence[VshardLoad]) -> int:
-    return sum(each.byte_count for each in vshards)
-
-
-def _numbers(vshards: Sequence[VshardLoad]) -> tuple[int, ...]:
-    return tuple(sorted(each.vshard for each in vshards))
-
-
-def _mib(byte_count: int) -> str:
-    return f"{byte_count / _MIB:.0f} MiB"
+    reason = f"groups {small} and {target} have {in_mib(together)} together: one is enough"
+    return Plan((Move(numbers_of(groups[small]), small, target, reason),), ())
 
 
 def half(vshards: Sequence[VshardLoad]) -> tuple[int, ...]:
@@ -242,7 +226,7 @@ def half(vshards: Sequence[VshardLoad]) -> tuple[int, ...]:
         side = int(scores[1] < scores[0])
         halves[side].append(each)
         scores[side] += each.score
-    return _numbers(min(halves, key=lambda each: (_bytes(each), len(each))))
+    return numbers_of(min(halves, key=lambda each: (bytes_of(each), len(each))))
 
 
 def _gate(leaders: Mapping[int, int], moving_count: int) -> str:

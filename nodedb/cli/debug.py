@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from cluster.ids import VSHARD_COUNT
 from nodedb.cli import debug_zip
 from nodedb.cli.failure import CommandFailed
 
@@ -332,6 +333,10 @@ def metadata_report(store: StoppedStore, arguments: argparse.Namespace) -> Repor
         ],
         "groups": [_plain(group) for _, group in sorted(cluster.groups.items())],
         "vshards": [_plain(part) for part in cluster.vshards],
+        "homes": [
+            {"vshard": vshard, **_plain(home)}
+            for vshard, home in enumerate(cluster.homes, VSHARD_COUNT)
+        ],
         "settings": [
             {"node_id": node_id, "name": name, "value": value}
             for (node_id, name), value in sorted(cluster.settings.items())
@@ -393,6 +398,8 @@ def _metadata_lines(report: Report) -> Iterable[str]:
         )
     for part in report["vshards"]:
         yield f"vshards {part['start']} to {part['end'] - 1}: group {part['group_id']}"
+    for home in report["homes"]:
+        yield f"home {home['vshard']} of object {home['owner_id']}: group {home['group_id']}"
     for setting in report["settings"]:
         where = f"node {setting['node_id']}" if setting["node_id"] else "cluster"
         yield f"setting {where} {setting['name']} = {_printable(setting['value'])}"

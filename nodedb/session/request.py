@@ -13,6 +13,7 @@ from nodedb.runtime.errors import LeaderChanged
 from nodedb.session.context.statement_tracking import counts_for
 from nodedb.session.execution import plan_log
 from nodedb.session.execution.statement_log import StatementLog
+from nodedb.session.plans.process_ids import node_of
 from sql.errors import QueryCanceled
 
 if TYPE_CHECKING:
@@ -144,7 +145,9 @@ class Request:
             bucket = self.latency.record(seconds)
             entry = counts_for(session, text, has_run=not has_failed)
             if node.latency.count >= node.load.next_count:
-                entry.note_time(bucket, node.load.add(session.point_vshard, bucket))
+                entry.note_time(
+                    bucket, node.load.add(session.point_vshard, bucket, node_of(session.process_id))
+                )
             entry.add(seconds * 1000, session.row_count)
         if session.settings.logs_statements:
             text = self.statistics_text if session.in_multi_statement else ""

@@ -158,7 +158,8 @@ class ShowCluster(Node, frozen=True):
 
     ``what`` is "schema version", "ranges", "routing", "nodes"...; ``args`` are the id of a node or
     group, or the values of a key of ``table`` (ROUTING FOR TABLE), numbers with a point as text,
-    or the span and the step of NODE HISTORY, "" where none is given.
+    or the span and the step of NODE HISTORY, "" where none is given. RANGES FROM TABLE has only
+    ``table``, and RANGES FROM DATABASE has the database's name in ``args``.
     """
 
     what: str

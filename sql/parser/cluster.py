@@ -14,8 +14,8 @@ from sql.ast.utility import (
 )
 from sql.parser.roles import RoleParser
 
-VSHARD_COUNT: Final = 1024
-"""Of every cluster; ``cluster.ids`` has the same."""
+VSHARD_LIMIT: Final = 4096
+"""No vshard, not even a home, has a number this high; ``cluster.ids`` has the same."""
 _NODE_WORDS: Final[tuple[Literal["forget", "decommission", "recommission"], ...]] = (
     "forget",
     "decommission",
@@ -83,8 +83,8 @@ class ClusterParser(RoleParser):
         at = self.pos
         first = self.parse_integer()
         last = self.parse_integer() if self.accept("-") else first
-        if not first <= last < VSHARD_COUNT:
-            raise self.error_at(f"vshards are numbered from 0 to {VSHARD_COUNT - 1}", at)
+        if not first <= last < VSHARD_LIMIT:
+            raise self.error_at(f"vshards are numbered from 0 to {VSHARD_LIMIT - 1}", at)
         return first, last
 
     def parse_operators_word(self) -> Statement | None:
@@ -105,7 +105,7 @@ class ClusterParser(RoleParser):
             return None
         self.pos += 1
         is_all = self.accept("all")
-        ranges = ((0, VSHARD_COUNT - 1),) if is_all else self.parse_list(self._vshard_range)
+        ranges = ((0, VSHARD_LIMIT - 1),) if is_all else self.parse_list(self._vshard_range)
         return AlterVshards(ranges, 0, self.span(start))
 
     def parse_show_objects(self, start: int) -> Statement:

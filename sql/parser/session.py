@@ -379,7 +379,7 @@ class SessionParser(CursorStatementParser):
     def _show_cluster(self, start: int) -> ShowCluster | None:
         words = [self.values[self.pos]] if self.kinds[self.pos] in COL_ID else []
         pos = self.pos + 1
-        if words and self.kinds[pos] in COL_LABEL and self.kinds[pos] != "for":
+        if words and self.kinds[pos] in COL_LABEL and self.kinds[pos] not in ("for", "from"):
             words.append(self.values[pos])
             pos += 1
         args: tuple[OptionValue, ...] = ()
@@ -394,6 +394,13 @@ class SessionParser(CursorStatementParser):
             self.expect("table")
             table = self.parse_qualified_name()
             args = self._routing_key()
+        elif what == "ranges" and kind == "from":
+            self.pos = pos + 1
+            if self.accept("database"):
+                args = (self.parse_name(),)
+            else:
+                self.expect("table")
+                table = self.parse_qualified_name()
         elif what == "node history":
             self.pos = pos
             span = self.parse_string() if self.accept("for") else ""

@@ -34,12 +34,14 @@ INTERNAL_VIEWS: Final[dict[str, Columns]] = {
         ("requests_total", INT8),
         ("keys", INT8),
         ("bytes", INT8),
+        ("home", TEXT),
     ),
     "routing": (
         ("vshard_id", INT8),
         ("group_id", INT8),
         ("leaseholder_node_id", INT8),
         ("leaseholder_addr", TEXT),
+        ("home", TEXT),
     ),
     "schema_version": PROPERTIES,
     "nodes": (

@@ -64,7 +64,7 @@ def test_a_large_tenant_moves_unseen_by_its_writer(cluster: ClusterProcess) -> N
             f" FROM generate_series({first}, {first + 1999}) i",
         )
     vshard, source, *_ = query(node, "SHOW ROUTING FOR TABLE document KEY (1, 1)")[0]
-    assert query(node, "SHOW RANGES")[vshard][-1] > 40 << 20
+    assert query(node, "SHOW RANGES")[vshard][8] > 40 << 20
     target = max(groups(cluster).keys() - {source})
     query(node, f"ALTER GROUP {source} MERGE INTO {target}")
     watcher = threading.Thread(target=wait_for, args=(lambda: not moving(cluster), 120, "the move"))

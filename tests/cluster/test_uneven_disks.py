@@ -29,7 +29,7 @@ def test_rows_leave_a_small_disk_between_two_rounds(tmp_path: Path) -> None:
     def held() -> list[tuple[int, int]]:
         """Return how many vshards each node has, and their bytes."""
         rows = query(large, "SHOW RANGES")
-        sizes = [[row[-1] or 0 for row in rows if row[3] == str(each)] for each in node_ids]
+        sizes = [[row[8] or 0 for row in rows if row[3] == str(each)] for each in node_ids]
         return [(len(each), sum(each)) for each in sizes]
 
     with small_disk(small.store, DISK_BYTES):

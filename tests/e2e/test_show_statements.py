@@ -69,8 +69,14 @@ def test_show_ranges(connection: psycopg.Connection) -> None:
 
 def test_show_routing(connection: psycopg.Connection) -> None:
     cursor = connection.execute("SHOW ROUTING")
-    assert names(cursor) == ["vshard_id", "group_id", "leaseholder_node_id", "leaseholder_addr"]
-    rows = cursor.fetchall()
+    assert names(cursor) == [
+        "vshard_id",
+        "group_id",
+        "leaseholder_node_id",
+        "leaseholder_addr",
+        "home",
+    ]
+    rows = [row[:4] for row in cursor.fetchall() if row[4] is None]
     assert len(rows) == 1024
     ((_, _, node_id, address),) = connection.execute(
         "SELECT 0, 0, node_id, address FROM [SHOW NODES]"
@@ -93,7 +99,7 @@ def test_a_row_is_where_its_key_says(connection: psycopg.Connection) -> None:
         before = key_counts(connection)
         connection.execute(f"INSERT INTO t VALUES ({key})")
         after = key_counts(connection)
-        ((vshard, group, leader, address),) = connection.execute(
+        ((vshard, group, leader, address, _),) = connection.execute(
             f"SHOW ROUTING FOR TABLE t KEY ({key})"
         ).fetchall()
         assert [v for v in range(1024) if after[v] != before[v]] == [vshard], key
@@ -425,3 +431,38 @@ def test_settings_are_no_part_of_a_transaction(node: NodeProcess) -> None:
         with pytest.raises(errors.ActiveSqlTransaction, match="ALTER NODE cannot run inside"):
             connection.execute("SELECT 1; ALTER NODE 1 SET drain_lease_wait = '1s'")
         assert setting(connection, "drain_lease_wait", 1) is None
+
+
+def test_homes_are_shown_with_their_tables_and_their_load(connection: psycopg.Connection) -> None:
+    connection.execute("CREATE TABLE near (a int PRIMARY KEY) WITH (distribution = 'home')")
+    connection.execute("CREATE TABLE far (a int PRIMARY KEY) WITH (distribution = 'hash')")
+    ((database,),) = connection.execute("SELECT current_database()").fetchall()
+    connection.execute(
+        "CREATE FUNCTION counted() RETURNS bigint LANGUAGE plpgsql"
+        " AS 'BEGIN RETURN (SELECT count(*) FROM near); END'"
+    )
+    (before,) = connection.execute("SHOW RANGES FROM TABLE near").fetchall()
+    assert before[0] >= 1024
+    assert before[9] == database
+    connection.execute("INSERT INTO near SELECT generate_series(1, 50)")
+    connection.execute("SELECT sum(a) FROM near")
+    connection.execute("SELECT counted()")
+    connection.execute("SELECT sum(a) FROM far")
+    (after,) = connection.execute("SHOW RANGES FROM TABLE public.near").fetchall()
+    assert after[7] - before[7] == 50
+    assert after[6] - before[6] == 3
+    hashed = connection.execute("SHOW RANGES FROM TABLE far").fetchall()
+    assert [(row[0], row[9]) for row in hashed] == [(vshard, None) for vshard in range(1024)]
+    both = connection.execute(f'SHOW RANGES FROM DATABASE "{database}"').fetchall()
+    assert [row[0] for row in both] == [*range(1024), before[0]]
+    (route,) = connection.execute("SHOW ROUTING FOR TABLE near KEY (1)").fetchall()
+    assert (route[0], route[4]) == (before[0], database)
+    assert route in connection.execute("SHOW ROUTING").fetchall()
+    for text, error in (
+        ("SHOW RANGES FROM TABLE no_such", errors.UndefinedTable),
+        ("SHOW RANGES FROM DATABASE no_such", errors.InvalidCatalogName),
+        ("SHOW RANGES FROM INDEX near_pkey", errors.SyntaxError),
+        ("ALTER CLUSTER MOVE VSHARDS 4096 TO GROUP 1", errors.SyntaxError),
+    ):
+        with pytest.raises(error):
+            connection.execute(text)

@@ -227,7 +227,7 @@ class SessionContext:
         self.explained: ExplainedFilling | None = None
         self.row_count = 0
         self.point_vshard = -1
-        """The vshard of the one row that it is about, -1 for none."""
+        """The vshard for which it is counted (``nodedb.session.context.vshard_load``)."""
         self.opened_plans: list[OpenedPlan] = []
         """What it executes, if plans are logged."""
         self.progress: dict[str, dict[str, int | str]] = {}

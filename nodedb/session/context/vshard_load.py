@@ -1,8 +1,11 @@
 """Requests by vshard: how many, how long they took, and how many lately.
 
-A request is a statement on one row by its whole primary key: the only kind that belongs to a single
-vshard. It is counted where it is executed, once, when it is done. Queries that scan and statements
-on many rows are not counted; the rows and bytes that they leave are (``nodedb.kv.group``).
+A request is a statement that belongs to a single vshard: any statement on a table at home, or one
+on a row of a hashed table by its whole primary key. It is counted where it is executed, once, when
+it is done. Other statements on hashed tables are not counted for any vshard.
+
+Statements are also counted by the process that their client is connected to. Leaders follow those
+counts, which do not change when a session is forwarded to another leader.
 
 Up to ``EXACT_PER_SECOND`` statements a second every request is counted. Above that one in
 ``STRIDE`` is, for that many, and the distance between two is drawn by lot, for a client's loop
@@ -22,6 +25,7 @@ from typing import TYPE_CHECKING, Final
 from cluster.ids import VSHARD_COUNT
 from nodedb.runtime.clock import processor_seconds
 from nodedb.runtime.latency import BUCKET_COUNT
+from nodedb.session.plans.counted_vshard import NO_TABLE
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -48,6 +52,7 @@ class VshardCounters:
         "_seen",
         "_stride",
         "_timers",
+        "by_client",
         "next_count",
     )
 
@@ -55,6 +60,8 @@ class VshardCounters:
         """``latency`` counts every statement of the node."""
         self.next_count = 0
         """Which of the node's statements is looked at next; all before it are passed over."""
+        self.by_client: dict[tuple[int, int], int] = {}
+        """The statements by (home or 0 for hashed tables, node id of the client's process)."""
         self._latency = latency
         self._clock = clock
         self._timers = timers
@@ -79,12 +86,15 @@ class VshardCounters:
         self._marks = self._marks[1], mark
         self._timers.later(PERIOD_SECONDS, self._mark)
 
-    def add(self, vshard: int, bucket: int) -> int:
-        """Count the statement that ``next_count`` has asked for; vshard -1: it has none.
+    def add(self, vshard: int, bucket: int, client_node_id: int = 0) -> int:
+        """Count the statement that ``next_count`` has asked for.
 
         Returns for how many statements it stands.
         """
         weight = stride = self._stride
+        if vshard != NO_TABLE:
+            cell = vshard if vshard >= VSHARD_COUNT else 0, client_node_id
+            self.by_client[cell] = self.by_client.get(cell, 0) + stride
         if vshard >= 0:
             if (missing := (vshard + 1) * BUCKET_COUNT - len(self._counts)) > 0:
                 self._counts += [0] * missing  # It is a home.

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_SHARE
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.session.peers.retry import HERE, budget_seconds
+from nodedb.session.plans.counted_vshard import NO_TABLE
 from nodedb.session.plans.execution_site import ExecutionSite
 from nodedb.session.plans.key_relations import written_tables
 from nodedb.txn.global_locks.message import CATALOG_COMMIT
@@ -77,6 +78,8 @@ async def new_context(
     context = session.make_context(parameters, store.newest() if session.reads_newest else store)
     if plan is not None:
         context.relations = plan.lock_relations
+        if plan.counted_vshard != NO_TABLE and session.point_vshard < 0:
+            session.point_vshard = plan.counted_vshard
     return context
 
 

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 from nodedb.runtime.clock import POSTGRES_EPOCH_US
 from nodedb.session.context.statement_tracking import counts_for
 from nodedb.session.fast_path.specializing import OwnMethods
+from nodedb.session.plans.process_ids import node_of
 from nodedb.session.statements.transaction_control import transactions
 from nodedb.txn.counts import FOUND_KEYS, SCANS
 from nodedb.txn.table_codec import codec_of
@@ -207,7 +208,8 @@ class FastStatement(OwnMethods):
             entry.recent.append(seconds)
             return
         bucket = latency.record(seconds)
-        entry.note_time(bucket, self._load.add(self._vshard(), bucket))
+        client_node_id = node_of(self.session.process_id)
+        entry.note_time(bucket, self._load.add(self._vshard(), bucket, client_node_id))
         entry.add(seconds * 1000, row_count)
         if len(entry.recent) > _RECENT_MAX:
             entry.fold()

@@ -14,6 +14,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, cast
 
 from nodedb.session.plans.asked_catalog import Answers, AskedCatalog
+from nodedb.session.plans.counted_vshard import counted_vshard
 from nodedb.session.plans.execution_site import (
     ExecutionSite,
     checks_call_routines,
@@ -105,6 +106,7 @@ class PreparedPlan:
         "checked_privileges",
         "checked_relations",
         "columns",
+        "counted_vshard",
         "is_point_read",
         "is_read_only",
         "is_writing",
@@ -155,6 +157,7 @@ class PreparedPlan:
         found = map(catalog.snapshot.get, bound.relations)
         self.materialized = tuple(view for view in found if is_materialized(view))
         """Materialized views that are read."""
+        self.counted_vshard = counted_vshard(map(catalog.snapshot.get, bound.relations))
 
     def suited(self, context: ExecutionContext, catalog: SessionCatalog, mode: str) -> PhysicalPlan:
         """Return the plan for an execution's values, as ``plan_cache_mode`` wants it."""

@@ -6,10 +6,11 @@ deadline, and leaves out with a warning those that do not answer.
 
 Limits and differences: The operators' SQL
 
-* ``SHOW RANGES`` counts as requests only statements on one row by its whole primary key: in all
-  since each node's start, rate and latency over the last 5 to 10 s. Above 200 statements a second a
-  node samples one in 16, so n requests are off by about 4 times the root of n. Keys and bytes are
-  the newest versions, index entries included.
+* ``SHOW RANGES`` counts as requests all statements on a home's tables, but for a hashed table only
+  those on one row by its whole primary key. A statement on several homes counts for one. The total
+  is since each node's start, rate and latency over the last 5 to 10 s. Above 200 statements a
+  second a node samples one in 16, so n requests are off by about 4 times the root of n. Keys and
+  bytes are the newest versions, index entries included.
 * ``SHOW NODES`` has a node that cannot be reached as ``suspect`` at once. In ``SHOW RAFT GROUPS``
   the role ``none`` means that the replicas are elsewhere; a peer that stays in ``probe`` does not
   answer.
@@ -21,7 +22,7 @@ Limits and differences: The operators' SQL
 * With ``read_only`` on, ``in_hot_standby`` and ``transaction_read_only`` are on; writes get 25006,
   as do those that ``writer_node`` excludes.
 * A round of rebalancing is left out while a node does not answer or a group has no leader; while a
-  node uses more than 80 % of a core, rows move only for space. Small idle groups are merged, down
-  to ``num_groups``, which can later be set only to 0, or to 1 while there is one.
+  node uses more than 80 % of a core, hashed rows move only for space. Small idle groups are merged,
+  down to ``num_groups``, which can later be set only to 0, or to 1 while there is one.
   ``rebalance_interval = 0`` also keeps new nodes from getting groups, and rows on a filling disk.
 """

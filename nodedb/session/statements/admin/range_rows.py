@@ -3,25 +3,25 @@
 ``requests_total`` is since the start of each node that answers, ``qps`` and ``p99_latency_ms`` are
 of the last 5 to 10 seconds; what a request is, says ``nodedb.session.context.vshard_load``. They
 add up over the nodes, for leaders change. Rows and bytes are those that the leaseholder has, else
-those of another replica.
+those of another replica. The homes follow the 1,024 vshards of hashed tables.
 """
 
 from __future__ import annotations
 
-from itertools import chain
+from itertools import chain, zip_longest
 from typing import TYPE_CHECKING, Final
 
-from cluster.ids import VSHARD_COUNT
+from cluster.ids import VSHARD_COUNT, VSHARD_LIMIT
 from nodedb.kv.group import DataGroup
 from nodedb.runtime.latency import quantile_ms
 from nodedb.session.context.reports import LoadReport, Stored
 from nodedb.session.context.vshard_load import by_vshard
+from nodedb.session.statements.admin.home_names import home_names
 from nodedb.session.statements.admin.node_reports import reports
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from nodedb.session.context.cluster_view import ClusterView
     from nodedb.session.context.context import NodeContext, SessionContext
     from sql.types.base import Row
 
@@ -30,21 +30,23 @@ _SHARE: Final = 0.99
 
 async def range_rows(session: SessionContext) -> list[Row]:
     """Return a row for each vshard."""
-    return rows_of(session.node.cluster, await reports(session, "load", report_load))
+    return rows_of(session.node, await reports(session, "load", report_load))
 
 
-def rows_of(view: ClusterView, found: list[LoadReport]) -> list[Row]:
+def rows_of(node: NodeContext, found: list[LoadReport]) -> list[Row]:
     """Make the rows of what the nodes have reported, this one first."""
+    view, names = node.cluster, home_names(node.metadata)
     stored: dict[int, Stored] = {}
     for group in chain.from_iterable(report.stored for report in found):  # This node's come first.
         if group.is_leader or group.group_id not in stored:
             stored[group.group_id] = group
-    totals = [sum(counts) for counts in zip(*(each.totals for each in found), strict=True)]
+    # Each list ends with the last home that its node has counted something for.
+    totals = [sum(counts) for counts in zip_longest(*(each.totals for each in found), fillvalue=0)]
     rates = _rates(found)
     times = _times(found)
     places: dict[int, tuple[int, str]] = {}
     rows: list[Row] = []
-    for vshard in range(VSHARD_COUNT):
+    for vshard in range(VSHARD_COUNT + len(names)):
         group_id = view.group_of_vshard(vshard)
         if group_id not in places:
             replicas = ", ".join(map(str, view.replicas_of_group(group_id)))
@@ -57,17 +59,22 @@ def rows_of(view: ClusterView, found: list[LoadReport]) -> list[Row]:
                 *places[group_id],
                 rates[vshard],
                 times.get(vshard),
-                totals[vshard],
-                None if replica is None else replica.keys[vshard],
-                None if replica is None else replica.bytes[vshard],
+                _count_of(totals, vshard),
+                None if replica is None else _count_of(replica.keys, vshard),
+                None if replica is None else _count_of(replica.bytes, vshard),
+                names.get(vshard),
             )
         )
     return rows
 
 
+def _count_of(counts: list[int], vshard: int) -> int:
+    return counts[vshard] if vshard < len(counts) else 0
+
+
 def _rates(found: Iterable[LoadReport]) -> list[float]:
     """Return requests per second."""
-    rates = [0.0] * VSHARD_COUNT
+    rates = [0.0] * VSHARD_LIMIT
     for report in found:
         for vshard, histogram in by_vshard(report.recent).items():
             rates[vshard] += sum(histogram) / max(report.seconds, 0.001)
@@ -86,8 +93,11 @@ def _times(found: Iterable[LoadReport]) -> dict[int, float]:
 async def report_load(node: NodeContext) -> LoadReport:
     """Return what a node has served, and what it stores."""
     seconds, recent = node.load.recent()
+    count = VSHARD_COUNT + len(node.metadata.cluster.homes)
     stored = [
-        Stored(group_id, replica.core.is_leader, list(group.vshard_keys), list(group.vshard_bytes))
+        Stored(
+            group_id, replica.core.is_leader, group.vshard_keys[:count], group.vshard_bytes[:count]
+        )
         for group_id, replica in node.transactions.replicator.replicas.items()
         if isinstance(group := replica.machine, DataGroup)
     ]

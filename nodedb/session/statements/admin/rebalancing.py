@@ -17,13 +17,15 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
-from cluster.membership.spreading import copies_wanted, initial_voters_for
+from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP, VSHARD_COUNT
+from cluster.membership.spreading import copies_wanted, groups_with_rows, initial_voters_for
 from cluster.metadata.command import Batch, BootstrapGroup, WantVshards
 from cluster.metadata.data import DISTRIBUTED_VERSION
 from cluster.metadata.settings import value_of
 from cluster.rebalance.free_space import FULL_SHARE, Stores, StoreUse, capacity_of
-from cluster.rebalance.plan import Limits, Plan, VshardLoad, half, plan
+from cluster.rebalance.homes import least_loaded, rehoused
+from cluster.rebalance.load import Move, VshardLoad
+from cluster.rebalance.plan import Limits, Plan, half, plan
 from cluster.rebalance.spread import GroupGoal, goal_for, spread
 from nodedb.kv.keys import counting_order
 from nodedb.runtime.errors import LeaderChanged
@@ -31,7 +33,7 @@ from nodedb.runtime.waiter import Interrupts, Runner
 from nodedb.session.context.api import Result, ResultColumn
 from nodedb.session.context.cluster_version import require_version
 from nodedb.session.context.reports import LoadReport
-from nodedb.session.statements.admin.node_reports import may_monitor, reports
+from nodedb.session.statements.admin.node_reports import may_monitor, quick_reports, reports
 from nodedb.session.statements.admin.range_rows import report_load, rows_of
 from nodedb.txn.coordination.one_log import StandaloneCoordination
 from sql.errors import (
@@ -44,7 +46,7 @@ from sql.errors import (
 from sql.types.catalog import INT8, TEXT
 
 if TYPE_CHECKING:
-    from collections.abc import Coroutine
+    from collections.abc import Collection, Coroutine
 
     from nodedb.session.context.context import NodeContext, SessionContext
     from sql.ast import utility as u
@@ -176,6 +178,22 @@ def _vshards_of(node: NodeContext, group_id: int) -> tuple[int, ...]:
     return tuple(vshard for vshard, owner in enumerate(groups) if owner == group_id)
 
 
+async def least_loaded_group(session: SessionContext, group_ids: Collection[int]) -> int:
+    """Return the one of some groups that should get a new home."""
+    node = session.node
+    if len(group_ids) == 1 or not node.metadata.cluster.homes:
+        return min(group_ids)
+    answers = await quick_reports(session, "load", report_load, warns=False)
+    found = [report for report, _ in answers if report is not None]
+    wanted, stores = node.metadata.cluster.wanted, _stores(node, found)
+    homes = [
+        home._replace(group_id=wanted.get(home.vshard, home.group_id))
+        for home in _loads(node, found)[VSHARD_COUNT:]
+    ]
+    roomy = [g for g in group_ids if set(stores.full).isdisjoint(stores.replicas.get(g, ()))]
+    return least_loaded(homes, roomy or group_ids)
+
+
 async def rebalance(
     session: SessionContext, statement: u.Rebalance, *, in_multi_statement: bool
 ) -> Result:
@@ -187,7 +205,7 @@ async def rebalance(
     view = session.node.cluster
     found = _make_plan(session.node, await reports(session, "load", report_load))
     if found.moves and not statement.is_explained:
-        await _order(session.node, _order_of(found))
+        await _carry_out(session.node, found)
         await _until_known(session)
     rows: list[Row] = [
         (
@@ -268,11 +286,26 @@ class Rebalancer:
     async def _spread(self, goal: GroupGoal) -> None:
         cluster = self._node.metadata.cluster
         owners = [cluster.wanted.get(*sited) for sited in enumerate(cluster.vshard_groups())]
-        if shares := spread(owners, goal, counting_order()):
+        if shares := spread(owners[:VSHARD_COUNT], goal, counting_order()):
             names = ", ".join(map(str, shares))
             self._note(f"{goal.group_count} data groups are to have rows: some move to {names}")
             await _give(self._node, shares, like=FIRST_DATA_GROUP)
+        await self._rehouse(goal)
         self._reached = goal
+
+    async def _rehouse(self, goal: GroupGoal) -> None:
+        """Take the homes out of the first group, if that is to have no rows."""
+        cluster = self._node.metadata.cluster
+        homes = enumerate(cluster.homes, VSHARD_COUNT)
+        owners = {vshard: cluster.wanted.get(vshard, home.group_id) for vshard, home in homes}
+        groups = sorted(each for each in groups_with_rows(cluster) if each >= goal.first_group)
+        reason = f"group {FIRST_DATA_GROUP} is in every process, so its homes move to group"
+        moves = tuple(
+            Move(vshards, FIRST_DATA_GROUP, target, f"{reason} {target}")
+            for target, vshards in rehoused(owners, groups).items()
+        )
+        if moves:
+            await _carry_out(self._node, Plan(moves, ()))
 
     async def _plan(self, *, is_for_space: bool = False) -> None:
         node = self._node
@@ -288,7 +321,7 @@ class Rebalancer:
         for sentence in (*(move.reason for move in planned.moves), *planned.notes):
             self._note(sentence)
         if planned.moves:
-            await _order(node, _order_of(planned))
+            await _carry_out(node, planned)
         if planned.split:
             await split(node, planned.split, found)
 
@@ -328,13 +361,15 @@ def _stores(node: NodeContext, found: list[LoadReport]) -> Stores:
 
 
 def _loads(node: NodeContext, found: list[LoadReport]) -> list[VshardLoad]:
-    rows = rows_of(node.cluster, found)
-    return [VshardLoad(row[0], row[1], row[4], row[8] or 0) for row in rows]
+    rows = rows_of(node, found)
+    return [VshardLoad(row[0], row[1], row[4], row[8] or 0, row[9] or "") for row in rows]
 
 
-def _order_of(found: Plan) -> Batch:
-    """Return the command that has a plan carried out."""
-    return Batch(tuple(WantVshards(move.target, move.vshards) for move in found.moves))
+async def _carry_out(node: NodeContext, found: Plan) -> None:
+    """Order a plan's moves, and record the reason for each as an event."""
+    await _order(node, Batch(tuple(WantVshards(move.target, move.vshards) for move in found.moves)))
+    for move in found.moves:
+        node.events.record("move planned", move.reason, subject=f"group {move.source}")
 
 
 def _leaders(node: NodeContext) -> dict[int, int]:

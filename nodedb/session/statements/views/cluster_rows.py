@@ -16,12 +16,17 @@ from cluster.membership.spreading import lack_of_machines
 from cluster.metadata.settings import SETTINGS, bounds_text
 from nodedb.session.context.api import Result, ResultColumn
 from nodedb.session.context.cluster_view import machines_of
+from nodedb.session.statements.admin.home_names import home_names
 from nodedb.session.statements.admin.node_reports import may_monitor
 from nodedb.session.statements.admin.range_rows import range_rows
 from nodedb.session.statements.admin.rebalancing import moving_rows
 from nodedb.session.statements.views import health_rows, object_rows, past_rows
 from nodedb.session.statements.views.backup_rows import backup_job_rows, backup_rows
-from nodedb.session.statements.views.routing_key import vshard_of_key
+from nodedb.session.statements.views.routing_key import (
+    vshard_of_key,
+    vshards_of_database,
+    vshards_of_table,
+)
 from nodedb.session.statements.views.setting_rows import node_setting_rows
 from nodedb.session.statements.views.statement_rows import summed_text_rows
 from nodedb.session.statements.views.wait_rows import lock_wait_rows
@@ -87,10 +92,17 @@ async def show(session: SessionContext, statement: u.ShowCluster) -> Result:
         rows = await past_rows.node_history_rows(session, *map(str, statement.args))
     elif what == "fields" and statement.table is not None:
         rows = object_rows.field_rows(session, statement.table)
+    elif what == "ranges" and (statement.table is not None or statement.args):
+        _require_monitor(session, what)
+        if statement.table is not None:
+            vshards = vshards_of_table(session, statement.table)
+        else:
+            vshards = vshards_of_database(session, str(statement.args[0]))
+        rows = [row for row in await range_rows(session) if row[0] in vshards]
     elif statement.table is not None:
         _require_monitor(session, what)
         vshard = vshard_of_key(session, statement.table, statement.args)
-        rows = [_route(session.node.cluster, vshard)]
+        rows = [_route(session, vshard)]
     else:
         rows = await view_rows(session, SHOW_SOURCES[what], what)
     return Result("SHOW", columns(statement), rows)
@@ -128,25 +140,28 @@ def _number(what: str, value: object) -> int:
 
 def _routing(session: SessionContext) -> list[Row]:
     view = session.node.cluster
-    addresses = _addresses(view)
+    addresses, names = _addresses(view), home_names(session.node.metadata)
     places: dict[int, tuple[int, str]] = {}
     rows: list[Row] = []
-    for vshard, group_id in enumerate(_groups_of_vshards(view)):
+    for vshard, group_id in enumerate(_groups_of_vshards(session)):
         if group_id not in places:
             leader = view.leader_of_group(group_id)
             places[group_id] = (leader, addresses.get(leader, ""))
-        rows.append((vshard, group_id, *places[group_id]))
+        rows.append((vshard, group_id, *places[group_id], names.get(vshard)))
     return rows
 
 
-def _route(view: ClusterView, vshard: int) -> Row:
+def _route(session: SessionContext, vshard: int) -> Row:
+    view = session.node.cluster
     group_id = view.group_of_vshard(vshard)
     leader = view.leader_of_group(group_id)
-    return (vshard, group_id, leader, _addresses(view).get(leader, ""))
+    name = home_names(session.node.metadata).get(vshard)
+    return (vshard, group_id, leader, _addresses(view).get(leader, ""), name)
 
 
-def _groups_of_vshards(view: ClusterView) -> Iterable[int]:
-    return map(view.group_of_vshard, range(VSHARD_COUNT))
+def _groups_of_vshards(session: SessionContext) -> Iterable[int]:
+    count = VSHARD_COUNT + len(session.node.metadata.cluster.homes)
+    return map(session.node.cluster.group_of_vshard, range(count))
 
 
 def _addresses(view: ClusterView) -> dict[int, str]:
@@ -231,7 +246,7 @@ def _cluster(session: SessionContext) -> list[Row]:
     nodes, groups = machines_of(view.nodes()), view.groups()
     cluster = session.node.metadata.cluster
     elsewhere = _groups_elsewhere(session)
-    is_led = all(map(view.leader_of_group, _vshard_counts(view).keys() & elsewhere))
+    is_led = all(map(view.leader_of_group, _vshard_counts(session).keys() & elsewhere))
     lack = lack_of_machines(cluster)
     leading = sum(group.role == "leader" for group in groups)
     return [
@@ -250,6 +265,7 @@ def _cluster(session: SessionContext) -> list[Row]:
             "store_room",
             "" if session.node.disk_space is None else session.node.disk_space.describe(),
         ),
+        ("homes", str(len(cluster.homes))),
         *([("warning", lack)] if lack else ()),
     ]
 
@@ -278,7 +294,7 @@ def _schema_version(session: SessionContext) -> list[Row]:
 
 def _raft_groups(session: SessionContext) -> list[Row]:
     view = session.node.cluster
-    counts = _vshard_counts(view)
+    counts = _vshard_counts(session)
     rows: list[Row] = [
         (
             group.group_id,
@@ -304,16 +320,16 @@ def _raft_groups(session: SessionContext) -> list[Row]:
     return sorted(rows)
 
 
-def _vshard_counts(view: ClusterView) -> dict[int, int]:
+def _vshard_counts(session: SessionContext) -> dict[int, int]:
     counts: dict[int, int] = {}
-    for group_id in _groups_of_vshards(view):
+    for group_id in _groups_of_vshards(session):
         counts[group_id] = counts.get(group_id, 0) + 1
     return counts
 
 
 def _raft_group(session: SessionContext, group_id: int) -> list[Row]:
     view = session.node.cluster
-    vshards = [v for v, owner in enumerate(_groups_of_vshards(view)) if owner == group_id]
+    vshards = [v for v, owner in enumerate(_groups_of_vshards(session)) if owner == group_id]
     for group in view.groups():
         if group.group_id == group_id:
             return _group_properties(group, vshards)

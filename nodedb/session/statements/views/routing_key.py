@@ -1,16 +1,18 @@
-"""``SHOW ROUTING FOR TABLE t KEY (...)``: the vshard of a row, found as the store finds it.
+"""The vshards of a row (SHOW ROUTING FOR), and of a table or a database (SHOW RANGES FROM).
 
-The values are those of the primary key, or of the columns that the table is distributed by; each is
-read as its column reads text.
+A row's vshard is found as the store finds it. The values are those of the primary key, or of the
+columns that the table is distributed by; each is read as its column reads text.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from cluster.ids import VSHARD_COUNT
 from nodedb.txn.table_codec import codec_of
 from sql.catalog.descriptor import Table
 from sql.errors import (
+    InvalidCatalogName,
     InvalidParameterValue,
     NullValueNotAllowed,
     ObjectNotInPrerequisiteState,
@@ -20,9 +22,36 @@ from sql.errors import (
 from sql.types.io import text_input
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from nodedb.session.context.context import SessionContext
     from sql.ast.indexes import OptionValue
     from sql.ast.query import QualifiedName
+
+
+def vshards_of_table(session: SessionContext, name: QualifiedName) -> set[int]:
+    """Return the vshards that a table and its partitions use. Errors: 42P01, 42809."""
+    catalog, tables = session.catalog().all_databases, [_find_table(session, name)]
+    for table in tables:
+        if table.partitioning is not None:
+            tables += filter(
+                None, (catalog.table(p.table_id) for p in table.partitioning.partitions)
+            )
+    return _vshards_of(tables)
+
+
+def vshards_of_database(session: SessionContext, name: str) -> set[int]:
+    """Return the vshards that the tables of a database use. Errors: 3D000."""
+    catalog = session.catalog().all_databases
+    database = catalog.database(name)
+    if database is None:
+        raise InvalidCatalogName(f'database "{name}" does not exist')
+    return _vshards_of(t for t in catalog.all(Table) if catalog.database_of(t) == database.id)
+
+
+def _vshards_of(tables: Iterable[Table]) -> set[int]:
+    homes = {each.home for each in tables if each.partitioning is None and each.foreign is None}
+    return homes.union(range(VSHARD_COUNT)) if 0 in homes else homes
 
 
 def vshard_of_key(

@@ -7,7 +7,8 @@ import random
 import pytest
 
 from cluster.rebalance.free_space import FULL_SHARE, TOLERANCE, Stores, StoreUse, capacity_of
-from cluster.rebalance.plan import Limits, VshardLoad, plan
+from cluster.rebalance.load import VshardLoad
+from cluster.rebalance.plan import Limits, plan
 from tests.unit.cluster.rebalance.test_plan import IDLE, LEADERS, MIB, after, even
 
 APART = {1: [1], 2: [2], 3: [3]}

@@ -6,7 +6,8 @@ import random
 
 import pytest
 
-from cluster.rebalance.plan import DEFAULT_LIMITS, Limits, Plan, VshardLoad, half, plan
+from cluster.rebalance.load import VshardLoad
+from cluster.rebalance.plan import DEFAULT_LIMITS, Limits, Plan, half, plan
 
 LEADERS = {1: 1, 2: 2, 3: 3}
 IDLE = {1: 0.1, 2: 0.1, 3: 0.1}

@@ -107,14 +107,14 @@ def test_ranges_of_groups_that_live_elsewhere() -> None:
     rows = shown("ranges", view=TwoGroupsView())
     assert len(rows) == VSHARD_COUNT
     assert rows[99][:4] == (99, 2, 0, "2, 3")
-    assert rows[99][7:] == (None, None), "nobody here counts another node's keys"
-    assert rows[100] == (100, 1, 3, "1, 2, 3", 0.0, None, 0, 100, 8)
+    assert rows[99][7:9] == (None, None), "nobody here counts another node's keys"
+    assert rows[100] == (100, 1, 3, "1, 2, 3", 0.0, None, 0, 100, 8, None)
 
 
 def test_routing_has_no_address_without_a_leader() -> None:
     rows = shown("routing", view=TwoGroupsView())
-    assert rows[0] == (0, 2, 0, "")
-    assert rows[1023] == (1023, 1, 3, "127.0.0.1:9403")
+    assert rows[0] == (0, 2, 0, "", None)
+    assert rows[1023] == (1023, 1, 3, "127.0.0.1:9403", None)
 
 
 def test_nodes_and_who_was_refused() -> None:
