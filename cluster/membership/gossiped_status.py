@@ -25,6 +25,29 @@ class LedGroup(msgspec.Struct, frozen=True, array_like=True):
     as_of: EntryId
 
 
+class Demand(msgspec.Struct, frozen=True, array_like=True):
+    """Statements a second that the sender executes for the clients of a process.
+
+    ``group_id`` is the group that has their home, or 0 for statements on hashed tables.
+    """
+
+    group_id: int
+    client_node_id: int
+    rate: int
+
+
+class BusyHomes(msgspec.Struct, frozen=True, array_like=True):
+    """Where the clients of homes want the leaders (``cluster.membership.demand``)."""
+
+    groups: dict[int, int] = {}
+    """The groups with busy homes, each with the machine that has nearly all its clients, or 0."""
+    oracle_group: int = 0
+    """The group that the metadata leader's process should lead, or 0."""
+
+
+NO_BUSY_HOMES: Final = BusyHomes()
+
+
 class PlacementPlan(msgspec.Struct, frozen=True, array_like=True):
     """What the metadata group's leader of a term wants (``spreading``)."""
 
@@ -33,6 +56,7 @@ class PlacementPlan(msgspec.Struct, frozen=True, array_like=True):
     successors: dict[int, tuple[int, int]] = {}
     """By group: (term, node) to which the leader of that term should hand it."""
     focus: int = 0
+    busy: BusyHomes = msgspec.field(default_factory=BusyHomes)
 
 
 class GossipedStatus(msgspec.Struct, frozen=True, array_like=True):
@@ -48,6 +72,8 @@ class GossipedStatus(msgspec.Struct, frozen=True, array_like=True):
     """Of its clients, a second; kept up to date at the metadata leader only."""
     used_percent: int = 0
     """Of its store's capacity; likewise."""
+    demand: tuple[Demand, ...] = ()
+    """Likewise. In a cluster with homes, leaders follow this and not ``statement_rate``."""
 
 
 encode_status: Final = msgspec.msgpack.Encoder().encode

@@ -9,7 +9,9 @@ Shares are counted in groups that have rows: that those are alike in size and lo
 ``cluster.rebalance``. The first data group is not placed here, for every process has it.
 
 **Leaders** are evened out among the voters, by a chain of hand-overs where no single one helps.
-While one machine has nearly all clients (``LoadFocus``) it leads whatever it votes in.
+The groups with busy homes come first (``BusyHomes``): each gets a process of its own, if possible
+at the machine of its clients, and the busiest shares its process with the oracle. While one machine
+has nearly all clients of hashed tables (``LoadFocus``), it leads the other groups that it votes in.
 """
 
 from __future__ import annotations
@@ -18,6 +20,7 @@ from collections import Counter
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from cluster.ids import FIRST_DATA_GROUP
+from cluster.membership.gossiped_status import NO_BUSY_HOMES, BusyHomes
 from cluster.membership.placement import PlacementNode, TargetPlacement, may_hold, odd
 from cluster.metadata.settings import value_of
 
@@ -263,41 +266,96 @@ def _cost_of_move(group: GroupFacts, giver: PlacementNode, taker: PlacementNode)
 
 
 def spread_leaders(
-    nodes: Sequence[PlacementNode], groups: Sequence[GroupFacts], focus: int = 0
+    nodes: Sequence[PlacementNode],
+    groups: Sequence[GroupFacts],
+    focus: int = 0,
+    busy: BusyHomes = NO_BUSY_HOMES,
 ) -> dict[int, int]:
     """Return the groups that another voter should lead, and which.
 
-    ``focus`` is the machine that has nearly all clients, 0 for none. But for that the first data
-    group stays: the metadata group follows it, and everybody waits for both elections.
+    ``focus`` is the machine that has nearly all clients of hashed tables, 0 for none. The first
+    data group moves only for the sake of clients: the metadata group follows it, and everybody
+    waits for both elections.
     """
     willing = {n.node_id: n for n in nodes if n.is_live and may_hold(n) and not n.avoids_leading}
-    counts = dict.fromkeys(willing, 0.0)
     leaders: dict[int, int] = {}
     options: dict[int, list[int]] = {}
     for group in groups:
         is_first = group.group_id == FIRST_DATA_GROUP
-        if group.leader_id not in willing or not (is_first or group.has_rows):
+        if group.leader_id in willing and (is_first or group.has_rows):
+            leaders[group.group_id] = group.leader_id
+            options[group.group_id] = [
+                voter
+                for voter in group.voters
+                if voter in willing and (not is_first or willing[voter].is_metadata_voter)
+            ]
+    placed = _lead_busy(willing, leaders, options, busy)
+    counts = dict.fromkeys(willing, 0.0)
+    for group in groups:
+        group_id, is_first = group.group_id, group.group_id == FIRST_DATA_GROUP
+        if group_id not in leaders:
             continue
-        able = [
-            voter
-            for voter in group.voters
-            if voter in willing and (not is_first or willing[voter].is_metadata_voter)
-        ]
-        near = [voter for voter in able if willing[voter].machine == focus]
-        leader = near[0] if near and group.leader_id not in near else group.leader_id
-        leaders[group.group_id] = leader
-        options[group.group_id] = [] if near or is_first else able
-        counts[leader] += group.has_rows + METADATA_WEIGHT * is_first
-    while any(
-        _relieve(node_id, counts, leaders, options)
-        for node_id in sorted(counts, key=lambda node_id: (-counts[node_id], node_id))
-    ):
-        pass
+        near = [voter for voter in options[group_id] if willing[voter].machine == focus]
+        if group_id in placed:
+            leaders[group_id] = placed[group_id]
+        elif near and group.leader_id not in near:
+            leaders[group_id] = near[0]
+        if near or is_first or group_id in placed:
+            options[group_id] = []
+        counts[leaders[group_id]] += group.has_rows + METADATA_WEIGHT * is_first
+    _even_out_leads(counts, leaders, options)
     return {
         group.group_id: leaders[group.group_id]
         for group in groups
         if leaders.get(group.group_id, group.leader_id) != group.leader_id
     }
+
+
+def _lead_busy(
+    willing: Mapping[int, PlacementNode],
+    present: Mapping[int, int],
+    options: Mapping[int, list[int]],
+    busy: BusyHomes,
+) -> dict[int, int]:
+    """Return the leaders of the groups with busy homes, and of the first if it joins one."""
+    leaders = {group_id: present[group_id] for group_id in present if group_id in busy.groups}
+    pins: dict[int, int] = {}
+    # A process is pinned once, and first by a group that it leads already.
+    for group_id in sorted(leaders, key=lambda g: willing[leaders[g]].machine != busy.groups[g]):
+        for voter in (leaders[group_id], *options[group_id]):
+            if willing[voter].machine == busy.groups[group_id] and voter not in pins.values():
+                pins.setdefault(group_id, voter)
+
+    def evened(pinned: Mapping[int, int]) -> tuple[list[float], dict[int, int]]:
+        chosen, counts = {**leaders, **pinned}, dict.fromkeys(willing, 0.0)
+        for leader in chosen.values():
+            counts[leader] += 1
+        _even_out_leads(counts, chosen, {g: [] if g in pinned else options[g] for g in chosen})
+        return sorted(counts.values(), reverse=True), chosen
+
+    (crowding, near), (least, apart) = evened(pins), evened({})
+    # A core of its own is worth more to a home than a leader beside its clients.
+    pins, chosen = (pins, near) if crowding <= least else ({}, apart)
+    first, group_id = FIRST_DATA_GROUP, busy.oracle_group
+    if group_id in chosen and first in present and first not in chosen:
+        oracles = present[first], *options[first]
+        free = () if group_id in pins else set(options[group_id]) - set(chosen.values())
+        # The group comes to the oracle if it can, because that interrupts only its own clients.
+        places = [each for each in oracles if each == chosen[group_id] or each in free]
+        if places:
+            stays = chosen[group_id] in places and present[first] not in places
+            chosen[first] = chosen[group_id] = chosen[group_id] if stays else places[0]
+    return chosen
+
+
+def _even_out_leads(
+    counts: dict[int, float], leaders: dict[int, int], options: dict[int, list[int]]
+) -> None:
+    while any(
+        _relieve(node_id, counts, leaders, options)
+        for node_id in sorted(counts, key=lambda node_id: (-counts[node_id], node_id))
+    ):
+        pass
 
 
 def _relieve(

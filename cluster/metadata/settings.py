@@ -153,7 +153,7 @@ SETTINGS: Final = (
         "30s",
         0,
         _DAY_MS,
-        "How often vshards are moved if the load of the data groups is uneven; 0: never.",
+        "How often vshards and homes are moved if the load of the data groups is uneven; 0: never.",
     ),
     ClusterSetting(
         "group_size_max",

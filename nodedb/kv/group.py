@@ -52,7 +52,9 @@ from nodedb.kv.log_commands import (
     Completed,
     Completing,
     CopiedRows,
+    CopyAdvanced,
     CopyBegun,
+    CopyResumed,
     Fenced,
     FinishPrepared,
     ForgetOutcomes,
@@ -297,6 +299,12 @@ class DataGroup:
                 )
             case CopyBegun() | CopiedRows() | SweptRows():
                 self._apply_hidden(value)
+            case CopyAdvanced():
+                self._hidden.advance(value)
+            case CopyResumed():
+                if not self.records.vshard_fences.standing:  # A cutover relies on its copy.
+                    self._hidden.resume(value)
+                    self.last_timestamp = max(self.last_timestamp, self._hidden.copied_at)
             case KeepChanges():
                 self.journal.keep(value, self.last_timestamp)
                 self.staged.spoil()  # The journal lacks them.

@@ -22,10 +22,19 @@ import msgspec
 if TYPE_CHECKING:
     from collections.abc import Collection
 
-    from nodedb.kv.log_commands import CopiedRows, CopyBegun, SweptRows, Write
+    from nodedb.kv.log_commands import (
+        CopiedRows,
+        CopyAdvanced,
+        CopyBegun,
+        CopyResumed,
+        SweptRows,
+        Write,
+    )
     from nodedb.storage.engine import Space
 
 _KEY: Final = b"hidden-vshards"
+_PROGRESS_KEY: Final = b"copy-progress"
+_NO_PROGRESS: Final = b"", 0
 Period = tuple[int, int]
 """A half-open interval of timestamps."""
 _DECODER: Final = msgspec.msgpack.Decoder(
@@ -56,6 +65,11 @@ class HiddenVshards:
         self._past = state[5]
         """Past periods in which vshards were hidden, kept while those timestamps can be read."""
         self.has_any = bool(self.arriving or self.stray or self._past)
+        saved = self._meta.get(_PROGRESS_KEY)
+        self.progress: tuple[bytes, int] = (
+            _NO_PROGRESS if saved is None else msgspec.msgpack.decode(saved, type=tuple[bytes, int])
+        )
+        """The ``bound`` and ``as_of`` of the newest copy's last ``CopyAdvanced``."""
 
     def at(self, timestamp: int) -> set[int]:
         """Return the vshards that a scan at a timestamp leaves out."""
@@ -79,10 +93,27 @@ class HiddenVshards:
             return
         self.stray |= dict.fromkeys(self.arriving, (self.copy_id, self.copied_at))
         self.arriving = set()
+        if self.progress != _NO_PROGRESS:
+            self.progress = _NO_PROGRESS
+            self._meta.delete(_PROGRESS_KEY)
         if begun.vshards and self.stray.keys().isdisjoint(begun.vshards):
             self.copy_id = self.copied_at = begun.copy_id
             self.arriving = set(begun.vshards)
         self._save()
+
+    def advance(self, advanced: CopyAdvanced) -> None:
+        """Record how far the copy is, unless the entry is late."""
+        if self.arriving and advanced.copy_id == self.copy_id and advanced.as_of > self.progress[1]:
+            self.progress = advanced.bound, advanced.as_of
+            self._meta.put(_PROGRESS_KEY, msgspec.msgpack.encode(self.progress))
+
+    def resume(self, resumed: CopyResumed) -> None:
+        """Give the copy a new id. Its rows stay hidden at the timestamps since the old one."""
+        is_current = self.arriving and resumed.earlier_id == self.copy_id
+        if is_current and not self.is_outdated(resumed.copy_id):
+            self._past.append(((self.copy_id, resumed.copy_id), sorted(self.arriving)))
+            self.copy_id = self.copied_at = resumed.copy_id
+            self._save()
 
     def take(self, rows: CopiedRows) -> list[Write]:
         """Return the writes of an entry that must be applied: none if it is late or repeated."""

@@ -226,6 +226,24 @@ class SweptRows(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=73):
     finished: tuple[int, ...] = ()
 
 
+class CopyAdvanced(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=160):
+    """A hidden copy has all keys below ``bound``, and no key of it is older than at ``as_of``.
+
+    This and the next are written from cluster version 11 on (PROTOCOL rule 129).
+    """
+
+    copy_id: int
+    bound: bytes
+    as_of: int
+
+
+class CopyResumed(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=161):
+    """The hidden copy ``earlier_id`` goes on under a new id, which shuts its old mover out."""
+
+    copy_id: int
+    earlier_id: int
+
+
 class KeepChanges(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=90):
     """The slots of a version need the commits ``above`` a timestamp; None: they need none.
 
@@ -236,7 +254,7 @@ class KeepChanges(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=90
     above: int | None
 
 
-MoveCommand = Union[CutoverFence, CopyBegun, CopiedRows, SweptRows]
+MoveCommand = Union[CutoverFence, CopyBegun, CopiedRows, SweptRows, CopyAdvanced, CopyResumed]
 TransactionCommand = Union[
     Intent, LongIntent, OneGroupCommit, Outcome, CommitSteps, ForgetOutcomes, Fenced, VshardFence
 ]

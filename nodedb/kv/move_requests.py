@@ -47,13 +47,15 @@ class WriteCopy(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=73):
 class FenceCut(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=74):
     """Keep other transactions out of vshards until this one ends; the answer is ``CutFenced``.
 
-    ``term`` is 0 for the new group.
+    ``term`` is 0 for the new group. With ``evicts``, the old group takes away the locks of the
+    transactions that do not finish in time.
     """
 
     transaction_id: int
     vshards: tuple[int, ...]
     copy_id: int
     term: int = 0
+    evicts: bool = False
 
 
 class VshardSizes(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=75):
@@ -66,6 +68,55 @@ class PinVshards(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=76)
     transaction_id: int
     lock_lease: int
     vshards: tuple[int, ...]
+
+
+class SettleCopy(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=160):
+    """To the old group: answer once all commits up to a timestamp are applied, and so noted.
+
+    This and the next three concern only homes, so they are sent from cluster version 11 on.
+    """
+
+    copy_id: int
+    term: int
+    timestamp: int
+
+
+class SaveProgress(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=161):
+    """To the new group: log that it has the keys below ``bound`` as they were at ``as_of``."""
+
+    copy_id: int
+    bound: bytes
+    as_of: int
+
+
+class ResumeCopy(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=162):
+    """To the new group: let this copy take over an earlier one; the answer is ``CopyProgress``.
+
+    The earlier one must be of the same vshards, and younger than their ``last_cutover``.
+    """
+
+    copy_id: int
+    vshards: tuple[int, ...]
+    last_cutover: int
+
+
+class RecallWrites(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=163):
+    """To the old group: note the next keys from ``start`` on that were written after ``since``.
+
+    The answer is ``Extracted``, without rows.
+    """
+
+    copy_id: int
+    term: int
+    start: bytes
+    since: int
+
+
+class CopyProgress(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=160):
+    """What an earlier copy has saved. ``as_of`` is 0 if there is nothing to resume."""
+
+    bound: bytes = b""
+    as_of: int = 0
 
 
 class NotedRows(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=70):
@@ -89,5 +140,17 @@ class VshardBytes(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=72
     byte_counts: list[int]
 
 
-MoveRequest = Union[BeginCopy, ReadCopy, ReadNotes, WriteCopy, FenceCut, VshardSizes, PinVshards]
-MoveAnswer = Union[NotedRows, CutFenced, VshardBytes]
+MoveRequest = Union[
+    BeginCopy,
+    ReadCopy,
+    ReadNotes,
+    WriteCopy,
+    FenceCut,
+    VshardSizes,
+    PinVshards,
+    SettleCopy,
+    SaveProgress,
+    ResumeCopy,
+    RecallWrites,
+]
+MoveAnswer = Union[NotedRows, CutFenced, VshardBytes, CopyProgress]

@@ -92,6 +92,11 @@ class VshardMove(NamedTuple):
     source: int
     target: int
 
+    @property
+    def has_homes(self) -> bool:
+        """Tell whether its vshards are homes. A step does not mix them with hashed ones."""
+        return min(self.vshards) >= VSHARD_COUNT
+
 
 class Relocation:
     """The moves of one coordinator, one step at a time."""

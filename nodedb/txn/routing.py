@@ -94,6 +94,11 @@ class Routing:
                     return group_id
         return self._groups[vshard]
 
+    def last_cutover_of(self, vshards: Collection[int]) -> int:
+        """Return the timestamp of the newest move of any of some vshards, or 0."""
+        moved = self._metadata.cluster.moved
+        return max((each.until for each in moved if each.vshard in vshards), default=0)
+
     def group_of(self, key: bytes, vshard: int, timestamp: int = TIMESTAMP_MAX) -> int:
         """Return the group that has a key, or had it at a timestamp."""
         if key[:4] < FIRST_TABLE_STORAGE_ID:

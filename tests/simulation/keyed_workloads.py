@@ -17,11 +17,15 @@ if TYPE_CHECKING:
 
 PARENTS, CHILDREN, STRANGERS = (index_prefix(110 + n, 1) for n in range(3))
 PARENT = 0, PARENTS + bytes(4)
+HOMES: dict[bytes, int] = {}
+"""The homes of tables by their prefixes, while a world with homes runs."""
 
 
 def place_of(key: bytes) -> int:
     """Return a key's vshard: some are distributed by a name, whatever follows in the key."""
-    return vshard_of(key[6:10] if key.startswith((LISTS, STRANGERS)) else key[6:])
+    return HOMES.get(key[:6]) or vshard_of(
+        key[6:10] if key.startswith((LISTS, STRANGERS)) else key[6:]
+    )
 
 
 class NewestRead(Lists):

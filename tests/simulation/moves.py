@@ -43,6 +43,7 @@ from sql.errors import SerializationFailure
 from tests.lib.raft_checks import Violation
 from tests.serializability.list_append import KEYS
 from tests.simulation.keyed_workloads import (
+    HOMES,
     ChildInsert,
     NewestRead,
     ParentDelete,
@@ -249,7 +250,9 @@ class KeyedTransaction:
         self._transaction.is_gateway = is_gateway
         self._transaction.is_snapshot = level is not Level.READ_COMMITTED
         self._transaction.is_validated = level is Level.SERIALIZABLE
-        self.id = self._node.router.coordination.participants_of(self._transaction).id
+        participants = self._node.router.coordination.participants_of(self._transaction)
+        participants.homes.update((prefix[:4], home) for prefix, home in HOMES.items())
+        self.id = participants.id
         self._store = self._manager.statement_store(self._transaction)
         self._writes: dict[int, dict[bytes, tuple[int, bytes, bytes]]] = {}
 

@@ -22,6 +22,7 @@ from functools import partial
 from typing import Final, NamedTuple
 
 from tests.simulation.distributed import DistributedWorld
+from tests.simulation.home_moves import MovingHomesWorld
 from tests.simulation.last_agent_commits import HastyLastAgentWorld, LastAgentWorld
 from tests.simulation.move_canaries import RestlessWorld
 from tests.simulation.moves import MovingWorld, StandaloneWorld
@@ -43,6 +44,7 @@ WORLDS: Final[dict[str, type[World]]] = {
     "hasty-edits": HastyEditingWorld,
     "lives": DistributedWorld,
     "restless": RestlessWorld,
+    "moving-homes": MovingHomesWorld,
     "spreading": SpreadingWorld,
     "moves": MovingWorld,
     "lone": StandaloneWorld,

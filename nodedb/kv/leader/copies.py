@@ -2,7 +2,9 @@
 
 From the start of the copy, the source's leader notes which keys are written. The copy therefore
 needs no snapshot, however long it takes: it reads each row as it is at that moment, and again if it
-changes. The notes are in memory, so the copy starts over under a new leader.
+changes. The notes are in memory, so a copy of hashed vshards starts over under a new leader. A copy
+of homes saves its progress in the destination's log, and a new leader of the source rebuilds the
+notes from the timestamps of its versions (PROTOCOL rule 129).
 
 The destination keeps the rows hidden (``nodedb.kv.hidden_vshards``). Each leader sweeps away,
 without being asked, the rows that have left its group and those of an abandoned copy.
@@ -15,6 +17,7 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.kv import move_requests as m
 from nodedb.kv import request as r
+from nodedb.kv.home_keys import skip_others, written_after
 from nodedb.kv.keys import TIMESTAMP_MAX
 from nodedb.kv.leader.state import (
     Handlers,
@@ -24,7 +27,9 @@ from nodedb.kv.leader.state import (
 from nodedb.kv.log_commands import (
     TOMBSTONE,
     CopiedRows,
+    CopyAdvanced,
     CopyBegun,
+    CopyResumed,
     SweptRows,
     Write,
 )
@@ -73,6 +78,10 @@ class Copies:
             m.ReadNotes: self._read_notes,
             m.BeginCopy: self._begin_copy,
             m.WriteCopy: self._write_copy,
+            m.SettleCopy: self._settle_copy,
+            m.SaveProgress: self._save_progress,
+            m.ResumeCopy: self._resume_copy,
+            m.RecallWrites: self._recall_writes,
         }
         state.on_begin.append(self._begin_term)
 
@@ -127,7 +136,10 @@ class Copies:
         found: list[Write] = []
         byte_count = 0
         for _ in range(ITERATIONS_MAX):
-            rows, bound = scan(start, TABLE_KEYS[1], TIMESTAMP_MAX, self.batch_rows)
+            first = skip_others(group.rows, vshards, start)
+            if first is None:
+                return found, None
+            rows, bound = scan(first, TABLE_KEYS[1], TIMESTAMP_MAX, self.batch_rows)
             dropped = tuple(group.clearing)
             for row in rows:
                 if len(found) >= self.batch_rows or byte_count >= BATCH_BYTES:
@@ -158,6 +170,21 @@ class Copies:
                 rows.append((vshard, key, payload))
                 byte_count += len(key) + len(payload)
         return m.NotedRows(rows, last, has_more=False)
+
+    async def _settle_copy(self, request: m.SettleCopy) -> r.Done:
+        await self._reads.settle_tables(request.timestamp)
+        self.notes_of(request.copy_id, request.term)
+        return r.Done()
+
+    async def _recall_writes(self, request: m.RecallWrites) -> r.Extracted:
+        await self._state.enter()
+        notes, group = self.notes_of(request.copy_id, request.term), self._group
+        group.check_readable(request.since)  # Otherwise tombstones may have been collected.
+        writes, bound = written_after(
+            group.rows, notes.vshards, request.since, request.start, self.batch_rows
+        )
+        notes.add(writes)
+        return r.Extracted([], bound)
 
     # The destination
 
@@ -191,6 +218,26 @@ class Copies:
         if (self._hidden.copy_id, self._hidden.copied_at) != (rows.copy_id, rows.timestamp):
             raise Refusal(r.LOCK_LEASE_OVER)
         return r.Done()
+
+    async def _save_progress(self, request: m.SaveProgress) -> r.Done:
+        term = await self._state.enter()
+        await self._state.propose(CopyAdvanced(request.copy_id, request.bound, request.as_of), term)
+        return r.Done()  # If the entry was lost, a resumed copy only repeats more.
+
+    async def _resume_copy(self, request: m.ResumeCopy) -> m.CopyProgress:
+        term = await self._state.enter()
+        hidden, copy_id = self._hidden, request.copy_id
+        is_same = hidden.arriving == set(request.vshards) and hidden.copy_id > request.last_cutover
+        if not is_same or not hidden.progress[1]:
+            return m.CopyProgress()
+        self._copied_at = self._now()
+        if hidden.copy_id != copy_id:
+            if hidden.is_outdated(copy_id):
+                raise Refusal(r.LOCK_LEASE_OVER)
+            await self._state.propose(CopyResumed(copy_id, hidden.copy_id), term)
+        if hidden.copy_id != copy_id:
+            raise Refusal(r.NOT_SERVED, detail="an earlier move is being cleaned up")
+        return m.CopyProgress(*hidden.progress)
 
     # Cleaning up
 

@@ -15,6 +15,7 @@ leaves no fence behind.
 
 from __future__ import annotations
 
+import math
 from typing import TYPE_CHECKING, Final
 
 from nodedb.kv import move_requests as m
@@ -43,6 +44,8 @@ if TYPE_CHECKING:
 
 CLOSE_SECONDS: Final = 0.3
 """How long a cutover waits for transactions with locks in the departing vshards."""
+EVICTION_SECONDS: Final = 0.7
+"""How long it waits before it takes their locks away, if it was asked to."""
 POLL_SECONDS: Final = 0.005
 CUTOVER_SECONDS: Final = 4.0
 """A cutover is abandoned if it is not prepared this long after its fence."""
@@ -86,7 +89,7 @@ class VshardMoves:
         try:
             fence = self._fences.standing.get(name)
             if fence is None:
-                vshards = await self._close(request.vshards) if is_leaving else request.vshards
+                vshards = await self._close(request) if is_leaving else request.vshards
                 self._state.holder(name, lock_lease)
                 fence = CutoverFence(name, vshards, is_leaving)
                 if vshards and not await self._state.propose(fence, term):
@@ -109,15 +112,25 @@ class VshardMoves:
         elif hidden.copy_id != request.copy_id or not hidden.arriving.issuperset(request.vshards):
             raise Refusal(r.LOCK_LEASE_OVER)
 
-    async def _close(self, vshards: tuple[int, ...]) -> tuple[int, ...]:
+    async def _close(self, request: m.FenceCut) -> tuple[int, ...]:
         """Wait briefly for lock holders; return the vshards that are unlocked and stay so."""
-        self._closing = closing = frozenset(vshards)
-        deadline = self._now() + CLOSE_SECONDS
+        self._closing = closing = frozenset(request.vshards)
+        evict_at = self._now() + EVICTION_SECONDS if request.evicts else math.inf
+        deadline = self._now() + CLOSE_SECONDS + EVICTION_SECONDS * request.evicts
         while (locked := closing & self._locked_vshards()) and self._now() < deadline:
+            if self._now() >= evict_at:
+                self._evict(closing)
             await self._state.pause(POLL_SECONDS)
             await self._state.enter()
         self._closing = closing - locked
         return tuple(sorted(self._closing))
+
+    def _evict(self, vshards: frozenset[int]) -> None:
+        """End the lock leases in some vshards, but for commits under way (PROTOCOL rule 130)."""
+        # Waiters go first, or each would be granted the lock that the previous one releases.
+        for holder in sorted(self._state.holders, key=lambda each: each.waiting is None):
+            if not vshards.isdisjoint((*holder.vshards, *holder.staged_vshards)):
+                self._state.free(holder.started)
 
     def _locked_vshards(self) -> set[int]:
         locked: set[int] = set()

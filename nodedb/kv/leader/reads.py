@@ -214,6 +214,10 @@ class Reads:
         bound = await self._pass_over(request, take, scan)
         return r.Extracted(found, bound)
 
+    async def settle_tables(self, timestamp: int) -> None:
+        """Wait until every commit to a table at or below a timestamp is applied."""
+        await self._settle(*TABLE_KEYS, timestamp)
+
     async def _settle_range(
         self, request: r.Scan | r.Aggregate | r.ReadVersions | r.ReadChanges | r.Extract
     ) -> None:

@@ -21,6 +21,7 @@ from cluster.membership.gossiped_status import (
 )
 from cluster.membership.message import MemberGroup
 from cluster.raft.message import Configuration, EntryId
+from nodedb.server.member.demand_meter import DemandMeter
 from sql.errors import DiskFull
 
 if TYPE_CHECKING:
@@ -151,6 +152,7 @@ class StatusExchange:
         self._board = board
         self._call = call
         self._statement_count = statement_count
+        self.meter = DemandMeter()
         self._own = GossipedStatus(incarnation)
         self._news_number = 0
         """The number of the last status that every process needs, not just the metadata leader."""
@@ -166,7 +168,7 @@ class StatusExchange:
         if news != own:
             self._news_number = own.number + 1
         used_percent = self._replicator.retention.store_use.percent
-        news = replace(news, statement_rate=self._rate(now), used_percent=used_percent)
+        news = replace(self._with_rates(news, now), used_percent=used_percent)
         if news != own:
             own = self._own = replace(news, number=own.number + 1)
             self._board.take(self._replicator.node_id, own)
@@ -227,11 +229,12 @@ class StatusExchange:
             found.append(led)
         return tuple(found)
 
-    def _rate(self, now: float) -> int:
+    def _with_rates(self, status: GossipedStatus, now: float) -> GossipedStatus:
         since, before = self._counted
         if now - since < RATE_SECONDS:
-            return self._own.statement_rate
+            return status
         count = self._statement_count()
         self._counted = now, count
         rate = round((count - before) / (now - since))
-        return rate if rate >= RATE_MIN else 0
+        demand = self.meter.measure(self._metadata.cluster, now - since)
+        return replace(status, statement_rate=rate if rate >= RATE_MIN else 0, demand=demand)

@@ -76,6 +76,7 @@ class LocalReplicas:
             self._call,
             statement_count,
         )
+        self.meter = self._exchange.meter
         self.write_back: Callable[[], bool] = lambda: False
         """Proposes what group 1's leader has only in memory, and tells whether there was any."""
         self._hand_overs = HandOvers(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from cluster.ids import VSHARD_COUNT
 from nodedb.kv.move_requests import VshardBytes, VshardSizes
 from nodedb.runtime.waiter import Runner
 from nodedb.server.member.background import heard
@@ -24,8 +25,9 @@ FULL_PAUSE_SECONDS: Final = 30.0
 STEP_BYTES: Final = 256 << 20
 """The most that a step of several vshards copies before its cutover.
 
-A change of leader restarts the copy, so this bounds the work that is lost.
+A change of leader restarts the copy of hashed vshards, so this bounds the work that is lost.
 """
+STEP_HOMES_MAX: Final = 64
 
 
 class VshardMover:
@@ -83,8 +85,12 @@ class VshardMover:
         source, target = self._pair
         sizes = await router.relocation.ask(source, VshardSizes())
         assert isinstance(sizes, VshardBytes)
-        vshards = _first_of(pairs[source, target], sizes.byte_counts, behind=self._last_vshard)
-        self._last_vshard = vshards[-1]
+        if homes := [vshard for vshard in pairs[source, target] if vshard >= VSHARD_COUNT]:
+            # Always from the first, because only a step of the same homes resumes a copy.
+            vshards = _first_of(homes[:STEP_HOMES_MAX], sizes.byte_counts, behind=-1)
+        else:
+            vshards = _first_of(pairs[source, target], sizes.byte_counts, behind=self._last_vshard)
+            self._last_vshard = vshards[-1]
         await CopyingMove(router, VshardMove(tuple(sorted(vshards)), source, target)).run()
 
     async def _move_by_transaction(self) -> None:

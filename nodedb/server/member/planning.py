@@ -12,7 +12,8 @@ from collections import Counter
 from typing import TYPE_CHECKING, Final
 
 from cluster.ids import METADATA_GROUP
-from cluster.membership.gossiped_status import PlacementPlan
+from cluster.membership.demand import HomeDemand
+from cluster.membership.gossiped_status import BusyHomes, PlacementPlan
 from cluster.membership.spreading import (
     GroupFacts,
     LoadFocus,
@@ -21,6 +22,7 @@ from cluster.membership.spreading import (
     spread_leaders,
     spread_replicas,
 )
+from cluster.metadata.settings import value_of
 
 if TYPE_CHECKING:
     from cluster.membership.placement import PlacementNode
@@ -43,6 +45,7 @@ class PlacementPlanner:
         self._directory = directory
         self._focus = LoadFocus()
         self._plan = PlacementPlan()
+        self._demand = HomeDemand(self._plan.busy)
         self._made_of: object = None
         self._with_rows: tuple[int, set[int]] = -1, set()
         """A routing version, and the groups that have rows as of that version."""
@@ -55,10 +58,12 @@ class PlacementPlanner:
         if self._plan.term != term:
             self._plan = directory.board.plan
             self._focus = LoadFocus(self._plan.focus)
-        focus, groups = self._follow_load(nodes), self._groups(nodes)
+            self._demand = HomeDemand(self._plan.busy)
+        groups = self._groups(nodes)
+        focus, busy = self._follow_load(nodes, groups)
         factor = replication_factor(self._metadata.cluster)
         terms = {group.group_id: directory.term_of(group.group_id) for group in groups}
-        made_of = term, nodes, groups, terms, factor, focus
+        made_of = term, nodes, groups, terms, factor, focus, busy
         if made_of != self._made_of:
             self._made_of = made_of
             targets = spread_replicas(nodes, groups, self._plan.targets, factor)
@@ -70,10 +75,9 @@ class PlacementPlanner:
                 else group._replace(voters=())
                 for group in groups
             ]
-            successors = {
-                g: (terms[g], to) for g, to in spread_leaders(nodes, settled, focus).items()
-            }
-            self._plan = PlacementPlan(term, targets, successors, focus)
+            leaders = spread_leaders(nodes, settled, focus, busy)
+            successors = {g: (terms[g], to) for g, to in leaders.items()}
+            self._plan = PlacementPlan(term, targets, successors, focus, busy)
         return self._plan
 
     def _groups(self, nodes: tuple[PlacementNode, ...]) -> list[GroupFacts]:
@@ -95,14 +99,42 @@ class PlacementPlanner:
             )
         return groups
 
-    def _follow_load(self, nodes: tuple[PlacementNode, ...]) -> int:
-        statuses, before = self._directory.board.statuses, self._focus.machine_id
-        rates: Counter[int] = Counter()
+    def _follow_load(
+        self, nodes: tuple[PlacementNode, ...], groups: list[GroupFacts]
+    ) -> tuple[int, BusyHomes]:
+        """Return the machine that has the clients of hashed tables, and what homes ask for."""
+        rates, now = self._rates(nodes), self._now()
+        hashed, before = rates.pop(0), self._focus.machine_id
+        self._focus.observe(hashed, now)
+        focus = self._focus.machine_id
+        if focus and focus != before and len(hashed) > 1:
+            _LOGGER.info("node %d gets nearly all statements, so it will lead its groups", focus)
+        led_here = [group.group_id for group in groups if group.leader_id == self._core.leader_id]
+        busy = self._demand.observe(rates, hashed.total(), led_here, now)
+        if not value_of("rebalance_interval", self._metadata.cluster.setting("rebalance_interval")):
+            busy = BusyHomes(busy.groups)
+        self._log_changes(self._plan.busy, busy)
+        return focus, busy
+
+    def _rates(self, nodes: tuple[PlacementNode, ...]) -> dict[int, Counter[int]]:
+        """Return statements a second, by their home's group or 0, and by their client's machine."""
+        statuses, cluster = self._directory.board.statuses, self._metadata.cluster
+        rates: dict[int, Counter[int]] = {0: Counter()}
         for node in nodes:
             if node.is_live and node.state == "active" and node.node_id in statuses:
-                rates[node.machine] += statuses[node.node_id].statement_rate
-        self._focus.observe(rates, self._now())
-        focus = self._focus.machine_id
-        if focus and focus != before and len(rates) > 1:
-            _LOGGER.info("node %d gets nearly all statements, so it will lead its groups", focus)
-        return focus
+                status = statuses[node.node_id]
+                rates[0][node.machine] += 0 if cluster.homes else status.statement_rate
+                for each in status.demand:
+                    machine_id = cluster.machine_of(each.client_node_id)
+                    rates.setdefault(each.group_id, Counter())[machine_id] += each.rate
+        return rates
+
+    @staticmethod
+    def _log_changes(before: BusyHomes, busy: BusyHomes) -> None:
+        for group_id, machine_id in busy.groups.items():
+            if machine_id and machine_id != before.groups.get(group_id):
+                words = "node %d gets nearly all statements on the homes of group %d"
+                _LOGGER.info(words, machine_id, group_id, extra={"group": group_id})
+        if busy.oracle_group not in (0, before.oracle_group):
+            words = "group %d has the busiest homes, so its leader should be the metadata leader"
+            _LOGGER.info(words, busy.oracle_group, extra={"group": busy.oracle_group})

@@ -42,6 +42,7 @@ def join_sessions(
     liveness.on_call(SCHEDULER_REST, scheduler.rest)
     member.tasks.repeat("written rows", TELL_SECONDS, WrittenCounts(sessions, member).tell)
     leadership.on_begin.append(sessions.sequences.forget_all)
+    groups.replicas.meter.take_counts = sessions.load.take_by_client
     groups.replicas.write_back = sessions.sequences.write_back
     SequenceCalls(
         sessions.sequences, sessions.metadata, leadership, liveness, groups.calls.requests

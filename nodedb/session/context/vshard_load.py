@@ -44,6 +44,7 @@ class VshardCounters:
     """One node's counts, by vshard and bucket of ``nodedb.runtime.latency``; they only grow."""
 
     __slots__ = (
+        "_by_client",
         "_clock",
         "_counts",
         "_latency",
@@ -52,7 +53,6 @@ class VshardCounters:
         "_seen",
         "_stride",
         "_timers",
-        "by_client",
         "next_count",
     )
 
@@ -60,8 +60,7 @@ class VshardCounters:
         """``latency`` counts every statement of the node."""
         self.next_count = 0
         """Which of the node's statements is looked at next; all before it are passed over."""
-        self.by_client: dict[tuple[int, int], int] = {}
-        """The statements by (home or 0 for hashed tables, node id of the client's process)."""
+        self._by_client: dict[tuple[int, int], int] = {}
         self._latency = latency
         self._clock = clock
         self._timers = timers
@@ -94,7 +93,7 @@ class VshardCounters:
         weight = stride = self._stride
         if vshard != NO_TABLE:
             cell = vshard if vshard >= VSHARD_COUNT else 0, client_node_id
-            self.by_client[cell] = self.by_client.get(cell, 0) + stride
+            self._by_client[cell] = self._by_client.get(cell, 0) + stride
         if vshard >= 0:
             if (missing := (vshard + 1) * BUCKET_COUNT - len(self._counts)) > 0:
                 self._counts += [0] * missing  # It is a home.
@@ -106,6 +105,11 @@ class VshardCounters:
         distance = 1 if stride == 1 else 1 + int(self._random() * (2 * stride - 1))
         self.next_count = count + distance
         return weight
+
+    def take_by_client(self) -> dict[tuple[int, int], int]:
+        """Return the statements since the last call, by (home or 0, node id of their client)."""
+        taken, self._by_client = self._by_client, {}
+        return taken
 
     def totals(self) -> list[int]:
         """Return the requests since the start, by vshard."""

@@ -11,6 +11,7 @@ from nodedb.runtime.clock import sql_timestamp
 from nodedb.session.context.api import Result
 from nodedb.session.context.prepared import ExplainedFilling
 from nodedb.session.execution import admission, as_of, plan_log, preparing
+from nodedb.session.statements.admin.home_names import home_names
 from nodedb.session.statements.arguments import evaluate_arguments, explain_columns
 from nodedb.session.statements.ddl.ddl import run_ddl
 from sql.ast import utility as u
@@ -21,7 +22,7 @@ from sql.types.catalog import TIMESTAMPTZ
 from sql.types.io import text_output
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterable, Mapping
 
     from nodedb.session.context.context import SessionContext
     from nodedb.session.context.prepared import Portal
@@ -108,6 +109,21 @@ def _group_lines(
     return lines
 
 
+def _home_lines(session: SessionContext, relation_ids: Iterable[int]) -> list[str]:
+    """Tell where the homes of a plan's tables are, if the cluster has several data groups."""
+    node = session.node
+    tables = filter(None, map(session.catalog().snapshot.table, relation_ids))
+    homes = sorted({table.home for table in tables} - {0})
+    if not homes or not node.metadata.cluster.has_several_groups:
+        return []
+    names = home_names(node.metadata)
+    return [
+        f"Home {names[home]}: vshard={home} group={group_id}"
+        f" node={node.cluster.leader_of_group(group_id)}"
+        for home, group_id in zip(homes, map(node.cluster.group_of_vshard, homes), strict=True)
+    ]
+
+
 async def explain(session: SessionContext, statement: u.Explain, portal: Portal) -> Result:
     """Plan the statement, run it if ANALYZE asks so, and describe the plan."""
     options = _options(statement)
@@ -145,6 +161,8 @@ async def explain(session: SessionContext, statement: u.Explain, portal: Portal)
         lines = ["\n".join(lines)]
     elif options.analyze and (where := _replica_line(session)):
         lines.append(where)
+    if options.format == "text" and (options.analyze or options.verbose):
+        lines += _home_lines(session, plan.bound.relations)
     if participants is not None:
         participants.traffic = None
         if options.format == "text":

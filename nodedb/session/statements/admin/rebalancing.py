@@ -33,6 +33,7 @@ from nodedb.runtime.waiter import Interrupts, Runner
 from nodedb.session.context.api import Result, ResultColumn
 from nodedb.session.context.cluster_version import require_version
 from nodedb.session.context.reports import LoadReport
+from nodedb.session.statements.admin.home_names import UNUSED
 from nodedb.session.statements.admin.node_reports import may_monitor, quick_reports, reports
 from nodedb.session.statements.admin.range_rows import report_load, rows_of
 from nodedb.txn.coordination.one_log import StandaloneCoordination
@@ -189,6 +190,7 @@ async def least_loaded_group(session: SessionContext, group_ids: Collection[int]
     homes = [
         home._replace(group_id=wanted.get(home.vshard, home.group_id))
         for home in _loads(node, found)[VSHARD_COUNT:]
+        if home.name != UNUSED
     ]
     roomy = [g for g in group_ids if set(stores.full).isdisjoint(stores.replicas.get(g, ()))]
     return least_loaded(homes, roomy or group_ids)

@@ -1,6 +1,6 @@
-// Raft groups, and the vshards as a map.
+// Raft groups, homes, and the vshards of hashed tables as a map.
 
-import { h, milliseconds } from "../format.js";
+import { bytes, h, milliseconds } from "../format.js";
 import { HeatMap } from "../heat_map.js";
 import { section } from "../parts.js";
 import { Table } from "../table.js";
@@ -37,6 +37,22 @@ export function open() {
     sort: "source_group",
     empty: "None: every vshard is where it should be.",
   });
+  const homes = new Table({
+    caption: "Each home has all tables of a database or a schema that are not hashed",
+    columns: [
+      { name: "home", label: "Home", className: "name" },
+      { name: "vshard_id", label: "Vshard" },
+      { name: "group_id", label: "Group" },
+      { name: "leaseholder", label: "Leader", text: (row) => (row.leaseholder ? `node ${row.leaseholder}` : "none") },
+      { name: "qps", label: "Statements a second", isNumber: true },
+      { name: "p99_latency_ms", label: "99 % within", isNumber: true, text: (row) => milliseconds(row.p99_latency_ms) },
+      { name: "bytes", label: "Size", isNumber: true, text: (row) => bytes(row.bytes) },
+    ],
+    key: (row) => row.vshard_id,
+    sort: "-qps",
+    empty: "None: no table is at home.",
+    step: 30,
+  });
   const map = new HeatMap();
   const busy = new Table({
     caption: "The ten vshards with the most requests",
@@ -53,13 +69,14 @@ export function open() {
   });
   return {
     sections: ["groups", "migrations", "vshards"],
-    elements: [section("Raft groups", table.element), section("Moves", moves.element), section("Vshards", h("div", { className: "beside" }, map.element, busy.element))],
+    elements: [section("Raft groups", table.element), section("Homes", homes.element), section("Moves", moves.element), section("Vshards", h("div", { className: "beside" }, map.element, busy.element))],
     tables: { groups: table, migrations: moves, vshards: busy },
     show: {
       groups: (rows) => table.update(rows),
       migrations: (rows) => moves.update(rows),
       vshards(rows) {
-        map.update(rows);
+        homes.update(rows.filter((row) => row.home !== null));
+        map.update(rows.filter((row) => row.home === null));
         const asked = rows.filter((row) => row.requests_total > 0);
         busy.update(asked.sort((a, b) => b.requests_total - a.requests_total).slice(0, 10));
       },
