@@ -23,6 +23,7 @@ from cluster.metadata.oracle import pack_timestamp
 from nodedb.kv.journal_requests import JournalPage, JournalRequest
 from nodedb.kv.log_commands import Write
 from nodedb.kv.move_requests import MoveAnswer, MoveRequest
+from nodedb.kv.range_requests import AggregateRanges, RangeItems, ScanRanges
 from nodedb.kv.recent_writes import Range
 from nodedb.kv.request_locks import Lock as Lock  # noqa: PLC0414
 from nodedb.kv.request_locks import Locked as Locked  # noqa: PLC0414
@@ -91,6 +92,16 @@ class Aggregate(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=16):
     timestamp: int
     pushdown: bytes
     values: bytes
+
+
+ReadPart = Union[Read, ScanRanges, AggregateRanges]
+
+
+class ReadMany(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=132):
+    """Several reads, all as of this timestamp; since cluster version 11. Answer ``Answers``."""
+
+    parts: list[ReadPart]
+    timestamp: int
 
 
 class ReadVersions(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=40):
@@ -301,6 +312,9 @@ Request = Union[
     Look,
     Scan,
     Aggregate,
+    ScanRanges,
+    AggregateRanges,
+    ReadMany,
     ReadVersions,
     ReadChanges,
     Extract,
@@ -406,6 +420,15 @@ class Refused(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=7):
     long transaction that is committing and worth waiting for."""
 
 
+PartAnswer = Union[Payloads, RangeItems, Groups, Refused]
+
+
+class Answers(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=131):
+    """The answers to the first parts of a ``ReadMany``, at least to one."""
+
+    answers: list[PartAnswer]
+
+
 UNDECIDED: Final = -1
 UNKNOWN: Final = -2
 """The leader was deposed while the entry was in flight; the next leader knows the outcome."""
@@ -449,6 +472,8 @@ Answer = Union[
     JournalPage,
     Payloads,
     Items,
+    RangeItems,
+    Answers,
     Groups,
     ChangedKeys,
     Extracted,

@@ -10,6 +10,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from nodedb.kv import request as r
+from nodedb.kv.range_reader import ANSWER_BYTES, STEP_ROWS, scan_closed
+from nodedb.kv.range_requests import AggregateRanges, ScanRanges
 from nodedb.kv.row_xmins import answer_read
 
 if TYPE_CHECKING:
@@ -85,7 +87,11 @@ class LocalGroups:
                 if self._is_closed(group_id, timestamp) or self._may_scan(leader, request):
                     scan = leader.group.scan
                     return r.Items(*scan(start, end, timestamp, limit, reverse=reverse))
-            case r.Aggregate() if self._is_closed(group_id, request.timestamp):
+            case ScanRanges() if self._is_closed(group_id, request.timestamp):
+                return scan_closed(leader.group, request)
+            case r.ReadMany() if self._is_closed(group_id, request.timestamp):
+                return _read_many(leader.group, request)
+            case r.Aggregate() | AggregateRanges() if self._is_closed(group_id, request.timestamp):
                 # Its leader may be gone, and the rows are here.
                 return r.Refused(r.NOT_PUSHED_DOWN)
             case _:
@@ -98,3 +104,23 @@ class LocalGroups:
             return False
         self._newest.observe(request.timestamp)
         return leader.pending.writer_in(request.start, request.end, request.timestamp) is None
+
+
+def _read_many(group: DataGroup, request: r.ReadMany) -> r.Answers:
+    """Answer as many parts at a closed timestamp as one call should."""
+    answers: list[r.PartAnswer] = []
+    work = byte_count = 0
+    for part in request.parts:
+        answer: r.PartAnswer = r.Refused(r.NOT_PUSHED_DOWN)
+        if isinstance(part, r.Read):
+            answer = answer_read(group, part)
+            work += len(part.keys)
+            byte_count += sum(map(len, filter(None, answer.payloads)))
+        elif isinstance(part, ScanRanges):
+            answer = scan_closed(group, part)
+            work += len(part.ranges) + len(answer.items)
+            byte_count += sum([len(payload) for _, payload in answer.items])
+        answers.append(answer)
+        if work >= STEP_ROWS or byte_count >= ANSWER_BYTES:
+            break
+    return r.Answers(answers)

@@ -52,7 +52,15 @@ from sql.errors import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Hashable, Iterable, Mapping, Sequence
+    from collections.abc import (
+        Awaitable,
+        Callable,
+        Coroutine,
+        Hashable,
+        Iterable,
+        Mapping,
+        Sequence,
+    )
 
     from nodedb.kv.log_commands import Write
     from nodedb.runtime.tracing import TraceSpan
@@ -221,9 +229,13 @@ class Participants:
             if span is not None:
                 span.end()
 
+    async def ask_each(self, requests: Sequence[tuple[int, r.Request]]) -> list[r.Answer]:
+        """Ask several groups at once, and return their refusals as answers."""
+        return await gather([self._ask(group_id, request) for group_id, request in requests])
+
     async def ask_all(self, requests: Sequence[tuple[int, r.Request]]) -> list[r.Answer]:
         """Ask several groups at once. Raises the first refusal as an error for the client."""
-        answers = await gather([self._ask(group_id, request) for group_id, request in requests])
+        answers = await self.ask_each(requests)
         for answer in answers:
             if isinstance(answer, r.Refused):
                 raise refusal_error(answer)
@@ -260,17 +272,20 @@ class Participants:
         interrupts: Interrupts,
         *,
         wants_xmins: bool = False,
+        ask: Callable[[Sequence[tuple[int, r.Read]]], Awaitable[list[r.Answer]]] | None = None,
     ) -> list[bytes | None]:
-        """Return payloads as of a timestamp, asking each group once."""
+        """Return payloads as of a timestamp, asking each group once, perhaps through ``ask``."""
         by_group = keys_by_group(places)
         read = r.ReadXmins if wants_xmins else r.Read
         requests = [(g, read(tuple(keys), timestamp)) for g, keys in by_group.items()]
-        answers = await interruptible(self.ask_all(requests), interrupts)
+        answers = await (
+            ask(requests) if ask else interruptible(self.ask_all(requests), interrupts)
+        )
         found: dict[bytes, bytes | None] = {}
         for (group_id, request), answer in zip(requests, answers, strict=True):
             assert isinstance(answer, r.Payloads)
             found.update(zip(request.keys, answer.payloads, strict=True))
-            if self._is_recorded(timestamp):
+            if self.is_recorded(timestamp):
                 self._read_set(group_id).keys.update(request.keys)
         return [found[key] for _, key in places]
 
@@ -302,7 +317,7 @@ class Participants:
         for group_id, answer in zip(groups, await interruptible(asked, interrupts), strict=True):
             assert isinstance(answer, r.Items)
             answers.append(answer)
-            if self._is_recorded(timestamp):
+            if self.is_recorded(timestamp):
                 reads = self._read_set(group_id)
                 if reverse:
                     reads.add_range(answer.bound or start, end)
@@ -315,7 +330,7 @@ class Participants:
     ) -> r.Answer:
         """Ask a group for rows to update a table's copy. The whole range counts as read."""
         (answer,) = await interruptible(self.ask_all([(group_id, request)]), interrupts)
-        if isinstance(request, r.ReadChanges) and self._is_recorded(request.timestamp):
+        if isinstance(request, r.ReadChanges) and self.is_recorded(request.timestamp):
             self._read_set(group_id).add_range(request.start, request.end)
         return answer
 
@@ -335,7 +350,7 @@ class Participants:
             (g, r.Aggregate(start, end, timestamp, pushdown.form, pushdown.values))
             for g, start in asked
         ]
-        work = gather([self._ask(group_id, request) for group_id, request in requests])
+        work = self.ask_each(requests)
         answers: list[r.Groups] = []
         for (group_id, start), answer in zip(
             asked, await interruptible(work, interrupts), strict=True
@@ -346,7 +361,7 @@ class Participants:
                 raise refusal_error(answer)
             assert isinstance(answer, r.Groups)
             answers.append(answer)
-            if self._is_recorded(timestamp):
+            if self.is_recorded(timestamp):
                 self._read_set(group_id).add_range(start, answer.bound or end)
         return answers
 
@@ -360,7 +375,7 @@ class Participants:
             found = self.reads[group_id] = ReadSet()
         return found
 
-    def _is_recorded(self, timestamp: int) -> bool:
+    def is_recorded(self, timestamp: int) -> bool:
         """Tell whether a read is validated at COMMIT, as those at a SERIALIZABLE snapshot are."""
         return self.level is Level.SERIALIZABLE and timestamp == self.snapshot
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from nodedb.kv import request as r
+from nodedb.kv.range_requests import RangeItems, ScanRanges
 from nodedb.kv.request_locks import Granted, Inspected
 
 
@@ -31,14 +32,21 @@ class Traffic:
         """Count an answer: the rows that are there, and the bytes of them."""
         self.request_count += 1
         self.seconds += seconds
-        if isinstance(request, r.Scan) and request.pushdown:
+        if isinstance(request, r.ReadMany) and isinstance(answer, r.Answers):
+            for part, found in zip(request.parts, answer.answers, strict=False):
+                self._add_rows(part, found)
+        else:
+            self._add_rows(request, answer)
+
+    def _add_rows(self, request: r.Request, answer: r.Answer) -> None:
+        if isinstance(request, r.Scan | ScanRanges) and request.pushdown:
             self.pushed.add("first rows" if request.first else "filter")
         match answer:
             case r.Groups():
                 self.pushed.add("aggregate")
                 self.group_count += len(answer.groups)
                 return
-            case r.Items():
+            case r.Items() | RangeItems():
                 payloads: list[bytes | None] = [payload for _, payload in answer.items]
             case r.Payloads():
                 payloads = answer.payloads

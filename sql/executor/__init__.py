@@ -7,7 +7,8 @@ above it locks them, tests the condition again on those that another transaction
 has its ``UpdateAction`` write them.
 
 * All executions of a plan share its nodes, so the state of one execution belongs in the generator
-  or in ``context.cache``.
+  or in ``context.cache``. Runs of one sub-plan may take turns (``lanes``), so the state of one
+  run belongs in the generator or in the slots.
 * Rows are read and written only through the interfaces of ``store``.
 * A node that holds rows charges them to the statement's memory budget (``node.RowMeter``).
 * A long loop awaits ``context.checkpoint()``, where the statement can be cancelled and other

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sql.executor.node import Batches, PlanNode, RowMeter, chunks
+from sql.executor.lanes import Lanes, appended
+from sql.executor.node import Batches, PlanNode, RowMeter, chunks, close_generator
 from sql.executor.scan import StagedNode, TableScanNode
 from sql.types.compare import sort_key
 
@@ -20,6 +21,8 @@ class BitmapOrNode(PlanNode):
     """Reads the scans one after the other and keeps what they find."""
 
     name = "BitmapOr"
+    has_lanes = False
+    """Whether the scans may begin together, in lanes (``sql.executor.lanes``)."""
 
     def __init__(self, scans: Sequence[TableScanNode | SearchScanNode]) -> None:
         super().__init__(scans[0].layout, scans)
@@ -33,30 +36,44 @@ class BitmapOrNode(PlanNode):
         keys = self._keys
         rows: dict[tuple[object, ...], Row] = {}
         meter = RowMeter(context)
+        state, children = context.store.lanes if self.has_lanes else None, self.children
+        if state is None:
+            batches = self._scanned(context)
+        else:
+            numbers = range(len(children))
+            batches = appended(Lanes(context, state), context, children.__getitem__, numbers)
         try:
-            for child in self.children:
-                operator = child.open(context)
-                try:
-                    while batch := await operator.next_batch():
-                        meter.add(batch)
-                        for row in batch:
-                            key = [row[p] if f is None else f(row[p]) for p, f in keys]
-                            rows[tuple(key)] = row
-                        await context.checkpoint()
-                finally:
-                    operator.close()
+            async for batch in batches:
+                meter.add(batch)
+                for row in batch:
+                    key = [row[p] if f is None else f(row[p]) for p, f in keys]
+                    rows[tuple(key)] = row
+                await context.checkpoint()
             for batch in chunks([rows[key] for key in sorted(rows)]):
                 yield batch
                 await context.checkpoint()
         finally:
+            close_generator(batches)
             meter.release()
+
+    async def _scanned(self, context: ExecutionContext) -> Batches:
+        for child in self.children:
+            operator = child.open(context)
+            try:
+                while batch := await operator.next_batch():
+                    yield batch
+            finally:
+                operator.close()
 
 
 class BitmapScanNode(StagedNode):
     """Takes the rows that one of several conditions is true for."""
 
-    def __init__(self, scans: Sequence[TableScanNode | SearchScanNode]) -> None:
+    def __init__(
+        self, scans: Sequence[TableScanNode | SearchScanNode], *, has_lanes: bool = False
+    ) -> None:
         child = BitmapOrNode(scans)
+        child.has_lanes = has_lanes
         super().__init__(child.layout, (child,))
         self.table = scans[0].table
         self.alias = scans[0].alias

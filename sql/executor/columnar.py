@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
-from sql.executor.node import INSTRUMENTATION, Batches, PlanNode
+from sql.executor.lanes import running_alone
+from sql.executor.node import INSTRUMENTATION, Batches, PlanNode, RunningNode
 from sql.executor.scan_counts import whole_table
 from sql.types import catalog as types
 from sql.types.typmod import numeric_precision_and_scale
@@ -131,6 +132,10 @@ class ColumnarNode(PlanNode):
     def title(self) -> str:
         """Return EXPLAIN's name of the node."""
         return "Custom Scan (Columnar)"
+
+    def open(self, context: ExecutionContext) -> RunningNode:
+        """Start an execution, which lets no other lane in: queries share their copies."""
+        return running_alone(super().open(context), context)
 
     async def run(self, context: ExecutionContext) -> Batches:
         """Yield the engine's rows, or the child's."""

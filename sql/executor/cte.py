@@ -1,6 +1,6 @@
 """WITH: common table expressions, read lazily and kept once, and recursive ones.
 
-The state of a definition lives in ``context.cache`` under (CTE_STATE, id): rows already
+The state of a definition lives in the slots under (CTE_STATE, id): rows already
 produced and the operator that makes more. All references share it, so that ``LIMIT`` above an
 endless recursion ends.
 
@@ -17,6 +17,7 @@ from sql.executor.node import (
     BATCH_ROWS,
     HASH_ENTRY_BYTES,
     INSTRUMENTATION,
+    SLOTS,
     Batches,
     PlanNode,
     RowMeter,
@@ -96,7 +97,7 @@ class WithNode(PlanNode):
             for definition in self.definitions:
                 state = CteState(definition.node.open(context), SpooledRows(context))
                 states.append(state)
-                context.cache[CTE_STATE, definition.cte_id] = state
+                context.cache[SLOTS][CTE_STATE, definition.cte_id] = state
             operator = self.children[0].open(context)
             pairs = zip(self.definitions, states, strict=True)
             writers = [state for definition, state in pairs if definition.modifies]
@@ -144,7 +145,7 @@ class CteScanNode(StagedNode):
 
     async def run(self, context: ExecutionContext) -> Batches:
         """Yield the definition's rows, having more produced when they run out."""
-        state: CteState = context.cache[CTE_STATE, self.cte_id]
+        state: CteState = context.cache[SLOTS][CTE_STATE, self.cte_id]
         place = ReadPosition()
         while True:
             rows = state.rows.read(place)
@@ -174,7 +175,7 @@ class WorkTableNode(StagedNode):
 
     async def run(self, context: ExecutionContext) -> Batches:
         """Yield the work table."""
-        rows = context.cache[WORK_TABLE, self.cte_id]
+        rows = context.cache[SLOTS][WORK_TABLE, self.cte_id]
         for start in range(0, len(rows), 1024):
             batch = await self.staged(rows[start : start + 1024], context)
             if batch:
@@ -244,7 +245,7 @@ class RecursiveUnionNode(PlanNode):
                     await context.checkpoint()
                 if not work:
                     return
-                context.cache[WORK_TABLE, self._cte_id] = work
+                context.cache[SLOTS][WORK_TABLE, self._cte_id] = work
                 work_meter.release()
                 node = step
         finally:

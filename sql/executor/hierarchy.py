@@ -6,9 +6,20 @@ read. So the node has no ``children``: EXPLAIN asks it for its parts.
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
-from sql.executor.node import FEW_ROWS, SLOTS, Batches, PlanNode, RowMeter, RunningNode, row_bytes
+from sql.executor.lanes import LANES_MAX, Lanes, appended, open_together
+from sql.executor.node import (
+    FEW_ROWS,
+    SLOTS,
+    Batches,
+    PlanNode,
+    RowMeter,
+    RunningNode,
+    close_generator,
+    row_bytes,
+)
 from sql.executor.ordering import sorted_positions
 
 if TYPE_CHECKING:
@@ -32,6 +43,8 @@ class PartSource(Protocol):
 
     bound: Callable[[ExecutionContext], Any] | None
     """How many rows suffice of each part."""
+    is_drained: bool
+    """Whether all rows of each part will be read."""
 
     def part(self, number: int, context: ExecutionContext) -> PlannedPart:
         """Return a part's plan."""
@@ -55,6 +68,8 @@ class HierarchyNode(PlanNode):
     """The rows of one part after the other."""
 
     name = "Append"
+    has_lanes = False
+    """Whether parts may be begun before their turn, in lanes (``sql.executor.lanes``)."""
 
     def __init__(self, layout: Sequence[int], source: PartSource, choice: PartChoice) -> None:
         super().__init__(layout)
@@ -81,9 +96,23 @@ class HierarchyNode(PlanNode):
         values = code.call(context)
         return self._chosen(await values if code.is_async else values, context)
 
+    def _node_of(self, context: ExecutionContext, number: int) -> PlanNode:
+        return self.source.part(number, context).node
+
     async def run(self, context: ExecutionContext) -> Batches:
         """Yield the parts' rows."""
-        for number in await self._choose(context):
+        numbers = await self._choose(context)
+        if self.has_lanes and len(numbers) > 1 and (state := context.store.lanes) is not None:
+            # Below a limit the first part may be enough.
+            lanes = Lanes(context, state, LANES_MAX if self.is_drained else 1)
+            batches = appended(lanes, context, partial(self._node_of, context), numbers)
+            try:
+                async for rows in batches:
+                    yield rows
+            finally:
+                close_generator(batches)
+            return
+        for number in numbers:
             operator = self.source.part(number, context).node.open(context)
             try:
                 while rows := await operator.next_batch():
@@ -115,14 +144,24 @@ class MergedHierarchyNode(HierarchyNode):
         meter = RowMeter(context)
         operators: dict[int, RunningNode] = {}
         waiting: dict[int, list[Row]] = {}
+        state = context.store.lanes if self.has_lanes else None
+        enough = FEW_ROWS if state is None else 1  # Reading more may cost a round trip.
         try:
-            for number in await self._choose(context):
+            numbers = await self._choose(context)
+            lanes = state and Lanes(context, state)
+            while lanes is not None and numbers:
+                node_of = partial(self._node_of, context)
+                opened = await open_together(lanes, context, node_of, numbers)
+                for number, (operator, rows) in zip(numbers, opened, strict=False):
+                    operators[number], waiting[number] = operator, list(rows)
+                numbers = numbers[len(opened) :]
+            for number in numbers:
                 operators[number] = self.source.part(number, context).node.open(context)
                 waiting[number] = []
                 await context.checkpoint()
             while True:
                 for number, operator in list(operators.items()):
-                    if len(waiting[number]) < FEW_ROWS:
+                    if len(waiting[number]) < enough:
                         more = await operator.next_batch()
                         waiting[number] += more
                         if not more:

@@ -7,9 +7,12 @@ joins.
 
 from __future__ import annotations
 
+from functools import partial
 from itertools import chain
+from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
+from sql.executor.lanes import Lanes
 from sql.executor.node import (
     BATCH_ROWS,
     INSTRUMENTATION,
@@ -23,6 +26,8 @@ from sql.executor.node import (
     read_all,
 )
 from sql.executor.scan_counts import by_index
+from sql.executor.store import TooManyRows
+from sql.executor.subqueries_ahead import SubqueriesAhead
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -47,11 +52,13 @@ _KIND_WORDS = {
 class LoopCode:
     """A generated function and whether it must be awaited or iterated asynchronously."""
 
-    __slots__ = ("call", "is_async")
+    __slots__ = ("ahead", "call", "is_async")
 
     def __init__(self, call: Callable[..., Any], *, is_async: bool) -> None:
         self.call = call
         self.is_async = is_async
+        self.ahead: SubqueriesAhead | None = None
+        """Of a function of one row: what runs its sub-queries for many rows beforehand."""
 
 
 async def run_code(code: LoopCode, *args: Any) -> Any:
@@ -150,6 +157,7 @@ class DependentJoinNode(JoinNode):
 
     The probe sees some left rows and, beside each, what was found for it: one at a time if the
     join's condition is volatile. A right side that is not may be asked for few rows first.
+    With ``has_lanes`` it runs for many left rows at once where its rows are on other nodes.
     """
 
     def __init__(
@@ -167,6 +175,7 @@ class DependentJoinNode(JoinNode):
         super().__init__(layout, left, right, kind, probe)
         self._parameters = tuple(parameters)
         self._has_volatile_right = has_volatile_right
+        self.has_lanes = False
         self._pairs_max = 0 if has_volatile_condition or has_volatile_right else BATCH_ROWS
 
     async def run(self, context: ExecutionContext) -> Batches:
@@ -177,6 +186,9 @@ class DependentJoinNode(JoinNode):
         right = self.children[1]
         asks_for_few = not self._has_volatile_right and INSTRUMENTATION not in context.cache
         no_matches: set[int] = set()
+        state = context.store.lanes if self.has_lanes else None
+        lanes = state and Lanes(context, state, BATCH_ROWS if self.is_drained else _INDEX_KEYS)
+        ahead: list[list[Row]] = []
         try:
             while rows := await left.next_batch():
                 matches: list[list[Row]] = []
@@ -184,8 +196,14 @@ class DependentJoinNode(JoinNode):
                 for end, row in enumerate(rows, 1):
                     for column_id, at in self._parameters:
                         slots[column_id] = row[at]
-                    found = right.few_rows(context) if asks_for_few else None
-                    if found is None:
+                    if lanes is not None:
+                        if not ahead:
+                            ahead = await lanes.run(partial(self._right, context), rows[end - 1 :])
+                            ahead.reverse()
+                        found: list[Row] | None = ahead.pop()
+                        assert found is not None
+                        meter.add(found)
+                    elif not asks_for_few or (found := right.few_rows(context)) is None:
                         found = await read_all(right, context, meter)
                     else:
                         context.synchronous_calls += 1
@@ -202,6 +220,16 @@ class DependentJoinNode(JoinNode):
                         meter.release()
         finally:
             left.close()
+            meter.release()
+
+    async def _right(self, context: ExecutionContext, row: Row) -> list[Row]:
+        """Return the right rows of one left row, in a lane."""
+        for column_id, at in self._parameters:
+            context.cache[SLOTS][column_id] = row[at]
+        meter = RowMeter(context)
+        try:
+            return await read_all(self.children[1], context, meter)
+        finally:
             meter.release()
 
 
@@ -222,15 +250,21 @@ class StoredRowFinder:
     async def fetch(
         self, keys: list[Row], context: ExecutionContext, meter: RowMeter
     ) -> dict[Row, list[Row]]:
-        """Return the rows of each key that has any."""
+        """Return the rows of each key that has any. More than ``step`` may raise TooManyRows."""
         wanted = [key for key in dict.fromkeys(keys) if None not in key]
         if self._index_id is None:
             rows = await context.store.get_many(self._access.table, wanted, self._columns)
             found = {key: [row] for key, row in zip(wanted, rows, strict=True) if row is not None}
             context.store.count_scan(by_index(self._access.table), len(wanted), len(found))
         else:
+            memory = context.memory
+            bytes_max = (memory.limit_bytes - memory.used_bytes) // 8
             groups = await context.store.get_by_index(
-                self._access, self._index_id, wanted, self._columns
+                self._access,
+                self._index_id,
+                wanted,
+                self._columns,
+                bytes_max if len(keys) > self.step else inf,
             )
             found = {key: group for key, group in zip(wanted, groups, strict=True) if group}
             fetched = list(chain.from_iterable(groups))
@@ -292,14 +326,22 @@ class IndexJoinNode(JoinNode):
         left = self.children[0].open(context)
         meter = RowMeter(context)
         no_matches: set[int] = set()
+        # Where each step is a round trip, it takes all keys that are at hand.
+        step_max = self._step if context.store.lanes is None else BATCH_ROWS
+        step = step_max if self.is_drained else self._step
         try:
             while batch := await left.next_batch():
-                for start in range(0, len(batch), self._step):
-                    rows = batch[start : start + self._step]
+                while batch:
+                    rows = batch[:step]
                     keys = self._keys.call(rows, context)
                     if self._keys.is_async:
                         keys = await keys
-                    found = await self._finder.fetch(keys, context, meter)
+                    try:
+                        found = await self._finder.fetch(keys, context, meter)
+                    except TooManyRows:
+                        step = step_max = self._step
+                        continue
+                    batch, step = batch[step:], step_max
                     found = await self._staged(found, context)
                     matches = [found.get(key, ()) for key in keys]
                     async for joined in self.probed(rows, context, matches, no_matches):
@@ -317,8 +359,15 @@ class IndexJoinNode(JoinNode):
         if right.stage is None:
             return found
         if right.stage_is_async or INSTRUMENTATION in context.cache:
-            for key, matches in found.items():
-                found[key] = await right.staged(matches, context)
+
+            async def stage_each() -> None:
+                for key, matches in found.items():
+                    found[key] = await right.staged(matches, context)
+
+            if isinstance(right.stage, SubqueriesAhead):
+                await right.stage.around(stage_each, [*chain(*found.values())], context)
+            else:
+                await stage_each()
         else:
             stage = right.stage
             for key, matches in found.items():

@@ -9,12 +9,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.errors import OutOfMemory
+from sql.executor.lanes import running_alone
 from sql.executor.node import (
     FEW_ROWS,
     HASH_ENTRY_BYTES,
     Batches,
     PlanNode,
     RowMeter,
+    RunningNode,
     chunks,
     read_all,
 )
@@ -64,6 +66,10 @@ class LookupNode(StagedNode):
         self._build = build
         self._key = key
         self._is_aggregate = is_aggregate
+
+    def open(self, context: ExecutionContext) -> RunningNode:
+        """Start an execution, which lets no other lane in: all share what is kept."""
+        return running_alone(super().open(context), context)
 
     async def run(self, context: ExecutionContext) -> Batches:
         """Yield the rows, from what is kept if that is worth it."""

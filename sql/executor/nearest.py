@@ -10,7 +10,15 @@ from __future__ import annotations
 from math import inf, nan
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
-from sql.executor.node import INSTRUMENTATION, Batches, PlanNode, close_generator
+from sql.executor.lanes import running_alone
+from sql.executor.node import (
+    INSTRUMENTATION,
+    SLOTS,
+    Batches,
+    PlanNode,
+    RunningNode,
+    close_generator,
+)
 from sql.executor.scan import FIRST_ROWS, StagedNode
 from sql.executor.scan_counts import FETCHED_ROWS, Scanned, whole_table
 
@@ -149,10 +157,14 @@ class RoundsNode(PlanNode):
         self.spread = 1.0
         """So many rows are proposed at first for each that is wanted."""
 
+    def open(self, context: ExecutionContext) -> RunningNode:
+        """Start an execution, which lets no other lane in: searches share their graph."""
+        return running_alone(super().open(context), context)
+
     async def run(self, context: ExecutionContext) -> Batches:
         """Yield them in any order."""
         search = context.session.nearest_search(self._scan.source, context)
-        wanted: int = context.cache.pop((FIRST_ROWS, self), 0)
+        wanted: int = context.cache[SLOTS].pop((FIRST_ROWS, self), 0)
         distances: list[float] = []
         rounds = self._rounds(context, search, wanted, distances)
         try:

@@ -5,7 +5,9 @@ asynchronous generator of batches (non-empty lists of tuples) for one execution.
 it in an ``RunningNode``, whose ``close`` is synchronous: no node awaits while it cleans up, so an
 abandoned operator never needs a task. Columns have ids (``layout`` gives their order in the
 tuples); values of enclosing queries' columns travel in ``context.cache[SLOTS]``, one slot per
-column id, set by the operator that runs a correlated sub-plan just before it does.
+column id, set by the operator that runs a correlated sub-plan just before it does. Other state
+that lasts for only one run of a sub-plan is in the slots too, because each lane has its own
+(``sql.executor.lanes``).
 
 Every node that keeps rows accounts for them with a ``RowMeter``.
 """
@@ -121,6 +123,8 @@ class PlanNode:
     """
 
     name: ClassVar[str] = "Result"
+    is_drained = False
+    """All its rows will be read (``sql.planner.draining``), so it may fetch many at once."""
 
     def __init__(self, layout: Sequence[int], children: Sequence[PlanNode] = ()) -> None:
         self.layout = tuple(layout)

@@ -19,6 +19,7 @@ from sql.executor.node import (
     BATCH_ROWS,
     FEW_ROWS,
     INSTRUMENTATION,
+    SLOTS,
     Batches,
     Measure,
     PlanNode,
@@ -28,6 +29,7 @@ from sql.executor.node import (
 )
 from sql.executor.scan_counts import INDEX_ENTRIES, Scanned, by_index, whole_table
 from sql.executor.store import ColumnUse, OrderedSpans
+from sql.executor.subqueries_ahead import SubqueriesAhead
 from sql.types.array import ArrayValue
 from sql.types.catalog import TEXT, VARCHAR
 
@@ -42,7 +44,7 @@ if TYPE_CHECKING:
 SPANS_MAX: Final = 4096
 """Of one scan of the store."""
 FIRST_ROWS: Final = "first rows"
-"""With a scan, the key in ``context.cache`` of how many rows the sort above it wants."""
+"""With a scan, the key in the slots of how many rows the sort above it wants."""
 WIDE_BATCH_BYTES: Final = 1 << 20
 _FIRST_WIDE_ROWS: Final = 16
 Stage = Callable[[list["Row"], "ExecutionContext"], Any]
@@ -275,6 +277,10 @@ class TableScanNode(StagedNode):
         self, context: ExecutionContext, spans: Sequence[KeySpan] | None, limit: int | None
     ) -> Cursor:
         """Start the storage's scan."""
+        pushdown = None
+        if self.pushdown is not None and (self.access is None or context.store.lanes is not None):
+            first = context.cache[SLOTS].get((FIRST_ROWS, self), 0)
+            pushdown = partial(self.pushdown.message, context, first)
         if self.access is not None:
             through_index: Cursor = context.store.scan_index(
                 self.access,
@@ -283,12 +289,9 @@ class TableScanNode(StagedNode):
                 reverse=self.reverse,
                 limit=limit,
                 columns=self.columns_for(context),
+                pushdown=pushdown,
             )
             return through_index
-        pushdown = None
-        if self.pushdown is not None:
-            first = context.cache.get((FIRST_ROWS, self), 0)
-            pushdown = partial(self.pushdown.message, context, first)
         result: Cursor = context.store.scan(
             self.table,
             spans,
@@ -319,6 +322,8 @@ class TableScanNode(StagedNode):
         if not spans and spans is not None:
             return
         limit = None if self.limit_hint is None else await self.limit_hint(context)
+        if self.is_drained and context.store.lanes is not None:
+            limit = limit or BATCH_ROWS
         if spans is not None and len(spans) > SPANS_MAX and type(spans) is OrderedSpans:
             begin = partial(self.cursor, context, limit=limit)
             cursor: Cursor = _SpanPortions(begin, spans, context, reverse=self.reverse)
@@ -649,10 +654,19 @@ class StageNode(StagedNode):
         """Yield what the stage makes of the input."""
         operator = self.children[0].open(context)
         step = 1 if self.is_row_by_row else _FIRST_WIDE_ROWS if self.widens else BATCH_ROWS
+        # Small steps save memory. They need not cost a round trip each.
+        ahead = self.stage if self.widens and type(self.stage) is SubqueriesAhead else None
+        if ahead is not None and (
+            self.is_row_by_row or not self.is_drained or context.store.lanes is None
+        ):
+            ahead = None
         try:
             while rows := await operator.next_batch():
-                at = 0
+                at = rehearsed = 0
                 while at < len(rows):
+                    if ahead is not None and at >= rehearsed:
+                        ahead.forget(context)
+                        rehearsed = at + await ahead.rehearse(rows[at:], context)
                     part = rows[at : at + step] if at or step < len(rows) else rows
                     at += len(part)
                     batch = await self.staged(part, context)
@@ -664,6 +678,8 @@ class StageNode(StagedNode):
                 await context.checkpoint()
         finally:
             operator.close()
+            if ahead is not None:
+                ahead.forget(context)
 
     def few_rows(self, context: ExecutionContext, wanted: int | None = None) -> list[Row] | None:
         """Return what the stage makes of few rows."""

@@ -8,7 +8,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from sql.catalog.tokens import NOTHING, Exact, all_of, any_of
-from sql.executor.node import INSTRUMENTATION, Batches, Measure, PlanNode, close_generator
+from sql.executor.node import (
+    BATCH_ROWS,
+    INSTRUMENTATION,
+    Batches,
+    Measure,
+    PlanNode,
+    close_generator,
+)
 from sql.executor.scan import StagedNode
 from sql.executor.scan_counts import FETCHED_ROWS
 from sql.indexes.classes import class_key, is_bounded, key_tag, tagged
@@ -212,7 +219,8 @@ class SearchScanNode(StagedNode):
         if found.pointers is None:
             batches = searcher.other_rows(set(), found.columns)
         else:
-            batches = searcher.rows(found.pointers, found.columns)
+            limit = BATCH_ROWS if self.is_drained and context.store.lanes is not None else None
+            batches = searcher.rows(found.pointers, found.columns, limit)
         try:
             async for rows in batches:
                 kept = await self.rechecked(rows, found, context)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.errors import InvalidRowCountInLimitClause, InvalidRowCountInResultOffsetClause
 from sql.executor.external_sort import SortedRuns
-from sql.executor.node import BATCH_ROWS, Batches, PlanNode, RowMeter
+from sql.executor.node import BATCH_ROWS, SLOTS, Batches, PlanNode, RowMeter
 from sql.executor.ordering import SortSpec, sorted_positions
 from sql.executor.scan import FIRST_ROWS
 from sql.executor.ties import positions_as_postgresql
@@ -54,8 +54,8 @@ class SortNode(PlanNode):
         """
         meter = RowMeter(context)
         bound = None if self.bound is None else await self.bound(context)
-        if bound and self.scan is not None:
-            context.cache[FIRST_ROWS, self.scan] = bound
+        if self.scan is not None:
+            context.cache[SLOTS][FIRST_ROWS, self.scan] = bound or 0
         operator = self.children[0].open(context)
         runs: SortedRuns | None = None
         rows: list[Row] = []

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 
     from sql.catalog.descriptor import Table
     from sql.catalog.tokens import TokenQuery, TokenRange
+    from sql.executor.lanes import LaneState
     from sql.executor.scan_counts import Scanned
     from sql.types.base import Datum, Row, SqlType
 
@@ -46,6 +47,10 @@ Pushdown = Callable[[], PushdownMessage | None]
 
 class NotPushedDown(Exception):
     """Storage cannot group the rows after all; nobody else can tell why."""
+
+
+class TooManyRows(Exception):
+    """The rows of some keys take more memory than was allowed for them."""
 
 
 class KeySpan(NamedTuple):
@@ -130,9 +135,9 @@ class Searcher(Protocol):
         """Return the least and the greatest token of a stretch that has some."""
 
     def rows(
-        self, pointers: set[bytes], columns: frozenset[int] | None
+        self, pointers: set[bytes], columns: frozenset[int] | None, limit: int | None = None
     ) -> AsyncGenerator[list[Row], None]:
-        """Yield the rows of pointers in the order of their keys, ``columns`` as ``Store.scan``."""
+        """Yield the rows of pointers in the order of their keys; the rest as ``Store.scan``."""
 
     def other_rows(
         self, pointers: set[bytes], columns: frozenset[int] | None
@@ -174,6 +179,10 @@ class LockedRow(NamedTuple):
 
 class Store(Protocol):
     """One statement's access to rows."""
+
+    @property
+    def lanes(self) -> LaneState | None:
+        """Set where reads cost round trips, and those of several lanes can share one."""
 
     async def get(self, table: Table, key: tuple[Datum, ...]) -> Row | None:
         """Return the row with this clustering key."""
@@ -219,8 +228,9 @@ class Store(Protocol):
         reverse: bool = False,
         limit: int | None = None,
         columns: frozenset[int] | None = None,
+        pushdown: Pushdown | None = None,
     ) -> Cursor:
-        """Scan a secondary index in its order; yields the table's rows, ``columns`` as ``scan``."""
+        """Scan a secondary index in its order; yields the table's rows. The rest as ``scan``."""
 
     def count_scan(self, scanned: Scanned, scans: int, rows: int) -> None:
         """Count scans that have begun, and rows that they have read, for the statistics views."""
@@ -249,10 +259,12 @@ class Store(Protocol):
         index_id: int,
         keys: Sequence[tuple[Datum, ...]],
         columns: frozenset[int] | None = None,
+        bytes_max: float = ...,
     ) -> list[list[Row]]:
         """For each full or prefix key, return the matching rows, ``columns`` as ``scan``.
 
-        PRIMARY_INDEX_ID is the clustering key.
+        PRIMARY_INDEX_ID is the clustering key. A store with ``lanes`` raises TooManyRows beyond
+        ``bytes_max``.
         """
 
     async def lock(

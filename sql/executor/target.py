@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
+from functools import partial
 from itertools import compress
 from operator import itemgetter
 from typing import TYPE_CHECKING, Protocol, cast
@@ -307,6 +308,9 @@ async def until_fault(
 ) -> tuple[list[Row], SqlError | None]:
     """Apply ``code(row, context)`` to rows up to the first error."""
     call = code.call
+    if code.ahead is not None:
+        work = partial(until_fault, LoopCode(call, is_async=True), rows, context)
+        return await code.ahead.around(work, rows, context)
     done: list[Row] = []
     append = done.append
     try:

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
 from sql.binder.barriers import is_leakproof
+from sql.catalog.base import FIRST_USER_ID
 from sql.planner.draws import CURRVAL_NAMES, is_currval_watched
 from sql.planner.walk import (
     called_functions,
@@ -42,6 +43,32 @@ def wanted_calls(calls: tuple[Any, ...], conditions: list[Any], needed: set[int]
     """
     used = needed | used_columns(tuple(conditions))
     return tuple([pair for pair in calls if pair[0].id in used or is_volatile(pair[1])])
+
+
+def may_run_ahead(node: Any) -> bool:
+    """Tell whether plans and expressions can run early, in vain or twice without being noticed.
+
+    That is what lanes do (``sql.executor.lanes``). It rules out volatile functions, users'
+    routines, locks, foreign servers, and WITH queries from outside, whose readers share their rows.
+    """
+    for item in walk(node):
+        if isinstance(item, b.LockPlan) or (
+            isinstance(item, b.TableScan | b.HierarchyScan) and item.has_foreign_rows
+        ):
+            return False
+        if isinstance(item, b.AggregateCall | b.WindowCall):
+            called = item.aggregate if isinstance(item, b.AggregateCall) else item.function
+            if called.oid >= FIRST_USER_ID:
+                return False
+    return not free_ctes(node) and not any(
+        each.volatility == "volatile" or each.call is not None or each.is_async
+        for each in called_functions(node)
+    )
+
+
+def reads_tables(node: Any) -> bool:
+    """Tell whether a table is scanned at or below."""
+    return any(isinstance(item, b.TableScan | b.HierarchyScan) for item in walk(node))
 
 
 class CallRules:

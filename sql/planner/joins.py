@@ -25,6 +25,7 @@ from sql.executor.join import (
 )
 from sql.executor.scan import TableScanNode, VirtualScanNode
 from sql.planner import estimate as est
+from sql.planner.effects import may_run_ahead, reads_tables
 from sql.planner.foreign import plan_narrowing
 from sql.planner.hierarchy_joins import plan_looked_up
 from sql.planner.join_keys import (
@@ -405,6 +406,7 @@ def join_nodes(
 ) -> PlanNode:
     """Join two planned inputs by the cheapest method that can do this kind of join."""
     left_columns, right_columns = set(left.layout), set(right.layout)
+    given = conditions
     keys, key_conditions, residual = [], [], []
     for condition in conditions:
         key = equality_sides(condition, left_columns, right_columns)
@@ -435,7 +437,10 @@ def join_nodes(
             right, conditions = looked_up, residual
             depends_on = used_columns(tuple(equalities)) & left_columns
     if depends_on:
+        # The right side may have taken any of the join's conditions, and others from above.
+        repeated = logical, *given, *planner.conditions_of.get(id(logical), ())
         node = _dependent(planner, kind, left, right, conditions, output, depends_on, logical)
+        node.has_lanes = reads_tables(logical) and may_run_ahead(repeated)
     else:
         node = (
             _try_virtual_join(planner, kind, left, right, keys, conditions, output, logical)
@@ -559,7 +564,7 @@ def _dependent(
     output: list[int],
     depends_on: set[int] | frozenset[int],
     logical: Any,
-) -> JoinNode:
+) -> DependentJoinNode:
     shape = JoinShape(
         kind, (), left.layout, right.layout, _both(conditions), tuple(output), paired=True
     )

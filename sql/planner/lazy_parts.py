@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from sql.executor.hierarchy import PlannedPart
+from sql.planner.draining import mark_drained
 from sql.planner.estimate import ExecutionValues
 from sql.planner.given_values import evaluator
 from sql.planner.rules_row import push_bound
@@ -40,6 +41,7 @@ class LazyParts:
         self, planner: Planner, request: PartRequest, logical: Callable[[int, Planner], Any]
     ) -> None:
         self.bound: Callable[[ExecutionContext], Any] | None = None
+        self.is_drained = False
         self._new_planner = planner.offshoots()
         self._measured = planner.origins.measured
         self._request = request
@@ -56,5 +58,6 @@ class LazyParts:
             if self.bound is not None:
                 push_bound(planner, self.bound, node)
             planner.compile_stages()
+            mark_drained(node, is_drained=self.is_drained)
             found = self._planned[number] = PlannedPart(node, planner.names)
         return found

@@ -40,6 +40,7 @@ from sql.executor.target import TargetCode
 from sql.executor.triggers import NO_COLUMNS
 from sql.executor.violations import RowFaults, ViewFaults
 from sql.executor.wrappers import ForeignLock
+from sql.planner.ahead import subqueries_ahead
 from sql.planner.codegen import (
     Writer,
     batch_function,
@@ -289,7 +290,8 @@ def _insert(planner: Planner, plan: b.InsertPlan, codes: TargetCodes) -> ModifyN
     returning = None
     if plan.columns:
         written = [c.id for c in plan.target.columns]
-        returning = code(batch_function([], plan.returning, written, planner.plan_subquery))
+        compiled = batch_function([], plan.returning, written, planner.plan_subquery)
+        returning = planner.ahead(compiled, written, plan.returning)
     conflict = None if plan.conflict is None else _conflict(planner, plan, plan.conflict)
     actions = ("update",) if conflict is not None and conflict.assign is not None else ()
     if actions:
@@ -436,7 +438,8 @@ def _returning(planner: Planner, plan: Any, child: PlanNode) -> LoopCode | None:
     # Ids of the new row win over the same ids of the old one, should the binder share them.
     full = [*layout, *(c if c not in seen else -1 - n for n, c in enumerate(child.layout))]
     full += _origin_ids(plan.target)
-    return code(batch_function([], plan.returning, full, planner.plan_subquery))
+    compiled = batch_function([], plan.returning, full, planner.plan_subquery)
+    return planner.ahead(compiled, full, plan.returning)
 
 
 def new_row(
@@ -470,7 +473,9 @@ def change_node(planner: Planner, plan: Any, codes: TargetCodes, child: PlanNode
     action: ChangeAction
     if is_update:
         items = new_row(plan.target, plan.scan.columns, assignments)
-        assign = code(row_function(items, columns, planner.plan_subquery))
+        compiled = row_function(items, columns, planner.plan_subquery)
+        assign = code(compiled)
+        assign.ahead = subqueries_ahead(compiled, child.layout, (), items, planner.sub_plans)
         key_values = None if made is None else (keys, code(made))
         action = UpdateAction(strength, assign, changed, key_values)
     else:

@@ -20,6 +20,7 @@ from sql.functions.partition_bounds import bounds_of
 from sql.functions.tables import SIGNATURE_BY_KEY
 from sql.planner import estimate as est
 from sql.planner.codegen import value_function
+from sql.planner.effects import may_run_ahead
 from sql.planner.joins import plan_join
 from sql.planner.lazy_parts import LazyParts, PartRequest
 from sql.planner.members import member_plan
@@ -248,6 +249,7 @@ def _append(
     logical = partial(_part, plan, ids)
     choice = _choice(planner, parted, plan, conditions, ids)
     node = HierarchyNode(layout, LazyParts(planner, request, logical), choice)
+    node.has_lanes = may_run_ahead((plan, *conditions))
     return _estimated(planner, node, request, logical, parted.scans)
 
 

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from copy import copy
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from math import log2
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -28,11 +28,11 @@ from sql.executor.scan import (
     StagedNode,
     StageNode,
     TableScanNode,
-    is_clustered_scan,
 )
 from sql.executor.sort import SortNode
 from sql.planner import estimate as est
 from sql.planner.access import hashed_type
+from sql.planner.ahead import subqueries_ahead
 from sql.planner.codegen import (
     batch_function,
     condition_function,
@@ -41,6 +41,7 @@ from sql.planner.codegen import (
     value_function,
 )
 from sql.planner.collated import column_of, plain_column
+from sql.planner.draining import mark_drained
 from sql.planner.effects import CallRules
 from sql.planner.loops import key_rows_function
 from sql.planner.portable import ScanPushdown
@@ -117,6 +118,8 @@ def code(compiled: Compiled) -> LoopCode:
 Handler = Callable[["Planner", Any, list[Any], set[int], Want], PlanNode]
 SemiJoins = Callable[["Planner", PlanNode, list[Any]], tuple[PlanNode, list[Any]]]
 
+_ALL_ROWS: Final = ("array", "all")
+"""The kinds of sub-query that usually read all their rows."""
 _OWN_COLUMNS: Final = 1 << 30
 """The binder's ids of columns are below."""
 
@@ -162,6 +165,8 @@ class Planner:
         """Nodes that read a table with inverted indexes, with ``applied_to`` as it was then."""
         self.hierarchies: dict[int, tuple[HierarchyFacts, PlanNode, tuple[Any, ...]]] = {}
         """By logical scan: the same of hierarchies, with their nodes."""
+        self.conditions_of: dict[int, list[Any]] = {}
+        """By logical node: all conditions that were handed down to it."""
         self._guarded: set[int] = set()
         self.keep: list[Any] = []
         self.calls = CallRules()
@@ -215,6 +220,8 @@ class Planner:
 
     def plan(self, logical: Any, conditions: list[Any], needed: set[int], want: Want) -> PlanNode:
         """Plan a logical node; see the module."""
+        if conditions:
+            self.conditions_of.setdefault(id(logical), []).extend(conditions)
         return self._handlers[type(logical)](self, logical, conditions, needed, want)
 
     def compile_stages(self) -> None:
@@ -234,13 +241,26 @@ class Planner:
             )
             call = compiled.call
             if compiled.is_async:
-                computed = (*stage.conditions, *(stage.expressions or ()))
-                call = reading_xmins(call, computed, stage.layout)
+                expressions = stage.expressions or ()
+                call = reading_xmins(call, (*stage.conditions, *expressions), stage.layout)
+                compiled = replace(compiled, call=call)
+                call = self.ahead(compiled, stage.layout, expressions, stage.conditions).call
             stage.node.set_stage(call, is_async=compiled.is_async, filters=bool(stage.conditions))
             stage.node.sub_plans += compiled.sub_plans
             node = stage.node
-            if stage.conditions and is_clustered_scan(node) and node.pushdown is None:
+            if stage.conditions and type(node) is TableScanNode and node.pushdown is None:
                 node.pushdown = ScanPushdown(node.table, stage.layout, stage.conditions)
+
+    def ahead(
+        self,
+        compiled: Compiled,
+        layout: Sequence[int],
+        expressions: Sequence[Any],
+        conditions: Sequence[Any] = (),
+    ) -> LoopCode:
+        """Return a batch function's code, whose correlated sub-queries may run in lanes first."""
+        wrapped = subqueries_ahead(compiled, layout, conditions, expressions, self.sub_plans)
+        return LoopCode(wrapped or compiled.call, is_async=compiled.is_async)
 
     # Stages.
 
@@ -454,6 +474,7 @@ class Planner:
             tests_async=test is not None and test.is_async,
             hash_keys=hash_keys,
         )
+        mark_drained(node, is_drained=hash_keys is not None or expression.kind in _ALL_ROWS)
         result.number = len(self.sub_plans) + 1
         self.sub_plans[id(expression)] = result
         self.nodes.append(node)
@@ -512,10 +533,9 @@ class Planner:
         if keys and self.satisfies(node, keys):
             self.mark_ordered(node)
             return node
-        compiled = key_rows_function(
-            [item.expression for item in items], node.layout, self.plan_subquery, hashed=False
-        )
-        result = SortNode(node, code(compiled), sort_specs(items))
+        expressions = [item.expression for item in items]
+        compiled = key_rows_function(expressions, node.layout, self.plan_subquery, hashed=False)
+        result = SortNode(node, self.ahead(compiled, node.layout, expressions), sort_specs(items))
         self.sort_items[id(result)] = items
         self.inherit(result, node)
         result.order = keys

@@ -19,6 +19,8 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from sql.binder import bound as b
+from sql.errors import SqlError
+from sql.executor.lanes import is_of_row
 from sql.executor.ordering import SortSpec
 from sql.executor.store import PushdownMessage
 from sql.functions.builtin import REGISTRY
@@ -213,6 +215,10 @@ class ScanPushdown:
             values = _encode([pack(value) for value in self._compute.call(context)])
         except NotPortable:
             return None
+        except SqlError as error:
+            if not is_of_row(error):
+                raise
+            return None  # It counts only if a row comes as far as that value.
         return PushdownMessage(self._form, values, first if self._is_ordered else 0)
 
     def _write(

@@ -190,7 +190,9 @@ def aggregate_node(self: Planner, plan: b.AggregatePlan, child: PlanNode) -> Agg
             keys, calls, child.layout, self.plan_subquery, non_null=non_null, sums=sums
         )
         sub_plans += compiled.sub_plans
-        loops.append(code(compiled))
+        # The arguments of an aggregate with a FILTER are computed only for some rows.
+        computed = [e for c in calls for e in (c.args if c.filter is None else (c.filter,))]
+        loops.append(self.ahead(compiled, child.layout, [*filter(None, keys), *computed]))
         grouped.append(bool(chosen))
         groupings.append(
             tuple(_grouping_id(arguments, chosen) for _, arguments in plan.grouping_ids)

@@ -17,6 +17,7 @@ from sql.executor.scan import EmptyNode
 from sql.planner import estimate as est
 from sql.planner.access import index_keys, usable_indexes
 from sql.planner.codegen import value_function
+from sql.planner.effects import may_run_ahead
 from sql.planner.lazy_parts import LazyParts, PartRequest
 from sql.planner.members import member_plan, member_scan
 from sql.planner.plan import HierarchyFacts, code, sort_specs
@@ -158,6 +159,7 @@ class _Appender:
         choice, sub_plans = self._choice(is_backward=is_backward)
         node = kind(request.layout, parts, choice)
         node.sub_plans += sub_plans
+        node.has_lanes = may_run_ahead((self._scan, *request.conditions))
         node.order = request.want.order
         if isinstance(node, MergedHierarchyNode):
             node.keys = tuple(request.layout.index(key[0]) for key in want.order)

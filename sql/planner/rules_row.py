@@ -18,7 +18,6 @@ from sql.executor.scan import (
     StagedNode,
     StageNode,
     TableScanNode,
-    is_clustered_scan,
 )
 from sql.executor.set_operations import (
     DistinctNode,
@@ -335,7 +334,7 @@ def _push_order(self: Planner, sort: SortNode) -> None:
         if type(node) is not StageNode or (stage is not None and stage.conditions):
             break
         node = node.children[0]
-    if is_clustered_scan(node):
+    if type(node) is TableScanNode:
         layout = node.layout if stage is None else stage.layout
         conditions = () if stage is None else stage.conditions
         node.pushdown = ScanPushdown(node.table, layout, conditions, order=items)

@@ -27,6 +27,7 @@ from sql.planner.access import (
     sargables,
 )
 from sql.planner.codegen import positions, row_function, value_function
+from sql.planner.effects import may_run_ahead
 from sql.planner.foreign import plan_foreign_scan
 from sql.planner.indexes import readable_indexes
 from sql.planner.lookup import finish_scan
@@ -152,7 +153,7 @@ def _read_paths(
         scan.startup_cost = 0.0 if path.index is None else 0.15
     if choice.joined is None:
         return scans[0]
-    node = BitmapScanNode(scans)
+    node = BitmapScanNode(scans, has_lanes=may_run_ahead(choice.joined))
     node.rows = node.children[0].rows = sum(scan.rows for scan in scans)
     node.width = scans[0].width
     node.total_cost = choice.cost

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 from sql.binder import bound as b
 from sql.executor.bitmap import BitmapScanNode
 from sql.executor.scan import TableScanNode
+from sql.planner.effects import may_run_ahead
 from sql.planner.path_costs import AVOIDED_COST
 from sql.planner.plan import NOTHING, ScanRequest, Want
 from sql.planner.search import TEST_COST, SearchPlan
@@ -76,7 +77,7 @@ def _plan_alternatives(
         members.append(planner.plan(scan, conjuncts(branch), read, NOTHING))
         if not isinstance(members[-1], TableScanNode) or members[-1].spans is None:
             return None
-    node = BitmapScanNode(members)
+    node = BitmapScanNode(members, has_lanes=may_run_ahead(condition))
     node.rows = node.children[0].rows = sum(member.rows for member in members)
     node.width = members[0].width
     node.total_cost = sum(member.total_cost for member in members)

@@ -9,6 +9,7 @@ from sql.binder.bound import RulePlan
 from sql.errors import StatementTooComplex
 from sql.executor.instead import RuleNode
 from sql.planner.columnar.choice import ColumnarPlanner, may_gain
+from sql.planner.draining import mark_drained
 from sql.planner.effects import CallRules
 from sql.planner.physical import PhysicalPlan
 from sql.planner.plan import Planner
@@ -67,6 +68,7 @@ def _plan_root(planner: Planner, bound: BoundStatement) -> PlanNode:
     planner.calls = CallRules(bound, planner.catalog)
     root = planner.plan_root(bound.plan)
     planner.compile_stages()
+    mark_drained(root, is_drained=True)
     return root
 
 

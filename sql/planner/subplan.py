@@ -11,9 +11,11 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.errors import CardinalityViolation
+from sql.executor.lanes import alone
 from sql.executor.node import (
     HASH_ENTRY_BYTES,
     INSTRUMENTATION,
+    SLOTS,
     SYNCHRONOUS_CALLS_MAX,
     RowMeter,
     read_all,
@@ -28,6 +30,7 @@ from sql.types.record import RecordValue
 if TYPE_CHECKING:
     from sql.binder.bound import OutputColumn
     from sql.executor.node import PlanNode
+    from sql.executor.subqueries_ahead import KnownValues
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row, SqlType
 
@@ -116,6 +119,7 @@ class SubPlan:
         "kind",
         "node",
         "number",
+        "outer_columns",
         "test",
         "tests_async",
     )
@@ -142,6 +146,8 @@ class SubPlan:
         self.tests_async = tests_async
         self.hash_keys = hash_keys
         self.number = 0
+        self.outer_columns: tuple[int, ...] | None = None
+        """The slots that decide its value, once it is known to run ahead (``SubqueriesAhead``)."""
         self.few = correlated and not is_volatile and not tests_async
         """Whether it is worth asking for the value in one synchronous call first."""
 
@@ -177,12 +183,29 @@ class SubPlan:
                 value = self.value_now(context)
                 if value is not MISSING:
                     return value
+            if self.outer_columns is not None:
+                slots = context.cache[SLOTS]
+                known: KnownValues | None = slots.get(self)
+                if known is not None:
+                    return await self._evaluate_once(known, slots, context)
             return await getattr(self, self.kind)(context)
         if self.kind in {"any", "all"}:
             return await self._compare_cached(context)
         value = context.cache.get(self, MISSING)
         if value is MISSING:
-            value = context.cache[self] = await getattr(self, self.kind)(context)
+            with alone(context):
+                value = context.cache[self] = await getattr(self, self.kind)(context)
+        return value
+
+    async def _evaluate_once(
+        self, known: KnownValues, slots: dict[Any, Any], context: ExecutionContext
+    ) -> Any:
+        """Compute the value for a lane and keep it, or return what a lane has computed."""
+        outer = [slots.get(column) for column in self.outer_columns or ()]
+        value = known.get(outer, MISSING)
+        if value is MISSING:
+            value = await getattr(self, self.kind)(context)
+            known.add(outer, value)
         return value
 
     async def hashed_result(self, context: ExecutionContext) -> HashedResult:
@@ -192,7 +215,8 @@ class SubPlan:
         """
         value: HashedResult | None = context.cache.get(self)
         if value is None:
-            value = context.cache[self] = await self._hash_rows(context)
+            with alone(context):
+                value = context.cache[self] = await self._hash_rows(context)
         return value
 
     async def _hash_rows(self, context: ExecutionContext) -> HashedResult:
@@ -301,5 +325,6 @@ class SubPlan:
     async def _compare_cached(self, context: ExecutionContext) -> bool | None:
         rows = context.cache.get(self)
         if rows is None:
-            rows = context.cache[self] = await read_all(self.node, context, RowMeter(context))
+            with alone(context):
+                rows = context.cache[self] = await read_all(self.node, context, RowMeter(context))
         return await self._test_rows(rows, context, stop=self.kind == "any")

@@ -73,6 +73,7 @@ class DictStore:
         """Rows that another transaction changes just before they are locked: {(table id, key): new row}."""
         self.scanned_rows = 0
         self.is_remote = False
+        self.lanes = None
         """Whether rows have to be awaited."""
         self.frozen = True
         self._orders: dict[tuple[int, int], tuple[Sequence[Any], Keyed]] = {}
@@ -134,6 +135,7 @@ class DictStore:
         reverse: bool = False,
         limit: int | None = None,
         columns: frozenset[int] | None = None,
+        pushdown: Any = None,
     ) -> ListCursor:
         rules = index_rules(access.table, find_index(access.table, index_id))
         keyed = self._in_order(
@@ -198,6 +200,7 @@ class DictStore:
         index_id: int,
         keys: Sequence[Row],
         columns: frozenset[int] | None = None,
+        bytes_max: float = 0,
     ) -> list[list[Row]]:
         stored = self._rows(access.table)
         if index_id == PRIMARY_INDEX_ID:

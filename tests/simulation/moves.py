@@ -294,7 +294,7 @@ class KeyedTransaction:
         store = self._store.current() if is_current else self._store
         scan = store.scan_keys([(start, end)], reverse=False, limit=limit)
         if start.startswith(LISTS):
-            scan.vshards = frozenset((place_of(start),))
+            scan.calls.vshards = frozenset((place_of(start),))
         found: list[tuple[bytes, bytes]] = []
         while batch := await scan.next_batch():
             found += batch

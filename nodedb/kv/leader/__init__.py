@@ -6,6 +6,7 @@ replica leads. It consists of parts that each own their state. A part uses only 
 * ``state``: the term, the lock holders (``holders``) and the pending writes (``pending``). It also
   checks the leader's lease, waits for outcomes and proposes entries for all other parts.
 * ``reads``: keys, scans and aggregates at a timestamp, with ``pushdown``.
+* ``range_reads``: the same for many ranges, or many such reads, in one request.
 * ``lock_leases``: transaction heartbeats, and the release of locks.
 * ``validation``: the checks before a commit or a prepare.
 * ``commit_batcher``: the commits that need not wait, which share timestamps and log entries.

@@ -16,6 +16,7 @@ from nodedb.kv.leader.local_calls import LocalCalls
 from nodedb.kv.leader.lock_grants import LockGrants
 from nodedb.kv.leader.lock_leases import LockLeases
 from nodedb.kv.leader.moves import VshardMoves
+from nodedb.kv.leader.range_reads import RangeReads
 from nodedb.kv.leader.reads import Reads
 from nodedb.kv.leader.recovery import Recovery
 from nodedb.kv.leader.state import (
@@ -43,6 +44,7 @@ class GroupLeader:
     # A simulation replaces these with parts that make a deliberate mistake.
     state_type = LeaderState
     reads_type = Reads
+    range_reads_type = RangeReads
     validator_type = Validator
     batcher_type = CommitBatcher
     commits_type = Commits
@@ -69,6 +71,7 @@ class GroupLeader:
         self.local = LocalCalls(state, validator, self.admission)
         self._handlers = {
             **self.reads.handlers,
+            **self.range_reads_type(state, self.reads).handlers,
             **self.lock_leases.handlers,
             **self.lock_grants.handlers,
             **commits.handlers,

@@ -27,6 +27,7 @@ from nodedb.kv.log_commands import (
     RowWrites,
     Write,
 )
+from nodedb.kv.range_requests import AggregateRanges, ScanRanges
 from nodedb.kv.row_xmins import answer_read
 from nodedb.kv.vshard_fences import TABLE_KEYS
 from nodedb.runtime.waiter import Waiter
@@ -45,7 +46,10 @@ GROUPS_MAX: Final = 4096
 """An aggregate's answer has at most this many groups, plus those of the last batch."""
 RESERVING_SECONDS: Final = 0.002
 _SEQUENCES: Final = storage_prefix(SEQUENCE_STORAGE_ID)
-_READING: Final = r.Get, r.Read, r.Look, r.Scan, r.Aggregate, r.ReadVersions, r.ReadChanges
+_READING: Final = (
+    r.Get, r.Read, r.Look, r.Scan, r.Aggregate, r.ReadVersions, r.ReadChanges,
+    ScanRanges, AggregateRanges, r.ReadMany,
+)  # fmt: skip
 
 
 class Reads:
@@ -77,7 +81,8 @@ class Reads:
         self.at_once: AtOnce = {r.Get: self._get_at_once}
 
     @cached_property
-    def _pushdowns(self) -> PushdownCache:
+    def pushdowns(self) -> PushdownCache:
+        """The compiled pushdowns of this group's requests."""
         return PushdownCache()
 
     def for_routing(self, last_cutover: int, request: r.Request, answer: r.Answer) -> r.Answer:
@@ -152,7 +157,7 @@ class Reads:
 
     async def _scan(self, request: r.Scan) -> r.Items:
         await self._settle_range(request)
-        pushdown = self._pushdowns.find(request.pushdown) if request.pushdown else None
+        pushdown = self.pushdowns.find(request.pushdown) if request.pushdown else None
         if pushdown is None:
             items, bound = self._group.scan(
                 request.start,
@@ -173,7 +178,7 @@ class Reads:
 
     async def _aggregate(self, request: r.Aggregate) -> r.Groups:
         await self._settle_range(request)
-        pushdown = self._pushdowns.find(request.pushdown)
+        pushdown = self.pushdowns.find(request.pushdown)
         if pushdown is None:
             raise Refusal(r.NOT_PUSHED_DOWN)
         groups = pushdown.grouping(request.values)

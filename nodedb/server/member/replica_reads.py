@@ -15,6 +15,7 @@ from cluster.follower_read import Pair
 from cluster.transport.api import TransportError
 from cluster.transport.methods import REPLICA_READ
 from nodedb.kv import request as r
+from nodedb.kv.range_requests import AggregateRanges, ScanRanges
 from sql.errors import SnapshotTooOld
 
 if TYPE_CHECKING:
@@ -24,7 +25,7 @@ if TYPE_CHECKING:
     from nodedb.server.member.member import ClusterMember
     from nodedb.txn.manager import TransactionManager
 
-READS: Final = r.Read, r.Scan, r.Aggregate
+READS: Final = r.Read, r.Scan, r.Aggregate, ScanRanges, AggregateRanges, r.ReadMany
 ANSWER_SECONDS: Final = 2.0
 _asked: Final = msgspec.msgpack.Decoder(tuple[Pair, bytes])
 
@@ -38,7 +39,7 @@ class ReplicaReads:
         member.transport.on_call(REPLICA_READ, self._on_call)
 
     def ask(
-        self, group_id: int, request: r.Read | r.Scan | r.Aggregate
+        self, group_id: int, request: r.ReadPart | r.Scan | r.Aggregate | r.ReadMany
     ) -> Awaitable[r.Answer] | None:
         """Start asking the replicas, or return None if the read must go to the leader."""
         pair = self._member.follower_reads.newest_pairs.get(group_id)

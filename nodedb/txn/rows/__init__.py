@@ -12,6 +12,7 @@ The main parts are:
 * ``store.StatementStore`` is the view that presents those functions as the executor's interface.
 * ``routed_keys.RoutedKeys`` stands in for the data group and the lock table when there are several
   data groups. ``leader_locks`` and ``routed_scan`` send its requests to the groups' leaders.
+  ``range_calls`` routes a scan's ranges, and ``read_batch`` joins the reads of many lanes.
 * ``scan`` has the cursors, ``row_batches`` writes many rows at once, ``long_reads`` and
   ``long_writes`` handle long values, and ``token_search`` searches inverted indexes.
 

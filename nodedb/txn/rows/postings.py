@@ -18,13 +18,14 @@ if TYPE_CHECKING:
     from nodedb.kv.posting_cache import CachedToken
     from nodedb.txn.rows.scan import BufferedScan
     from sql.catalog.tokens import Sifted
+    from sql.executor.lanes import LaneState
 
 FIRST_POINTERS: Final = 32
 _SIFTING_COST: Final = 8
 """Asking the operator class about one entry takes as long as reading this many."""
 _WITHOUT_HEADER: Final = itemgetter(slice(HEADER_BYTES, None))
 _RANGES_ASKED_MAX: Final = 4
-"""With more routed ranges than this, the empty ones are first ruled out."""
+"""With more ranges than this that cost a request each, the empty ones are first ruled out."""
 
 
 class KeyReader(Protocol):
@@ -32,7 +33,11 @@ class KeyReader(Protocol):
 
     @property
     def is_routed(self) -> bool:
-        """Tell whether each range costs a request."""
+        """Tell whether reading costs requests."""
+
+    @property
+    def lanes(self) -> LaneState | None:
+        """What lanes share with the view, if it sends many ranges in one request."""
 
     def scan_keys(
         self, ranges: list[tuple[bytes, bytes]], *, reverse: bool = False, limit: int | None = None
@@ -63,12 +68,17 @@ class Postings:
         self._ranges = ranges
         self._scan: BufferedScan | None = None
 
+    async def begin(self, count: int) -> int:
+        """Read about so many first pointers; return the work done, in entries."""
+        self._scan = self._reader.scan_keys(self._ranges, limit=count)
+        return await self.read_some()
+
     async def read_some(self) -> int:
         """Read more pointers; return the work done, in entries."""
         scan = self._scan
         if scan is None:
-            ranges = self._ranges
-            if len(ranges) > _RANGES_ASKED_MAX and self._reader.is_routed:
+            ranges, reader = self._ranges, self._reader
+            if len(ranges) > _RANGES_ASKED_MAX and reader.is_routed and reader.lanes is None:
                 ranges = await self._inhabited(in_order(ranges))
             scan = self._scan = self._reader.scan_keys(ranges, limit=FIRST_POINTERS)
         count = len(self.pointers)

@@ -20,6 +20,7 @@ from itertools import compress, islice, repeat
 from operator import gt, itemgetter
 from typing import TYPE_CHECKING, Any, Final
 
+from cluster.metadata.data import HOMES_VERSION
 from nodedb.kv.keys import PREFIX, TIMESTAMP_MAX, vshard_of_key, vshards_of_keys
 from nodedb.kv.leader.lock_grants import BATCH_KEYS_MIN
 from nodedb.kv.locks.table import ROW_KEY_SHARE, ROW_UPDATE, LockOwner
@@ -32,6 +33,7 @@ from nodedb.txn.local_groups import NotLocal
 from nodedb.txn.moves import OTHER_TABLE, follow, lost_track
 from nodedb.txn.places import Version, keys_by_group
 from nodedb.txn.rows.leader_locks import LeaderLocks
+from nodedb.txn.rows.read_batch import ReadBatch
 from nodedb.txn.table_codec import IndexCodec, TableCodec, Values, former_values
 from nodedb.txn.transaction import Transaction
 
@@ -57,6 +59,7 @@ class RoutedKeys:
 
     __slots__ = (
         "_ahead",
+        "_batch",
         "_found",
         "_locks",
         "at_leaders",
@@ -91,6 +94,14 @@ class RoutedKeys:
         """``Granted.found`` of the last wait."""
         self._ahead: tuple[deque[ShardedKey], int] | None = None
         """The keys that a batch has still to lock, and the mode."""
+        self._batch: ReadBatch | None = None
+
+    @property
+    def batch(self) -> ReadBatch | None:
+        """What sends many reads at once; None until every member understands that."""
+        if self._batch is None and self.router.routing.cluster_version >= HOMES_VERSION:
+            self._batch = ReadBatch(self.participants, self.transaction.interrupts)
+        return self._batch
 
     # Places
 
@@ -318,6 +329,7 @@ class RoutedKeys:
     ) -> dict[bytes, bytes | None]:
         """Ask the groups that had the keys at this statement's timestamp."""
         routing, timestamp = self.router.routing, self.timestamp
+        batch = None if wants_xmins else self._batch
         while True:
             version = routing.version
             payloads = await self.participants.read_at(
@@ -325,6 +337,7 @@ class RoutedKeys:
                 timestamp,
                 self.transaction.interrupts,
                 wants_xmins=wants_xmins,
+                ask=batch and batch.ask,
             )
             if version == routing.version:
                 return dict(zip([key for key, _ in places], payloads, strict=True))

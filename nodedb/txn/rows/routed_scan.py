@@ -1,14 +1,18 @@
 """Scans over several data groups: each group is asked, and the answers are merged in key order.
 
+One request to each group has up to a batch of ranges or keys (``nodedb.txn.rows.range_calls``).
 Where possible the groups' leaders apply filters, limits and aggregates
 (``nodedb.kv.leader.pushdown``).
 """
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from typing import TYPE_CHECKING, Any
 
-from nodedb.kv.keys import vshard_of_key
+from nodedb.kv.keys import PREFIX, vshard_of_key, vshards_of_keys
+from nodedb.kv.range_requests import RowKeys, split_ranges
+from nodedb.txn.rows.range_calls import RANGES_MAX, RangeCalls
 from nodedb.txn.rows.scan import (
     BATCH_ROWS,
     EMPTY_READS_MAX,
@@ -16,8 +20,9 @@ from nodedb.txn.rows.scan import (
     BufferedScan,
     in_order,
 )
-from sql.executor.store import Cursor, KeySpan, NotPushedDown, PushdownMessage
 from sql.planner.portable import unpack_groups
+from sql.types.catalog import type_by_oid
+from sql.types.stored import stored_type
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -25,7 +30,8 @@ if TYPE_CHECKING:
     from nodedb.kv import request as r
     from nodedb.kv.group import Item
     from nodedb.txn.rows.routed_keys import RoutedKeys
-    from nodedb.txn.table_codec import TableCodec, Values
+    from nodedb.txn.table_codec import IndexCodec, TableCodec, Values
+    from sql.executor.store import Cursor, KeySpan, PushdownMessage
     from sql.types.base import Row
 
 
@@ -55,6 +61,39 @@ def vshards_of(codec: TableCodec, spans: Sequence[KeySpan] | None) -> frozenset[
     return frozenset(found)
 
 
+def row_keys_for(codec: TableCodec, index: IndexCodec) -> RowKeys | None:
+    """Return how a group finds the rows of an index's entries; None if it cannot.
+
+    Unique entries are hashed by their own key. And a leader does not consult its catalog, so it
+    knows only the built-in types.
+    """
+    if index.index.unique and not codec.home:
+        return None
+    columns = [codec.table.columns[position] for position in codec.table.clustering_key]
+    for column in columns:
+        kind = column.stored_type
+        if stored_type(column.type) is not kind or type_by_oid(kind.oid) is not kind:
+            return None
+    return RowKeys(codec.rows.prefix, tuple([column.stored_type.oid for column in columns]))
+
+
+def whole_keys(
+    codec: TableCodec, index: IndexCodec | None, spans: Sequence[KeySpan] | None
+) -> dict[bytes, int] | None:
+    """Return keys with their vshards, if each span is one key of the rows or of a unique index."""
+    if not spans or (index is not None and not index.is_unique):
+        return None
+    count = len(codec.table.clustering_key if index is None else index.own_columns)
+    for start, end, has_start, has_end in spans:
+        if start is not end or len(start) != count or None in start or not (has_start and has_end):
+            return None
+    if index is not None:
+        keys = [index.entries.partial(span.start) for span in spans]
+        return dict(zip(keys, vshards_of_keys(keys, codec.home), strict=True))
+    encode, vshard = codec.rows.key, codec.vshard
+    return {(key := encode(span.start)): vshard(key, span.start) for span in spans}
+
+
 class RoutedAggregate:
     """A cursor over the partial aggregates that the data groups compute."""
 
@@ -65,44 +104,34 @@ class RoutedAggregate:
         form: PushdownMessage,
         vshards: frozenset[int],
     ) -> None:
-        self._keys = keys
-        self._form = form
-        self._vshards = vshards
-        """The vshards that can hold the rows, if known. Other groups are not asked."""
-        self._ranges = list(in_order(ranges))
-        self._left: list[tuple[int, bytes]] = []
-        self._end = b""
-        """The end of the current range. ``_left`` says where each data group continues."""
+        self._routing = keys.router.routing
+        self._calls = RangeCalls(keys)
+        self._calls.pushdown, self._calls.vshards = form, vshards
+        self._ranges = in_order(ranges)
+        self._left: dict[int, tuple[tuple[bytes, bytes], ...]] = {}
+        """What each data group has still to read of the ranges that it was given."""
 
-    async def _ask(self) -> list[r.Groups]:
-        keys = self._keys
-        answers = await keys.participants.aggregate_at(
-            self._left, self._end, keys.timestamp, self._form, keys.transaction.interrupts
-        )
-        if answers is None:
-            raise NotPushedDown
-        return answers
-
-    async def _begin_range(self) -> list[r.Groups]:
-        """Ask for the next range, and ask again if its vshards have moved meanwhile."""
-        start, self._end = self._ranges.pop()
-        groups_of, timestamp = self._keys.router.routing.groups_of, self._keys.timestamp
+    async def _begin_ranges(self) -> list[r.Groups]:
+        """Ask for the next ranges, and ask again if their vshards have moved meanwhile."""
+        count = RANGES_MAX if self._calls.takes_many(self._ranges[0][0]) else 1
+        ranges, self._ranges = self._ranges[:count], self._ranges[count:]
         while True:
-            groups = groups_of(start, self._vshards, timestamp)
-            self._left = [(group_id, start) for group_id in groups]
-            answers = await self._ask()
-            if groups == groups_of(start, self._vshards, timestamp):
+            version, self._left = self._routing.version, self._calls.shares(ranges)
+            answers = await self._calls.aggregate(self._left)
+            if self._calls.still_hold(self._left, ranges, version):
                 return answers
 
     async def next_batch(self) -> list[list[Any]]:
         """Return more groups, [] at the end. Raises NotPushedDown."""
         while self._left or self._ranges:
-            answers = await (self._ask() if self._left else self._begin_range())
-            self._left = [
-                (group_id, answer.bound)
-                for (group_id, _), answer in zip(self._left, answers, strict=True)
-                if answer.bound is not None
-            ]
+            answers = await (
+                self._calls.aggregate(self._left) if self._left else self._begin_ranges()
+            )
+            self._left = {
+                group_id: rest
+                for (group_id, own), answer in zip(self._left.items(), answers, strict=True)
+                if (rest := tuple(split_ranges(own, answer.bound)[1]))
+            }
             found = [group for answer in answers for group in unpack_groups(answer.groups)]
             if found:
                 return found
@@ -112,10 +141,10 @@ class RoutedAggregate:
 class RoutedScan(BufferedScan):
     """Yields the rows of all groups in key order, with the transaction's writes merged in.
 
-    Rows that the ``pushdown`` filters out are left out.
+    ``calls`` says what the groups are asked for. Rows that its pushdown filters out are left out.
     """
 
-    __slots__ = ("_keys", "pushdown", "vshards")
+    __slots__ = ("_fetched", "calls")
 
     def __init__(
         self,
@@ -135,10 +164,37 @@ class RoutedScan(BufferedScan):
             limit=limit,
             give_way=keys.router.running.give_way,
         )
-        self._keys = keys
-        self.pushdown: PushdownMessage | None = None
-        self.vshards: frozenset[int] = frozenset()
-        """The vshards that can hold the rows, if known. Other groups are not asked."""
+        self.calls = RangeCalls(keys, reverse=reverse)
+        self._fetched: list[Item] = []
+        """Rows that have come beyond the size of the last batch."""
+
+    @classmethod
+    def of_spans(
+        cls,
+        keys: RoutedKeys,
+        codec: TableCodec,
+        index: IndexCodec | None,
+        spans: Sequence[KeySpan] | None,
+        *,
+        reverse: bool,
+        limit: int | None,
+    ) -> RoutedScan:
+        """Scan spans of a table's rows or of an index, at the groups that can have them."""
+        vshards = None if keys.batch is None else whole_keys(codec, index, spans)
+        if vshards is not None:
+            scan = cls(keys, [(key, key + b"\0") for key in vshards], reverse=reverse, limit=limit)
+            scan.calls.key_vshards = vshards
+            return scan
+        space = codec.rows if index is None else index.entries
+        scan = cls(keys, space.ranges(spans), reverse=reverse, limit=limit)
+        if index is None:
+            scan.calls.vshards = vshards_of(codec, spans)
+        return scan
+
+    @property
+    def is_done(self) -> bool:
+        """Tell whether nothing is left to read."""
+        return not self._ranges and not self._fetched
 
     def next_values(self) -> None:
         """Return None, because a routed scan has to be read with ``next_batch``."""
@@ -146,60 +202,64 @@ class RoutedScan(BufferedScan):
     async def next_batch(self) -> list[Item]:
         """Return the next rows, at most ``BATCH_ROWS``; [] at the end."""
         empty_count = 0
-        while self._ranges:
-            while self._sort_some():
-                await self._pause()
-            start, end = self._ranges.pop()
-            if start >= end:
-                continue
+        while not self.is_done:
             limit = self._limit
-            items, bound = await self._fetch(start, end, limit)
-            if self._transaction.writes:
-                items, bound = self._merge(items, start, end, bound, limit)
             self._limit = max(FIRST_BATCH_ROWS, min(limit * 4, BATCH_ROWS))
-            if bound is not None:
-                self._ranges.append((start, bound) if self._reverse else (bound, end))
+            items = self._fetched or await self._fetch(limit)
             if items:
+                items, self._fetched = items[:limit], items[limit:]
                 return items
-            empty_count += bound is not None
-            if empty_count == EMPTY_READS_MAX:
-                empty_count = 0
+            empty_count += 1
+            if empty_count % EMPTY_READS_MAX == 0 and self._ranges:
                 await self._pause()  # Groups that are led here answer at once.
         return []
 
-    async def _fetch(self, start: bytes, end: bytes, limit: int) -> tuple[list[Item], bytes | None]:
-        """Ask all groups for the start of a range; return the part that all answers cover."""
-        routing, version = self._keys.router.routing, -1
-        home = self._keys.participants.homes.get(start[:4])
-        vshards = (home,) if home else self.vshards
-        answers: list[r.Items] = []
-        while version != routing.version:
-            version = routing.version
-            groups = routing.groups_of(start, vshards, self._timestamp)
-            share = limit if len(groups) == 1 else limit // len(groups) + limit // 8 + 4
-            answers = await self._keys.participants.scan_at(
-                groups,
-                (start, end),
-                self._timestamp,
-                share,
-                reverse=self._reverse,
-                pushdown=self.pushdown,
-                interrupts=self._transaction.interrupts,
-            )
-            if groups == routing.groups_of(start, vshards, self._timestamp):
-                break  # Whatever has moved meanwhile, these had the rows.
-        bounds = [answer.bound for answer in answers if answer.bound is not None]
-        items = [item for answer in answers for item in answer.items]
-        if not bounds:
-            bound = None
-        elif self._reverse:
-            bound = max(bounds)
-            items = [item for item in items if item[0] >= bound]
-        else:
-            bound = min(bounds)
-            items = [item for item in items if item[0] < bound]
-        items.sort(reverse=self._reverse)
-        return items, bound
+    def _take_ranges(self, limit: int) -> list[tuple[bytes, bytes]]:
+        """Remove the ranges of the next call, which are all in one index, and return them."""
+        left, count = self._ranges, 1
+        prefix = left[-1][0][: PREFIX.size]
+        if self.calls.takes_many(prefix):
+            is_few = self.calls.key_vshards is not None and limit < FIRST_BATCH_ROWS
+            count = FIRST_BATCH_ROWS if is_few else RANGES_MAX
+        taken = []
+        while left and len(taken) < count and left[-1][0].startswith(prefix):
+            start, end = left.pop()
+            if start < end:
+                taken.append((start, end))
+        return taken
+
+    async def _fetch(self, limit: int) -> list[Item]:
+        """Read on in the ranges, and put back what the answers do not cover."""
+        while self._sort_some():
+            await self._pause()
+        ranges = self._take_ranges(limit)
+        if not ranges:
+            return []
+        items, bound = await self.calls.scan(ranges, limit)
+        written = self._transaction.keys_between(ranges[0][0], self._before_command)
+        if written is not None and self.calls.rows is None:
+            items, bound = self._merge_ranges(items, ranges, bound)
+        self._ranges += reversed(split_ranges(ranges, bound, reverse=self._reverse)[1])
+        return items
+
+    def _merge_ranges(
+        self, items: list[Item], ranges: list[tuple[bytes, bytes]], bound: bytes | None
+    ) -> tuple[list[Item], bytes | None]:
+        """Do as ``_merge`` in each range that ``items`` cover, for up to a batch of rows."""
+        if self._reverse:
+            items.reverse()
+        merged: list[Item] = []
+        for start, end in split_ranges(ranges, bound, reverse=self._reverse)[0]:
+            if len(merged) >= BATCH_ROWS:
+                return merged, end if self._reverse else start
+            own = items[bisect_left(items, (start,)) : bisect_left(items, (end,))]
+            if self._reverse:
+                own.reverse()
+            own, stop = self._merge(own, start, end, None, BATCH_ROWS)
+            merged += own
+            if stop is not None:
+                return merged, stop
+        return merged, bound
 
 
 class LockedScan:

@@ -26,6 +26,7 @@ from nodedb.txn.rows.routed_scan import (
     RoutedAggregate,
     RoutedScan,
     only_key,
+    row_keys_for,
     vshards_of,
 )
 from nodedb.txn.rows.row_locks import STRENGTHS
@@ -74,12 +75,11 @@ def scan(
     """Scan the clustered rows in key order."""
     codec, routed = store.codec_of(table), store.routed
     if routed is not None:
-        ranges = codec.rows.ranges(spans)
-        asked = RoutedScan(routed, ranges, reverse=reverse, limit=limit)
-        asked.vshards = vshards_of(codec, spans)
+        asked = RoutedScan.of_spans(routed, codec, None, spans, reverse=reverse, limit=limit)
         if pushdown is not None and (message := pushdown()) is not None:
             # The first rows of all groups may be those that this transaction has deleted.
-            asked.pushdown = message._replace(first=0) if store.has_written_in(ranges) else message
+            has_written = store.has_written_in([codec.rows.whole()])
+            asked.calls.pushdown = message._replace(first=0) if has_written else message
         rows = RowScan(asked, codec, columns, store.fetching)
         if lock is not None and (key := only_key(codec, spans)) is not None:
             return LockedScan(routed, codec, key, STRENGTHS[lock], rows)
@@ -184,12 +184,24 @@ def scan_index(
     reverse: bool = False,
     limit: int | None = None,
     columns: frozenset[int] | None = None,
+    pushdown: Pushdown | None = None,
 ) -> Cursor:
     """Scan a secondary index in its order; yields the table's rows."""
-    codec = store.codec_of(access.table)
-    space = codec.index_by_id[index_id].entries
-    source = store.scan_keys(space.ranges(spans), reverse=reverse, limit=limit)
-    reader = codec.index_by_id[index_id].reader(codec, columns)
+    codec, routed = store.codec_of(access.table), store.routed
+    index = codec.index_by_id[index_id]
+    space, reader = index.entries, index.reader(codec, columns)
+    source: BufferedScan
+    if routed is None:
+        source = store.scan_keys(space.ranges(spans), reverse=reverse, limit=limit)
+    else:
+        source = asked = RoutedScan.of_spans(
+            routed, codec, index, spans, reverse=reverse, limit=limit
+        )
+        if reader is None and routed.batch is not None and _is_unwritten(store, codec, index):
+            asked.calls.rows = row_keys_for(codec, index)
+        if asked.calls.rows is not None:
+            asked.calls.pushdown = pushdown and pushdown()
+            return RowScan(asked, codec, columns, store.fetching)
     if reader is not None:
         entries = IndexOnlyScan(source, reader)
         if spans is None and limit is None and not reverse:
@@ -199,6 +211,13 @@ def scan_index(
         return entries
     read = partial(store.read_rows, codec)
     return IndexScan(source, codec, read, store.read_run, columns, store.fetching)
+
+
+def _is_unwritten(store: RowView, codec: TableCodec, index: IndexCodec) -> bool:
+    """Tell whether earlier commands have surely left a table's rows and an index as they were."""
+    ranges, before = [codec.rows.whole(), index.entries.whole()], store.before_command
+    is_long = any(store.transaction.is_unsorted(start, before) for start, _ in ranges)
+    return not is_long and not store.has_written_in(ranges)
 
 
 async def get_by_index(

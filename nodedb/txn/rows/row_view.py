@@ -60,6 +60,7 @@ if TYPE_CHECKING:
     from nodedb.txn.rows.routed_keys import ShardedKey
     from nodedb.txn.running import RunningTransactions
     from sql.catalog.descriptor import Table
+    from sql.executor.lanes import LaneState
     from sql.executor.scan_counts import Scanned
     from sql.types.base import Datum, Row, SqlType
 
@@ -122,6 +123,13 @@ class RowView:
     def is_routed(self) -> bool:
         """Tell whether rows are requested from the leaders of their groups."""
         return self.routed is not None
+
+    @property
+    def lanes(self) -> LaneState | None:
+        """What lanes share with this view; None unless it can send their reads together."""
+        if self.routed is None or (batch := self.routed.batch) is None:
+            return None
+        return batch.lanes
 
     def use_preconditions(self, keys: Preconditions) -> None:
         """Record preconditions instead of locking, for an optimistic write of one row.
@@ -394,7 +402,7 @@ class RowView:
         """Scan a range of the chunks of one value."""
         scan = self.scan_keys([keys], limit=CHUNKS_AT_ONCE)
         if isinstance(scan, RoutedScan):
-            scan.vshards = frozenset((vshard,))
+            scan.calls.vshards = (vshard,)
         return scan
 
     async def let_others_run(self) -> None:

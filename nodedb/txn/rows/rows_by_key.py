@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
-from sql.executor.store import KeySpan
+from sql.executor.node import BATCH_ROWS, row_bytes
+from sql.executor.store import KeySpan, TooManyRows
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -21,8 +22,9 @@ async def rows_by_key(
     index_id: int,
     keys: Sequence[Values],
     columns: frozenset[int] | None,
+    bytes_max: float,
 ) -> list[list[Row]]:
-    """Return the rows of each full or prefix key; a key with a NULL has none."""
+    """Return the rows of each full or prefix key; none with a NULL. Raises TooManyRows."""
     table, codec = access.table, store.codec_of(access.table)
     index = None if index_id == PRIMARY_INDEX_ID else codec.index_by_id[index_id]
     space = codec.rows if index is None else index.entries
@@ -41,10 +43,13 @@ async def rows_by_key(
     spans = [KeySpan(key, key) for key in keys if None not in key]
     cursor: Cursor
     if index is None:
-        cursor = store.scan(table, spans, columns=columns)
+        cursor = store.scan(table, spans, limit=BATCH_ROWS, columns=columns)
     else:
-        cursor = store.scan_index(access, index_id, spans, columns=columns)
+        cursor = store.scan_index(access, index_id, spans, limit=BATCH_ROWS, columns=columns)
     while rows := await cursor.next_batch():
+        bytes_max -= len(rows) * row_bytes(rows)
+        if bytes_max < 0:
+            raise TooManyRows
         for row in rows:
             key = tuple([row[at] for at in positions]) if make_key is None else make_key(row)
             assert key is not None, "a row that the index has found satisfies its predicate"

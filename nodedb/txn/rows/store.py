@@ -6,6 +6,7 @@ over that state, in ``row_reads``, ``row_locks`` and ``row_writes``. This module
 
 from __future__ import annotations
 
+from math import inf
 from typing import TYPE_CHECKING, Any
 
 from nodedb.txn.rows import row_locks, row_reads, row_writes
@@ -82,10 +83,18 @@ class StatementStore(RowView):
         reverse: bool = False,
         limit: int | None = None,
         columns: frozenset[int] | None = None,
+        pushdown: Pushdown | None = None,
     ) -> Cursor:
         """Scan a secondary index in its order; yields the table's rows."""
         return row_reads.scan_index(
-            self, access, index_id, spans, reverse=reverse, limit=limit, columns=columns
+            self,
+            access,
+            index_id,
+            spans,
+            reverse=reverse,
+            limit=limit,
+            columns=columns,
+            pushdown=pushdown,
         )
 
     def scan_stored(self, table: Table) -> StoredScan:
@@ -104,10 +113,11 @@ class StatementStore(RowView):
         index_id: int,
         keys: Sequence[Values],
         columns: frozenset[int] | None = None,
+        bytes_max: float = inf,
     ) -> Coroutine[Any, Any, list[list[Row]]]:
         """For each full or prefix key, return the matching rows."""
         if self.routed is not None:
-            return rows_by_key(self, access, index_id, keys, columns)
+            return rows_by_key(self, access, index_id, keys, columns, bytes_max)
         return row_reads.get_by_index(self, access, index_id, keys, columns)
 
     def first_rows(

@@ -4,6 +4,9 @@ There are no statistics on how common a token is. So the parts of a conjunction 
 side until one ends. The part that has advanced farthest in row order is probably the rarest, and
 gets most of the reading. The other parts then only filter its rows: by reading on if the rows are
 many, and otherwise by looking each one up.
+
+Where the entries are on other nodes, the tokens are read in lanes (``sql.executor.lanes``): first
+the beginning of each, and then the lookups in those that are long.
 """
 
 from __future__ import annotations
@@ -35,6 +38,7 @@ from nodedb.txn.token_entries import (
     value_encoder,
 )
 from sql.catalog.tokens import AtLeast, Sifted, TokenRange, Without
+from sql.executor.lanes import together
 from sql.executor.node import row_bytes
 from sql.indexes.classes import is_bounded
 
@@ -50,6 +54,9 @@ if TYPE_CHECKING:
 
 POINTERS_PER_ITERATION: Final = 16_384
 """A search yields to the event loop after reading or counting this many pointers."""
+_FIRST_POINTERS_OF_ALL: Final = 16_384
+"""The tokens of a routed search share this many pointers in their first request."""
+_LOOKUPS_MAX: Final = 16_384
 _POINTER_BYTES: Final = 120
 """The memory that one pointer takes in a list and a set."""
 _LOOKUP_COST: Final = 6
@@ -121,7 +128,36 @@ class TokenSearch:
         """
         if not is_bounded(query):
             return None
+        if (lanes := self._store.lanes) is not None:
+            fresh = [p for p in self._all_postings(query) if not p.is_done and not p.read_count]
+            count = max(FIRST_POINTERS, _FIRST_POINTERS_OF_ALL // (len(fresh) + 1))
+            await self._work(sum(await together(lanes, (each.begin(count) for each in fresh))))
         return await self._find(query, most, is_exact=is_exact)
+
+    def _all_postings(self, query: TokenQuery) -> dict[Postings, None]:
+        """Return the postings that a query is made of, each once."""
+        if isinstance(query, Without):
+            return self._all_postings(query.kept) | self._all_postings(query.removed)
+        if is_bounded(query) and (postings := self._postings_of(query)) is not None:
+            return {postings: None}
+        parts = query.parts if isinstance(query, AtLeast) else ()
+        return {each: None for part in parts for each in self._all_postings(part)}
+
+    async def _look_up_together(
+        self, parts: Sequence[TokenQuery], rows: set[bytes]
+    ) -> dict[TokenQuery, set[bytes]]:
+        """Return for the long tokens among some parts which of few rows have them."""
+        lanes = self._store.lanes
+        if lanes is None or not 0 < len(rows) <= BATCH_ROWS:
+            return {}
+        tokens = [
+            part
+            for part in dict.fromkeys(parts)
+            if isinstance(part, bytes) and (own := self._postings_of(part)) and not own.is_done
+        ][: _LOOKUPS_MAX // len(rows)]
+        pointers = sorted(rows)
+        found = await together(lanes, (self._look_up(token, pointers) for token in tokens))
+        return dict(zip(tokens, found, strict=True))
 
     async def extent(self, query: TokenRange) -> tuple[bytes, bytes]:
         """Return the least and the greatest token of a range that is not empty."""
@@ -234,8 +270,11 @@ class TokenSearch:
     async def _keep_all(
         self, parts: Sequence[TokenQuery], rows: set[bytes], *, is_exact: bool
     ) -> set[bytes]:
-        useless = 0
+        useless, known = 0, await self._look_up_together(parts, rows)
+        rows = rows.intersection(*known.values()) if known else rows
         for part in parts:
+            if known and part in known:
+                continue
             if not is_exact and useless == _USELESS_MAX:
                 break
             before = len(rows)
@@ -253,8 +292,12 @@ class TokenSearch:
         is_exact: bool,
     ) -> set[bytes]:
         """Return the rows that reach ``count`` with what some more parts add to their counts."""
+        known = await self._look_up_together(parts, rows)
         for number, part in enumerate(parts, 1):
-            counts.update(await self._keep(part, rows, is_exact=is_exact))
+            if known and part in known:
+                counts.update(known[part] & rows)
+            else:
+                counts.update(await self._keep(part, rows, is_exact=is_exact))
             least = count - (len(parts) - number)
             if least > 0:
                 rows = set(compress(rows, map(least.__le__, map(counts.__getitem__, rows))))
@@ -377,14 +420,14 @@ class TokenSearch:
         return ordered
 
     async def rows(
-        self, pointers: set[bytes], columns: frozenset[int] | None
+        self, pointers: set[bytes], columns: frozenset[int] | None, limit: int | None = None
     ) -> AsyncGenerator[list[Row], None]:
-        """Yield the rows of pointers in the order of their keys, ``columns`` as in a scan."""
+        """Yield the rows of pointers in the order of their keys; the rest as in a scan."""
         source = iter(pointers if columns == frozenset() else await self._in_order(pointers))
         reader = None if columns is None else pointer_reader(self._codec.table, columns)
         while reader is not None and (part := list(islice(source, BATCH_ROWS))):
             yield reader(part)
-        limit = FIRST_BATCH_ROWS
+        limit = limit or FIRST_BATCH_ROWS
         kept = self._cached_fetches(columns) if reader is None and len(pointers) > limit else None
         while part := list(islice(source, limit)):
             if kept is not None and all(rows := list(map(kept.by_pointer.get, part))):

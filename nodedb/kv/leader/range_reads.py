@@ -1,0 +1,193 @@
+"""The reads of many ranges, and of many requests at once, that a data group's leader serves.
+
+Like every read at a timestamp, they first wait for the pending writes that they could meet
+(PROTOCOL rules 7, 115). They work in steps, between which other work runs.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from nodedb.kv import request as r
+from nodedb.kv.leader.pushdown import PushdownFailed
+from nodedb.kv.leader.reads import GROUPS_MAX, PUSHDOWN_BATCHES_MAX
+from nodedb.kv.leader.state import WAIT_SECONDS_MAX, Handlers, LeaderState, Refusal, wake
+from nodedb.kv.range_reader import ANSWER_BYTES, STEP_ROWS, RangeReader, row_keys_of, with_rows
+from nodedb.kv.range_requests import AggregateRanges, RangeItems, ScanRanges
+from nodedb.runtime.waiter import Waiter
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from nodedb.kv.group import Item
+    from nodedb.kv.leader.pending import Pending
+    from nodedb.kv.leader.reads import Reads
+    from nodedb.kv.recent_writes import Range
+
+WORK_MAX: Final = PUSHDOWN_BATCHES_MAX * STEP_ROWS
+"""A request is answered after so many rows at the latest, and says where to go on."""
+_PART_COST: Final = 8
+"""Beginning a part of ``ReadMany`` takes as long as reading this many rows."""
+
+
+class _Effort:
+    """What one request has taken so far: work in rows, and the bytes of its answer."""
+
+    __slots__ = ("_paused_at", "_state", "byte_count", "term", "work")
+
+    def __init__(self, state: LeaderState, term: int) -> None:
+        self._state = state
+        self._paused_at = 0
+        self.term = term
+        self.work = 0
+        self.byte_count = 0
+
+    @property
+    def is_spent(self) -> bool:
+        """Whether it is time to answer."""
+        return self.work >= WORK_MAX or self.byte_count >= ANSWER_BYTES
+
+    async def go_on(self) -> None:
+        """Let other work run if that is due. Raises Refusal if the term has ended."""
+        if self.work - self._paused_at >= STEP_ROWS:
+            self._paused_at = self.work
+            pause: Waiter[None] = Waiter()
+            self._state.timers.soon(partial(wake, pause))
+            await pause
+            self.check_term()
+
+    def check_term(self) -> None:
+        """Refuse the request after a wait in which the term has ended."""
+        if self._state.serve() != self.term:
+            raise Refusal(r.NOT_SERVED)
+
+
+class RangeReads:
+    """Answers ``ScanRanges``, ``AggregateRanges`` and ``ReadMany`` for one group."""
+
+    def __init__(self, state: LeaderState, reads: Reads) -> None:
+        self._state = state
+        self._group = state.group
+        self._pending = state.pending
+        self._reads = reads
+        self.handlers: Handlers = {
+            ScanRanges: self._read_one,
+            AggregateRanges: self._read_one,
+            r.ReadMany: self._read_many,
+        }
+
+    async def _begin(self, timestamp: int) -> _Effort:
+        self._state.newest.observe(timestamp)
+        return _Effort(self._state, await self._state.enter())
+
+    async def _read_one(self, request: ScanRanges | AggregateRanges) -> r.Answer:
+        return await self._read(request, await self._begin(request.timestamp))
+
+    async def _read_many(self, request: r.ReadMany) -> r.Answers:
+        effort = await self._begin(request.timestamp)
+        answers: list[r.PartAnswer] = []
+        for part in request.parts:
+            answers.append(await self._read(part, effort))
+            if effort.is_spent:
+                break
+            effort.work += _PART_COST
+            await effort.go_on()
+        return r.Answers(answers)
+
+    async def _read(self, request: r.ReadPart, effort: _Effort) -> r.PartAnswer:
+        if isinstance(request, ScanRanges):
+            return await self._scan(request, effort)
+        if isinstance(request, AggregateRanges):
+            return await self._aggregate(request, effort)
+        await self._settle_keys(request.keys, request.timestamp, effort)
+        payloads = [self._group.read(key, request.timestamp) for key in request.keys]
+        effort.work += len(payloads)
+        effort.byte_count += sum(map(len, filter(None, payloads)))
+        return r.Payloads(payloads)
+
+    async def _scan(self, request: ScanRanges, effort: _Effort) -> RangeItems:
+        group, timestamp = self._group, request.timestamp
+        await self._settle_ranges(request.ranges, timestamp, effort)
+        reader = RangeReader(
+            group, request.ranges, timestamp, reverse=request.reverse, are_keys=request.are_keys
+        )
+        pushdown = self._reads.pushdowns.find(request.pushdown) if request.pushdown else None
+        filtering = pushdown and pushdown.filtering(request.values, request.first)
+        found: list[Item] = []
+        row_keys: list[bytes] = []
+        byte_count = effort.byte_count
+        while True:
+            reader.work = 0
+            items = reader.step(STEP_ROWS if filtering else request.limit - len(found))
+            if request.rows is not None:
+                keys = row_keys_of(items, request.rows)
+                await self._settle_rows(keys, timestamp, effort)
+                items = with_rows(group, items, keys, timestamp)
+                row_keys += keys if request.names_rows else ()
+                effort.work += len(keys)
+            effort.work += reader.work
+            step_bytes = reader.measure(items)
+            if filtering is None:
+                found += items
+                effort.byte_count += step_bytes
+            else:
+                filtering.add(items)
+                found = filtering.found
+                effort.byte_count = byte_count + sum([len(payload) for _, payload in found])
+            has_enough = len(found) >= request.limit and not (filtering and request.first)
+            if reader.bound is None or has_enough or effort.is_spent:
+                return RangeItems(found, reader.bound, row_keys)
+            await effort.go_on()
+
+    async def _aggregate(self, request: AggregateRanges, effort: _Effort) -> r.Groups | r.Refused:
+        await self._settle_ranges(request.ranges, request.timestamp, effort)
+        pushdown = self._reads.pushdowns.find(request.pushdown)
+        if pushdown is None:
+            return r.Refused(r.NOT_PUSHED_DOWN)
+        groups = pushdown.grouping(request.values)
+        reader = RangeReader(self._group, request.ranges, request.timestamp)
+        while True:
+            reader.work = 0
+            items = reader.step()
+            reader.measure(items)
+            effort.work += reader.work
+            try:
+                count = groups.add(items)
+            except PushdownFailed:
+                return r.Refused(r.NOT_PUSHED_DOWN)
+            if reader.bound is None or count >= GROUPS_MAX or effort.is_spent:
+                return r.Groups(groups.packed(), reader.bound)
+            await effort.go_on()
+
+    # Waiting for pending writes
+
+    async def _settle_ranges(self, ranges: Sequence[Range], at: int, effort: _Effort) -> None:
+        """Wait until nothing can commit in some ranges at or below a timestamp any more."""
+        if not len(self._pending):
+            return
+        deadline = self._state.now() + WAIT_SECONDS_MAX
+        while (writer := self._writer_among(ranges, at)) is not None:
+            await self._state.wait_for(writer, deadline)
+            effort.check_term()
+
+    def _writer_among(self, ranges: Sequence[Range], timestamp: int) -> Pending | None:
+        first, last = min(ranges[0][0], ranges[-1][0]), max(ranges[0][1], ranges[-1][1])
+        for pending in self._pending:
+            if (
+                pending.bound < timestamp
+                and pending.writes_in(first, last)
+                and any(pending.writes_in(start, end) for start, end in ranges)
+            ):
+                return pending
+        return None
+
+    async def _settle_rows(self, keys: Sequence[bytes], at: int, effort: _Effort) -> None:
+        """Wait for the rows of index entries: an update need not touch the index (rule 115)."""
+        await self._settle_keys(keys, at, effort)
+
+    async def _settle_keys(self, keys: Sequence[bytes], at: int, effort: _Effort) -> None:
+        deadline = self._state.now() + WAIT_SECONDS_MAX
+        while (writer := self._pending.writer_of(keys, at)) is not None:
+            await self._state.wait_for(writer, deadline)
+            effort.check_term()
