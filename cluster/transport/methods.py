@@ -39,6 +39,7 @@ NOTIFY_LAST_HERE: Final = 26
 # Streams.
 EXECUTE: Final = 1
 SNAPSHOT: Final = 2
+EXECUTE_AT_HOME: Final = 110
 
 METHOD_NAMES: Final = {
     GREET: "greet",
@@ -68,4 +69,4 @@ METHOD_NAMES: Final = {
     NOTIFY_LAST: "notify last",
     NOTIFY_LAST_HERE: "notify last here",
 }
-STREAM_NAMES: Final = {EXECUTE: "execute", SNAPSHOT: "snapshot"}
+STREAM_NAMES: Final = {EXECUTE: "execute", SNAPSHOT: "snapshot", EXECUTE_AT_HOME: "execute at home"}

@@ -41,6 +41,9 @@ REQUEST_STORAGE_ID: Final = 3
 FIRST_TABLE_STORAGE_ID: Final = (4).to_bytes(4, "big")
 """Keys below it are the system's own; they are all in the first data group."""
 
+HOME_REQUEST_STORAGE_ID: Final = 5
+"""The records of requests that were forwarded to homes (``nodedb.txn.home_requests``)."""
+
 
 def index_prefix(storage_id: int, index_id: int) -> bytes:
     """Return the prefix of all keys of one index."""

@@ -644,18 +644,20 @@ class Connection:
             or self._farewell is not None
         ):
             return False
-        if self._gate is not None:
+        if (gate := self._gate) is not None:
             self._repeatable = data if session.transaction_status == b"I" else None
         try:
             template: Template | None
             if (known := recognise(self._templates, data)) is not None:
                 template, fast_path, values, formats = known
+                if gate is not None and gate.takes(fast_path):
+                    return False
                 outcome = fast_path.run(values, formats)
             else:
                 template = None
                 text = query_text(data)
                 found = None if text is None else session.query_fast_path(text)
-                if found is None:
+                if found is None or (gate is not None and gate.takes(found[0])):
                     return False
                 fast_path = found[0]
                 outcome = fast_path.run_with(found[1])

@@ -20,7 +20,7 @@ from the record.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, cast
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from cluster.transport.api import RemoteError
 from nodedb.kv.completions import CompletionRecord
@@ -106,6 +106,7 @@ class ForwardedSession:
         self._number = 0
         self._has_begun = False
         self._has_sent = False
+        self._sent_bytes = 0
         self._was_idle = True
         self._lasting_count = 0
         self._is_direct = False
@@ -179,15 +180,8 @@ class ForwardedSession:
         if self.is_in_batch:
             self.abort("a batch amid a batch")
             return
-        node = self._node
-        is_closing = node.forwarding is not None and node.forwarding.is_closing
-        is_closed = (
-            node.is_draining
-            or is_closing
-            or not node.transactions.coordination.runs_sessions_at_leader
-        )
-        if block.state == "idle" and (is_closed or not session.leadership.may_serve):
-            self._refuse("it does not lead the group")
+        if block.state == "idle" and (reason := self._reason_to_refuse()):
+            self._refuse(reason, is_unavailable=True)
             self.connection.lost()
             return
         if header.state is not None:
@@ -201,21 +195,45 @@ class ForwardedSession:
         self._lasting_count = block.lasting_count
         self._number = header.number
         self.is_in_batch, self._has_begun, self._has_sent = True, True, False
+        self._sent_bytes = 0
         self.connection.start_batch()
-        if header.request is not None and self._is_settled(header.request):
+        if self._take_request(header):
             return
         if data:
             self.connection.receive(data)
 
-    def _refuse(self, reason: str, *, is_open: bool = False, is_unknown: bool = False) -> None:
+    def _reason_to_refuse(self) -> str:
+        """Return why no transaction may begin here now, or "" if one may."""
+        node = self._node
+        is_closed = (
+            node.is_draining
+            or (node.forwarding is not None and node.forwarding.is_closing)
+            or not node.transactions.coordination.runs_sessions_at_leader
+        )
+        if is_closed or not self.context.leadership.may_serve:
+            return "it does not lead the group"
+        return ""
+
+    def _refuse(
+        self,
+        reason: str,
+        *,
+        is_open: bool = False,
+        is_unknown: bool = False,
+        is_unavailable: bool = False,
+    ) -> None:
         self._is_refusing = True
-        for frame in f.frames(f.REFUSED, f.RefusalHeader(reason, is_open, is_unknown), b""):
+        refusal = f.RefusalHeader(reason, is_open, is_unknown, is_unavailable)
+        for frame in f.frames(f.REFUSED, refusal, b""):
             self._send(frame)
 
     # Requests
 
-    def _is_settled(self, request: f.RequestName) -> bool:
-        """Answer or refuse a request that was sent before; False when it is to be executed."""
+    def _take_request(self, header: f.BatchBegin) -> bool:
+        """Answer or refuse a request that was sent before; False if the batch is to be executed."""
+        request = header.request
+        if request is None:
+            return False
         if request.is_repeated:
             transactions = self._node.transactions
             answer = transactions.find_request(request.origin, request.number, request.since)
@@ -258,6 +276,14 @@ class ForwardedSession:
             answer = f.encode_recorded(f.Recorded(data, sequences))
         return CompletionRecord(request.origin, request.number, answer)
 
+    def begin_commit(self) -> Waiter[Any] | None:
+        """Begin to commit what the fast path has written; None if that is over already."""
+        return self.context.block.commit_rows()
+
+    def finish_commit(self) -> None:
+        """End that commit. Raises what it failed with."""
+        self.context.block.finish_commit(None)
+
     # To the gateway: nodedb.pgwire.io.ConnectionIo
 
     def write(self, data: bytes) -> None:
@@ -266,6 +292,7 @@ class ForwardedSession:
             self._draft = data[:-_READY_BYTES]
             return
         self._has_sent = True
+        self._sent_bytes += len(data)
         for frame in f.output_frames(data):
             self._send(frame)
 
@@ -341,10 +368,14 @@ class ForwardedSession:
             without_texts(self._sync.export_changes(is_in_block=not is_idle)),
             session.block.catalog_index,
             self._node.transactions.shown_timestamp(),
-            pinned_by(session),
+            *self._tied_state(),
         )
         for frame in f.frames(f.END, end, data):
             self._send(frame)
+
+    def _tied_state(self) -> tuple[str, f.AcquiredState | None]:
+        """Return what pins the session to this node, and what its gateway has to take over."""
+        return pinned_by(self.context), None
 
     # nodedb.pgwire.gate.Gate
 
@@ -352,6 +383,11 @@ class ForwardedSession:
     def is_home(self) -> bool:
         """Always True: a forwarded session is not forwarded again."""
         return True
+
+    def takes(self, fast_path: FastPath) -> bool:
+        """Return False, for the same reason."""
+        del fast_path
+        return False
 
     async def admit(self) -> None:
         """Admit everything, because ``_begin`` has checked the batch."""
@@ -506,7 +542,7 @@ class ForwardedConnection(Connection):
         # A request: what the fast path has written commits now, together with the answer.
         self.is_ending = True
         try:
-            outcome = block.commit_rows()
+            outcome = forwarded.begin_commit()
         except Exception as error:  # noqa: BLE001  the coroutine reports it like any other
             self._fail_request(error)
             return
@@ -518,7 +554,10 @@ class ForwardedConnection(Connection):
         forwarded.context.is_running = True
         self._unfinished = fast_path, template, self._input, b""
         self._input = None
-        outcome.on_done(self._go_on)
+        if outcome.done:
+            self._go_on()
+        else:
+            outcome.on_done(self._go_on)
 
     def _go_on(self) -> None:
         if not self.is_ending:
@@ -526,10 +565,9 @@ class ForwardedConnection(Connection):
             return
         assert self._unfinished is not None
         (_, _, self._input, _), self._unfinished = self._unfinished, None
-        session = self._forwarded.context
-        session.is_running = False
+        self._forwarded.context.is_running = False
         try:
-            session.block.finish_commit(None)
+            self._forwarded.finish_commit()
         except Exception as error:  # noqa: BLE001  the coroutine reports it like any other
             self._fail_request(error)
             return

@@ -5,10 +5,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
     from nodedb.pgwire.codec import FrontendDecoder
     from nodedb.pgwire.config import PgWireSettings
     from nodedb.pgwire.errors import ConnectionLost, FatalError
-    from nodedb.session.context.api import FrontEndSession
+    from nodedb.session.context.api import FastPath, FrontEndSession, Result
+    from sql.types.encoding import Encoding
 
 
 class Gate(Protocol):
@@ -17,6 +20,9 @@ class Gate(Protocol):
     @property
     def is_home(self) -> bool:
         """Tell whether the next batch will probably run here, so the fast path is worth trying."""
+
+    def takes(self, fast_path: FastPath) -> bool:
+        """Tell whether a statement has to be admitted, although it has a fast path here."""
 
     async def admit(self) -> None:
         """Return once the next messages are for the connection itself, or the input is used up.
@@ -42,6 +48,8 @@ class Gated(Protocol):
 
     settings: PgWireSettings
     decoder: FrontendDecoder
+    encoding: Encoding | None
+    run_command: Callable[[str], Awaitable[Result | None]] | None
     out: bytearray
     is_eof: bool
     is_lost: bool

@@ -211,6 +211,10 @@ class Session:
             self.request.log.note_simple(text, parsed)
         return parsed
 
+    def parse_simple(self, text: str) -> list[ParsedSimple]:
+        """Parse a simple query without beginning it."""
+        return self._simple.parse(text, will_run=False)
+
     def query_fast_path(self, text: str) -> tuple[FastStatement, tuple[Datum, ...]] | None:
         """Return the fast path of a simple query that has run before, and its literals."""
         return self._simple.fast_path(text)
@@ -537,7 +541,8 @@ class Session:
             session.block.statistics.end_session(lasted_us, ending)
         session.node.forget(session)
         if not session.node.transactions.coordination.runs_sessions_at_leader:
-            await try_to_drop_temporary(session)
+            if session.remote_front_end is None:  # Otherwise the session goes on at its gateway.
+                await try_to_drop_temporary(session)
         elif session.leadership.may_serve:
             # What it made elsewhere is dropped by its forwarded session there.
             await drop_temporary(session)

@@ -70,8 +70,8 @@ class SimpleQueries:
         self._fast_paths.clear()
         self._normalized_fast_paths.clear()
 
-    def parse(self, text: str) -> list[ParsedSimple]:
-        """Return the statements of a simple query."""
+    def parse(self, text: str, *, will_run: bool = True) -> list[ParsedSimple]:
+        """Return the statements of a simple query; without ``will_run``, make no fast path."""
         rules = reading.rules_for(self._session, text)
         if (
             rules is STANDARD
@@ -80,7 +80,7 @@ class SimpleQueries:
             and not self._session.settings.tracks_planning
             and len(text) <= CHARACTERS_MAX
         ):
-            normalized = self._normalized(text)
+            normalized = self._normalized(text, will_run=will_run)
             if normalized is not None:
                 return [normalized]
         cached = self._session.node.plans.parsed_single(text, rules)
@@ -92,7 +92,7 @@ class SimpleQueries:
             return [ParsedSimple(parsed[0].statement, text)]
         return [ParsedSimple(p.statement, text[p.span.start : p.span.end]) for p in parsed]
 
-    def _normalized(self, text: str) -> ParsedSimple | None:
+    def _normalized(self, text: str, *, will_run: bool) -> ParsedSimple | None:
         """Plan a query with its literals as parameters, so that texts differing in them share it.
 
         None when it cannot be done, or when anything is wrong with the statement: the text as it
@@ -130,7 +130,7 @@ class SimpleQueries:
         values = self._values(literals, prepared)
         if values is None:
             return None
-        if prepared.plan is not None and prepared.is_shared:
+        if will_run and prepared.plan is not None and prepared.is_shared:
             self._remember_normalized(template, kinds, prepared)
         assert prepared.statement is not None
         self._request.statistics_text = template

@@ -7,32 +7,42 @@ side remembers what the other has seen (``StateSync``), so that little travels w
 Moves: variables with role and session authorization, prepared statements, channels listened to,
 what currval returns, a transaction block that has touched no rows.
 
-Does not move, and pins the session to the node of its forwarded session: session-level advisory
-locks, cursors WITH HOLD, temporary tables.
+Where one node coordinates, these do not move, and pin the session to that node: session-level
+advisory locks, cursors WITH HOLD, temporary tables. The seed of random() stays where it was set.
 
-Not done here, and what that costs: the seed of random() stays where setseed was run.
+Under distributed coordination a session that has any of them is not forwarded (``may_leave``). What
+it acquires at its executor returns to the gateway (``tied_state``), except for the cursors.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 from zlib import crc32
 
 import msgspec
 
+from cluster.follower_read import Strong
+from nodedb.runtime.waiter import Interrupts
 from nodedb.session.context.prepared import PreparedNames, PreparedStatement, declared_type
 from nodedb.session.execution.preparing import PARAMETRIZED
+from nodedb.session.execution.result_shape import shape_of
 from nodedb.session.peers.message import (
+    AcquiredState,
     BlockState,
     PreparedState,
+    Recorded,
     SessionState,
     SettingsState,
 )
 from nodedb.session.plans.plan_cache import is_dml
 from nodedb.session.variables.newer_variables import known_everywhere
 from sql.ast import utility as u
+from sql.catalog.derived import derived
+from sql.catalog.foreign import UserMapping
+from sql.catalog.routines import PYTHON_LANGUAGE, Routine
 from sql.errors import SqlError
 from sql.parser import parse_statements
+from sql.parser.rules import STANDARD
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -40,10 +50,13 @@ if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
     from sql.ast.query import DmlStatement
     from sql.ast.utility import Statement
+    from sql.catalog.snapshot import CatalogSnapshot
     from sql.parser.rules import Rules
 
 ParsedTexts = dict[int, tuple[str, tuple[int, ...]]]
 """Texts of Parse messages and the type OIDs of their parameters, by ``checksum_of``."""
+HOLDS_LOCKS: Final = "it holds session-level advisory locks"
+_HOLDS_CURSORS: Final = "it has open cursors declared WITH HOLD"
 
 
 class StateSync:
@@ -171,6 +184,7 @@ def without_texts(state: SessionState | None) -> SessionState | None:
             is_sql=False,
             prepared_at=each.prepared_at,
             checksum=checksum_of(each.text, each.parameter_oids),
+            shape=each.shape,
         )
         for each in state.prepared
     )
@@ -184,8 +198,11 @@ def checksum_of(text: str, oids: Sequence[int]) -> int:
 
 def _prepared_state(prepared: PreparedStatement) -> PreparedState:
     oids = tuple(0 if each is None else each.oid for each in prepared.declared_types)
+    shape = prepared.shape
+    if prepared.name and prepared.plan is not None and prepared.columns is not None:
+        shape = shape_of(prepared.columns)
     return PreparedState(
-        prepared.name, prepared.text, oids, prepared.from_sql, prepared.prepared_at
+        prepared.name, prepared.text, oids, prepared.from_sql, prepared.prepared_at, shape=shape
     )
 
 
@@ -203,7 +220,7 @@ def _restored(
         return None
     types = tuple(declared_type(oid) for oid in oids)
     prepared = PreparedStatement(state.name, text, statement, types)
-    prepared.from_sql = state.is_sql
+    prepared.from_sql, prepared.shape = state.is_sql, state.shape
     prepared.prepared_at = state.prepared_at or session.query_start
     prepared.is_unplanned = statement is not None and (
         is_dml(statement) or isinstance(statement, PARAMETRIZED)
@@ -238,9 +255,114 @@ def block_state(session: SessionContext) -> BlockState | None:
 def pinned_by(session: SessionContext) -> str:
     """Return why a session cannot go to another node, half a sentence; "" if it can."""
     if session.advisory_locks.are_held:
-        return "it holds session-level advisory locks"
+        return HOLDS_LOCKS
     if any(portal.was_committed for portal in session.portals.values()):
-        return "it has open cursors declared WITH HOLD"
+        return _HOLDS_CURSORS
     if session.catalog().temp_schema_id:
         return "it uses temporary tables"
     return ""
+
+
+# Forwarding to a home's leader
+
+
+def may_leave(session: SessionContext) -> bool:
+    """Tell whether an executor may run the session's next batch (PROTOCOL rule 107)."""
+    settings, block = session.settings, session.block
+    if block.state != "idle" and (settings.is_read_only or not block.may_leave):
+        return False
+    if (
+        not settings.may_forward
+        or type(settings.read_level) is not Strong
+        or settings.as_of
+        or settings.injects_errors
+        or settings.rules is not STANDARD
+        or session.channels
+        or session.advisory_locks.are_held
+        or session.random.is_seeded
+        or (session.portals and any(n or p.execution for n, p in session.portals.items()))
+    ):
+        return False
+    catalog = session.catalog()
+    return not catalog.temp_schema_id and not derived(
+        catalog.snapshot, "keeps state in processes", _keeps_state_in_processes
+    )
+
+
+def _keeps_state_in_processes(snapshot: CatalogSnapshot) -> bool:
+    """Tell whether a database's sessions may have Python interpreters or foreign connections."""
+    return any(True for _ in snapshot.all(UserMapping)) or any(
+        routine.language == PYTHON_LANGUAGE for routine in snapshot.all(Routine)
+    )
+
+
+def tied_state(session: SessionContext) -> tuple[str, AcquiredState | None]:
+    """Return why a session needs its executor after a batch, or else what its gateway must take."""
+    if session.portals and any(portal.was_committed for portal in session.portals.values()):
+        return _HOLDS_CURSORS, None
+    locks = session.advisory_locks
+    if session.block.state != "idle":
+        return HOLDS_LOCKS if locks.are_held else "", None
+    if not (locks.are_held or session.has_on_commit_tables or session.random.is_seeded):
+        return "", None
+    epoch = session.node.transactions.epoch
+    return "", AcquiredState(
+        epoch, locks.export(), session.has_on_commit_tables, session.random.export()
+    )
+
+
+async def take_acquired(session: SessionContext, acquired: AcquiredState) -> bool:
+    """Take over what ``tied_state`` gave. Returns False if a lock may have been free in between.
+
+    The executor still has the advisory locks, and a session never conflicts with itself.
+    """
+    session.has_on_commit_tables |= acquired.has_on_commit_tables
+    if acquired.random:
+        session.random.restore(acquired.random)
+    manager, liveness = session.node.transactions, session.node.liveness
+    assert liveness is not None
+    running = manager.begin(session.process_id, Interrupts())
+    try:
+        for key, shared, count in acquired.advisory_locks:
+            for _ in range(count):
+                if not await session.advisory_locks.take(
+                    key, running, shared=shared, transaction=False, wait=False
+                ):
+                    return False
+    except SqlError:
+        return False
+    finally:
+        running.is_active = False  # No client's transaction is rolled back.
+        manager.rollback(running)
+    return not (acquired.advisory_locks and liveness.has_ended(acquired.epoch))
+
+
+def recorded(
+    session: SessionContext, data: bytes, sent_bytes: int, sequences_version: int
+) -> Recorded:
+    """Return a request's record: the rest of its answer, and the state after its commit."""
+    values, settings = session.sequence_values, session.settings
+    pinned = ""
+    if session.advisory_locks.are_held:
+        pinned = HOLDS_LOCKS
+    elif session.portals and any(portal.is_held for portal in session.portals.values()):
+        pinned = _HOLDS_CURSORS
+    elif session.has_on_commit_tables or session.node.notifications.is_about_to_listen(session):
+        pinned = "it has begun to listen, or to use temporary tables"
+    return Recorded(
+        data,
+        values.export() if values.version != sequences_version else None,
+        sent_bytes,
+        settings.export().session if settings.mark() else None,
+        pinned,
+    )
+
+
+def take_recorded(session: SessionContext, record: Recorded) -> None:
+    """Give a session the state that the commit of its request has left."""
+    settings = session.settings
+    if record.sequences is not None:
+        session.sequence_values.restore(record.sequences)
+    settings.end_transaction(committed=True)
+    if record.variables is not None:
+        settings.restore(msgspec.structs.replace(settings.export(), session=record.variables))

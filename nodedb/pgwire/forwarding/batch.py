@@ -104,8 +104,8 @@ class ClientBatch:
         """The client sends no more, and the forwarded session knows that."""
         self.is_streaming = False
         """It has been sent before its end was there: what comes now is not kept for ever."""
-        self.has_relayed = False
-        """The client has got some of the answer."""
+        self.relayed_bytes = 0
+        """How much of the answer the client has got."""
         self._kept_bytes = 0
         self._is_skipping = False
         self._unanswered_flushes = 0
@@ -149,6 +149,11 @@ class ClientBatch:
         if self.is_simple and self.kept and self.kept[0][0] == _QUERY:
             return self.kept[0][_QUERY_OFFSET:-1].decode(errors="replace")
         return ""
+
+    @property
+    def has_relayed(self) -> bool:
+        """Tell whether the client has got some of the answer."""
+        return self.relayed_bytes > 0
 
     @property
     def wants_more(self) -> bool:

@@ -22,30 +22,33 @@ If the leader is lost, the outcome depends on the batch:
   way.
 * A session that is pinned to its forwarded session ends with 57P01.
 
-Under distributed coordination nothing is forwarded. A batch waits here for the process's epoch
-lease.
+Under distributed coordination none of that is needed, and a batch only waits here for the process's
+epoch lease. ``home_forwarder`` may send it to its home's leader, where it costs less.
 """
 
 from __future__ import annotations
 
 import contextlib
 from functools import partial
-from typing import TYPE_CHECKING, Final, Literal
+from typing import TYPE_CHECKING, Final, cast
 
 from cluster.follower_read import Strong
 from nodedb.pgwire import message as m
 from nodedb.pgwire.errors import ConnectionLost, FatalError
 from nodedb.pgwire.forwarding import local_reads
 from nodedb.pgwire.forwarding.batch import ClientBatch, only_prepares, place_batch, statements_in
+from nodedb.pgwire.forwarding.home_forwarder import HomeForwarder
 from nodedb.pgwire.forwarding.link import SILENCE_SECONDS_MAX, ForwardingLink
 from nodedb.pgwire.forwarding.local_batch import LocalBatch
 from nodedb.pgwire.forwarding.lost_batches import (
+    BLOCK_STATES,
+    fail_lost_block,
     is_settled_here,
     keep_parsed_of,
     outcome_unknown,
     pinned_lost,
 )
-from nodedb.pgwire.forwarding.relaying import give_way, send_more, take_messages
+from nodedb.pgwire.forwarding.relaying import pass_on, send_more, take_messages
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Waiter
 from nodedb.session.context.api import Notification
@@ -60,7 +63,9 @@ if TYPE_CHECKING:
     from cluster.follower_read import Choice
     from nodedb.pgwire.gate import Gated
     from nodedb.runtime.timers import Timer
+    from nodedb.session.context.api import FastPath
     from nodedb.session.context.forwarding import Forwarding
+    from nodedb.session.fast_path.base import FastStatement
     from nodedb.session.session import Session
     from nodedb.txn.leadership import Leadership
 
@@ -72,11 +77,6 @@ _FOR_THE_CONNECTION: Final = (m.Sync, m.Terminate, m.PasswordMessage)
 """Messages that belong to no batch if they come first."""
 _VAIN_TAGS: Final = frozenset((b"H", b"d", b"c", b"f"))
 """Messages that mean nothing between batches: Flush, and the rest of a failed COPY."""
-_STATES: Final[dict[str, Literal["idle", "open", "failed"]]] = {
-    "I": "idle",
-    "T": "open",
-    "E": "failed",
-}
 
 
 class Forwarder:
@@ -105,6 +105,9 @@ class Forwarder:
         """A leader that did not answer when it was last asked."""
         self._listen_timer: Timer | None = None
         self._local = LocalBatch(connection, session, forwarding.timers)
+        self._homeward: HomeForwarder | None = None
+        if forwarding.homes is not None:
+            self._homeward = HomeForwarder(connection, session, forwarding, forwarding.homes)
         self._unsubscribe = forwarding.watch.subscribe(self._on_leadership)
 
     # Gate
@@ -117,8 +120,15 @@ class Forwarder:
         """
         if self._forwarding.is_closing or self._prefers_replicas():
             return False
+        if self._homeward is not None and self._homeward.is_away:
+            return False
         is_placed = self._session.block.is_placed
         return self._link is None and not self._is_block_lost and not is_placed
+
+    def takes(self, fast_path: FastPath) -> bool:
+        """Tell whether a statement is better run at its home's leader than by its fast path."""
+        plan = cast("FastStatement", fast_path).plan
+        return plan is not None and self._homeward is not None and self._homeward.takes(plan)
 
     async def admit(self) -> None:
         """Answer the batches that come next as long as they are for another node."""
@@ -134,6 +144,8 @@ class Forwarder:
                 continue
             if self._forwarding.is_closing and not session.block.is_touched:
                 await self._forwarding.wait_while_closing(session.interrupts)
+            if self._homeward is not None and await self._homeward.forward():
+                continue
             if self._may_run_here():
                 break
             self._note_seen()
@@ -163,6 +175,8 @@ class Forwarder:
         event, self._event = self._event, None
         if event is not None:
             event.set_result(None)
+        elif self._homeward is not None:
+            self._homeward.wake()
 
     def let_go(self) -> None:
         """Close the forwarded session, because the client is gone or the session is over."""
@@ -171,6 +185,8 @@ class Forwarder:
         if self._listen_timer is not None:
             self._listen_timer.cancel()
         self._drop_link()
+        if self._homeward is not None:
+            self._homeward.let_go()
 
     # Where a batch runs
 
@@ -432,8 +448,7 @@ class Forwarder:
     async def _relay(self, link: ForwardingLink, batch: ClientBatch) -> bool:
         """Pass on what has come; True when the batch is answered. NotServed: refused."""
         connection = self._connection
-        while link.inbox:
-            kind, header, data = link.inbox.popleft()
+        while (header := await pass_on(connection, link, batch)) is not None:
             if isinstance(header, f.RefusalHeader):
                 self._drop_link()
                 if header.is_unknown:
@@ -446,25 +461,12 @@ class Forwarder:
                 raise NotServed(header.reason)
             if isinstance(header, f.Notifications):
                 self._take_notifications(header)
-                continue
-            batch.has_relayed = batch.has_relayed or bool(data)
-            connection.out += data
-            if isinstance(header, f.BatchEnd):
+            elif isinstance(header, f.BatchEnd):
                 self._take_end(link, batch, header)
                 if header.number == link.batch_number:
                     await self._end(header)
                     return True
                 connection.append_ready(self._front.transaction_status)
-            if kind == f.COPY_IN:
-                batch.is_copying = True
-            elif kind == f.SKIP:
-                batch.skip_to_sync()
-            elif kind == f.TURN:
-                batch.note_turn()
-            if len(connection.out) >= connection.settings.output_bytes_flush:
-                await give_way(connection, link)
-        if connection.out:
-            await give_way(connection, link)
         return False
 
     async def _wait(self, seconds: float | None = None) -> None:
@@ -489,7 +491,7 @@ class Forwarder:
     def _take_end(self, link: ForwardingLink, batch: ClientBatch | None, end: f.BatchEnd) -> None:
         """Take over what the batch has changed."""
         session = self._session
-        session.block.forwarded_state = _STATES[end.status]
+        session.block.forwarded_state = BLOCK_STATES[end.status]
         if session.block.forwarded_state == "idle" and session.block.state != "idle":
             session.block.abandon()
         if end.state is not None:
@@ -549,27 +551,12 @@ class Forwarder:
 
     def _lose_block(self, batch: ClientBatch, *, was_sent: bool) -> None:
         """Answer a batch in a block that is lost with its leader. Raises, or leaves it unread."""
-        session = self._session
         if self._pinned:
             raise pinned_lost(self._pinned)
-        was_failed = session.block.forwarded_state == "failed"
-        session.block.forwarded_state = "idle"
         self._is_block_lost = False
         link = self._link
         self._drop_link()
-        if batch.statements is None:
-            batch.statements = statements_in(self._front, batch)
-        if (was_failed or batch.only_rolls_back) and batch.is_kept and not batch.has_relayed:
-            # Here it comes to the same.
-            if session.block.state != "failed":
-                session.block.begin_failed(session.now())
-            self._connection.begin_again(b"".join(batch.kept))
-            return
-        if batch.may_commit:
-            session.block.abandon()
-            raise outcome_unknown(link) if was_sent and not was_failed else LeaderChanged()
-        session.block.begin(session.now())
-        raise LeaderChanged
+        fail_lost_block(self._connection, self._front, batch, link, may_have_committed=was_sent)
 
     def _last_words(self, link: ForwardingLink) -> None:
         """Pass on the error with which the forwarded session has ended, and end this one."""

@@ -22,6 +22,8 @@ from nodedb.session.state import StateSync
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from nodedb.runtime.timers import Timer
     from nodedb.session.context.context import SessionContext
     from nodedb.session.context.forwarding import Forwarding
@@ -59,8 +61,16 @@ class ForwardingLink:
         session: SessionContext,
         address: str,
         buffers: ClientBuffers,
+        epoch: int = 0,
+        is_doubted: Callable[[], bool] | None = None,
     ) -> None:
+        """Prepare the stream. A link to a home's leader names the ``epoch`` of this process.
+
+        Its owner also says when the other node ``is_doubted``, and so may be silent only briefly.
+        """
         self.address = address
+        self.epoch = epoch
+        self._is_doubted = is_doubted or self._is_deposed
         self.sync = StateSync(session)
         self.inbox: deque[Frame] = deque()
         self.is_finished = False
@@ -88,7 +98,7 @@ class ForwardingLink:
         # It was too long for what clients may have this node hold: the rest is dropped.
         self._is_refused = False
         self._channel = Channel(
-            self, forwarding.open(address, session.client, self.sync.export_all())
+            self, forwarding.open(address, session.client, self.sync.export_all(), epoch)
         )
 
     def start(self) -> None:
@@ -149,6 +159,7 @@ class ForwardingLink:
     def close(self) -> None:
         """Close the stream. The forwarded session then rolls back what is open."""
         self._owner = None
+        self._is_doubted = bool  # It refers to the owner.
         self._held.release()
         if self._timer is not None:
             self._timer.cancel()
@@ -162,7 +173,7 @@ class ForwardingLink:
         # While reading is paused, silence means nothing.
         is_silent = not self._has_heard and not self._is_paused
         self._silent_count = self._silent_count + 1 if is_silent else 0
-        limit = SILENCE_DEPOSED_SECONDS_MAX if self._is_deposed else SILENCE_SECONDS_MAX
+        limit = SILENCE_DEPOSED_SECONDS_MAX if self._is_doubted() else SILENCE_SECONDS_MAX
         if self._silent_count * PING_SECONDS >= limit:
             self._channel.abort("no answer")
             self.on_broken("the leader does not answer")
@@ -171,7 +182,6 @@ class ForwardingLink:
         self.ping()
         self._timer = self._timers.later(PING_SECONDS, self._look)
 
-    @property
     def _is_deposed(self) -> bool:
         """Tell whether another node is known to lead."""
         leadership = self._leadership

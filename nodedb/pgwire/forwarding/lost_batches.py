@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final, Literal
 
 from nodedb.pgwire.errors import FatalError
+from nodedb.pgwire.forwarding.batch import statements_in
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.session.peers import message as f
 from nodedb.session.peers.retry import NotServed
@@ -17,6 +18,13 @@ if TYPE_CHECKING:
     from nodedb.pgwire.gate import Gated
     from nodedb.session.context.context import SessionContext
     from nodedb.session.session import Session
+
+BLOCK_STATES: Final[dict[str, Literal["idle", "open", "failed"]]] = {
+    "I": "idle",
+    "T": "open",
+    "E": "failed",
+}
+"""By the letter of ReadyForQuery."""
 
 
 async def is_settled_here(
@@ -45,6 +53,33 @@ async def is_settled_here(
     if transactions.is_under_way(request.origin, request.number):
         raise NotServed("its commit is under way")
     return False
+
+
+def fail_lost_block(
+    connection: Gated,
+    front: Session,
+    batch: ClientBatch,
+    link: ForwardingLink | None,
+    *,
+    may_have_committed: bool,
+) -> None:
+    """Answer a batch in a block that was lost at another node. Raises, or leaves it unread."""
+    session = front.context
+    was_failed = session.block.forwarded_state == "failed"
+    session.block.forwarded_state = "idle"
+    if batch.statements is None:
+        batch.statements = statements_in(front, batch)
+    if (was_failed or batch.only_rolls_back) and batch.is_kept and not batch.has_relayed:
+        # Here it comes to the same.
+        if session.block.state != "failed":
+            session.block.begin_failed(session.now())
+        connection.begin_again(b"".join(batch.kept))
+        return
+    if batch.may_commit:
+        session.block.abandon()
+        raise outcome_unknown(link) if may_have_committed and not was_failed else LeaderChanged()
+    session.block.begin(session.now())
+    raise LeaderChanged
 
 
 def keep_parsed_of(session: SessionContext, batch: ClientBatch) -> None:

@@ -27,6 +27,27 @@ async def give_way(connection: Gated, link: ForwardingLink) -> None:
             link.resume()
 
 
+async def pass_on(connection: Gated, link: ForwardingLink, batch: ClientBatch) -> f.Header | None:
+    """Give the client what has come, up to the next frame that has a header; return that header."""
+    while link.inbox:
+        kind, header, data = link.inbox.popleft()
+        batch.relayed_bytes += len(data)
+        connection.out += data
+        if header is not None:
+            return header
+        if kind == f.COPY_IN:
+            batch.is_copying = True
+        elif kind == f.SKIP:
+            batch.skip_to_sync()
+        elif kind == f.TURN:
+            batch.note_turn()
+        if len(connection.out) >= connection.settings.output_bytes_flush:
+            await give_way(connection, link)
+    if connection.out:
+        await give_way(connection, link)
+    return None
+
+
 def send_more(connection: Gated, link: ForwardingLink, batch: ClientBatch) -> bool:
     """Send what else of the batch has come; False when that is nothing, or must wait."""
     if not batch.wants_more or not link.may_send:

@@ -187,7 +187,8 @@ class GlobalLockWiring:
                 await self._liveness.applied(question.index)
                 return writers_here(self._transactions.locks, question.table_id)
             case q.CountSessions():
-                return dict(Counter(each.database_id for each in self._sessions.all_sessions()))
+                clients = self._sessions.sessions.values()  # Not their copies at executors.
+                return dict(Counter(each.database_id for each in clients))
             case q.ListBuilds():
                 return self._sessions.schema_changes.rows()
             case _ as unreachable:

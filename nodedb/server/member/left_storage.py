@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.derived.index_build.records import RECORDS, all_clears
 from nodedb.kv import request as r
-from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, PREFIX, prefix_range
+from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, PREFIX, prefix_range, storage_prefix
 from nodedb.storage.long_values import CHUNKS_INDEX_ID
 from nodedb.txn.liveness.calls import in_background
-from sql.catalog.descriptor import PRIMARY_INDEX_ID, Table
+from sql.catalog.descriptor import FIRST_USER_ID, PRIMARY_INDEX_ID, Table
 
 if TYPE_CHECKING:
     from nodedb.kv.leader.group_leader import GroupLeader
@@ -68,7 +68,8 @@ class LeftStorage:
 
     async def _stored(self, leader: GroupLeader) -> set[_Index]:
         found: set[_Index] = set()
-        group, start, seek_count = leader.group, FIRST_TABLE_STORAGE_ID, 0
+        # Lower ids belong to no table, like that of the records of forwarded requests.
+        group, start, seek_count = leader.group, storage_prefix(FIRST_USER_ID), 0
         clearing = set(group.clearing)
         while leader.state.is_leading and (items := group.rows.scan(start, None, 1)):
             prefix = items[0][0][: PREFIX.size]

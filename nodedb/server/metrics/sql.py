@@ -56,6 +56,7 @@ def collect_sql(sessions: NodeContext) -> Iterator[Metric]:
     for name, help_text, value in counters:
         yield CounterMetricFamily(name, help_text, value=value)
     yield from _stale_reads(sessions.stale_reads)
+    yield from _forwarding(sessions)
     yield GaugeMetricFamily(
         "nodedb_timestamp_lead_seconds",
         "How far the newest timestamp is ahead of the wall clock",
@@ -63,6 +64,20 @@ def collect_sql(sessions: NodeContext) -> Iterator[Metric]:
     )
     yield GaugeMetricFamily("nodedb_locks", "Resources locked", value=len(transactions.locks))
     yield _latency(sessions.latency)
+
+
+def _forwarding(sessions: NodeContext) -> Iterator[Metric]:
+    homes = None if sessions.forwarding is None else sessions.forwarding.homes
+    yield CounterMetricFamily(
+        "nodedb_forwarded_batches",
+        "Requests of this node's clients that the leader of their tables' home has answered",
+        value=0 if homes is None else homes.sent_count,
+    )
+    yield CounterMetricFamily(
+        "nodedb_forwarded_batches_lost",
+        "Requests that the leader of a home has refused, or has not answered",
+        value=0 if homes is None else homes.lost_count,
+    )
 
 
 def _stale_reads(reads: StaleReads) -> Iterator[Metric]:

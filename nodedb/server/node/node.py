@@ -106,6 +106,7 @@ if TYPE_CHECKING:
     from cluster.metadata.command import JoinTokenTransition
     from cluster.metadata.outcome import Outcome
     from nodedb.pgwire.config import PgWireSettings
+    from nodedb.pgwire.home_sessions import HomeSessions
     from nodedb.runtime.config import NodeConfig
     from nodedb.server.member.activity import Activity
     from nodedb.server.member.joining import Entrance
@@ -150,6 +151,7 @@ class NodeServer:
         self._entrance: Entrance | None = None
         self._started: Started | None = None
         self._standalone: Identity | None = None
+        self._home_sessions: HomeSessions | None = None
         self._exit_reason = ""
         self.node_id = config.node_id or 1
         self._descriptors = take_budget(config.max_connections)
@@ -390,6 +392,7 @@ class NodeServer:
         """Become an active member: replicate, elect, and wait for the catalog."""
         from nodedb.server.member.activity import TRY_PERIOD_SECONDS, Activity
         from nodedb.server.member.data_groups import DataGroups
+        from nodedb.server.member.home_forwarding import forward_to_homes
         from nodedb.server.member.member import ClusterMember
         from nodedb.server.member.session_wiring import join_sessions
 
@@ -454,6 +457,7 @@ class NodeServer:
         member.tasks.repeat("lost peers", TRY_PERIOD_SECONDS, self._activity.try_lost_peers)
         self.forwarded_sessions = ForwardedSessions(sessions, self._sql_settings())
         member.transport.on_stream(EXECUTE, self.forwarded_sessions.serve)
+        self._home_sessions = forward_to_homes(sessions, member, self._sql_settings())
         await member.start()
         self._phases.enter("health_loop_start")
         await member.catalog_is_there()
@@ -646,6 +650,8 @@ class NodeServer:
     def end_sessions_now(self) -> None:
         """End every session, amid its statement if need be."""
         self.sql.end_sessions_now()
+        if self._home_sessions is not None:
+            self._home_sessions.close()
 
     def hand_over_leases(self) -> None:
         """Ask for the transfer of each group led here."""
@@ -653,8 +659,9 @@ class NodeServer:
             self._member.hand_over()
 
     def connection_count(self) -> int:
-        """Return how many client connections are still open."""
-        return self.sql.open_count
+        """Return how many client connections are still open, or have their blocks here."""
+        executed = 0 if self._home_sessions is None else self._home_sessions.busy_count
+        return self.sql.open_count + executed
 
     def lease_count(self) -> int:
         """Return how many groups are led here that have another live voter."""
@@ -676,6 +683,8 @@ class NodeServer:
         if self._fatal is None:
             self.sessions.schema_changes.stop()
             self.sessions.sequences.write_back()
+        if self._home_sessions is not None:
+            self._home_sessions.close()
         await self.sql.close()
         if self._member is not None and self._fatal is None:
             await loop_result(self._member.liveness.resign())

@@ -5,7 +5,7 @@ Source: PostgreSQL docs, "Advisory Locks", "Advisory Lock Functions".
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, cast
 
 from nodedb.kv.locks.table import ADVISORY_EXCLUSIVE, ADVISORY_SHARE, LockRequest
 from nodedb.runtime.memory import STEP_BYTES
@@ -123,6 +123,13 @@ class AdvisoryLocks:
     def are_held(self) -> bool:
         """Tell whether the session has any beyond its transaction."""
         return bool(self._counts)
+
+    def export(self) -> tuple[tuple[tuple[int, ...], bool, int], ...]:
+        """Return key, whether it is shared, and count of each of the session's own."""
+        return tuple(
+            (cast("tuple[int, ...]", resource)[2:], mode == ADVISORY_SHARE, count)
+            for (resource, mode), count in self._counts.items()
+        )
 
     def release_all(self) -> None:
         """Give all of the session's own back."""

@@ -98,6 +98,7 @@ class TransactionBlock:
         "overlay",
         "point_store",
         "read_timestamp",
+        "record_request",
         "started_at",
         "state",
         "statistics",
@@ -166,6 +167,8 @@ class TransactionBlock:
 
         Gives what is recorded with the commit; None once it has been.
         """
+        self.record_request: Callable[[Transaction], Awaitable[None]] | None = None
+        """At a home's leader, adds the record of a forwarded request to what ``commit`` writes."""
         self.read_timestamp = 0
         """Where the transaction reads in the past, at this timestamp; 0: it does not."""
         self.gateway_timestamp = 0
@@ -294,6 +297,29 @@ class TransactionBlock:
             or self.foreign is not None
         )
 
+    @property
+    def may_leave(self) -> bool:
+        """Tell whether another process could ``adopt`` the open block, and lose nothing of it."""
+        transaction = self.transaction
+        return not (
+            self.state != "open"
+            or self.is_touched
+            or self.is_placed
+            or self.on_rollback
+            or self._all_deferred is not None
+            or self._deferred_by_id
+            or (transaction is not None and transaction.number)
+        )
+
+    def leave(self) -> None:
+        """Go idle because another process adopts the block. Its variables stay until it ends."""
+        transaction = self.transaction
+        assert transaction is not None
+        transaction.is_active = False  # It is counted where it ends.
+        self._manager.rollback(transaction)
+        self.state, self.started_at = "idle", 0
+        self.transaction = self.point_store = None
+
     def adopt(self, started_at: int, *, has_snapshot: bool) -> None:
         """Go on with an untouched block of another node; its modes are variables, already set."""
         assert self.state == "idle", self.state
@@ -392,6 +418,8 @@ class TransactionBlock:
                 if transaction.cleared and overlay is not None and not overlay.is_changed:
                     # No entry says that these ids were used: after a restart others get them.
                     transaction.forget_cleared()
+                if self.record_request is not None:
+                    await self.record_request(transaction)
                 await self._manager.prepare_commit(transaction)
                 if self.foreign is not None:
                     self.validate()  # What is known to fail does so before anybody commits.
@@ -450,6 +478,7 @@ class TransactionBlock:
             and transaction.byte_count <= LONG_BYTES
             and not self.on_commit
             and self.foreign is None
+            and self.record_request is None
             and not self._manager.timestamps.is_ahead
             and (overlay is None or not overlay.is_changed)
         )

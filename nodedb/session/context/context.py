@@ -8,7 +8,6 @@ front end.
 
 from __future__ import annotations
 
-import random
 from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.runtime.clock import sql_timestamp
@@ -21,6 +20,7 @@ from nodedb.session.context.node_services import NodeServices
 from nodedb.session.context.portals import Portals
 from nodedb.session.context.prepared import PreparedNames, PreparedStatement
 from nodedb.session.context.sequence_values import SequenceValues
+from nodedb.session.context.session_random import SessionRandom
 from nodedb.session.context.time_slice import TimeSlice
 from nodedb.session.context.timeouts import Timeouts
 from nodedb.session.variables.settings import Settings
@@ -172,7 +172,7 @@ class SessionContext:
         self.foreign_sides: dict[str, ForeignSide] = {}
         self.held_snapshots: dict[object, tuple[int, float]] = {}
         """By open large object: the timestamp that it reads at, and since when (monotonic)."""
-        self.random = random.Random(client.secret_key)
+        self.random = SessionRandom(client.secret_key)
         self.timeouts = Timeouts(node.timers, self.interrupts, self.end)
         self.time_slice = TimeSlice(
             node.clock, node.timers, self.interrupts, node.transactions.memory

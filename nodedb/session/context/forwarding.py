@@ -6,7 +6,7 @@ import contextlib
 import secrets
 from typing import TYPE_CHECKING, Final
 
-from cluster.transport.methods import EXECUTE
+from cluster.transport.methods import EXECUTE, EXECUTE_AT_HOME
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Waiter
 from nodedb.session.peers.message import Prime, RequestName, encode_prime
@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from nodedb.runtime.timers import Timers
     from nodedb.runtime.waiter import Interrupts
     from nodedb.session.context.client import ClientIdentity
+    from nodedb.session.context.home_leaders import HomeLeaders
     from nodedb.session.peers.message import SessionState
     from nodedb.txn.leadership import Leadership
 
@@ -54,6 +55,8 @@ class Forwarding:
         """No transaction begins at this leader: every process is about to coordinate."""
         self.batch_count = 0
         """Batches that other nodes have answered."""
+        self.homes: HomeLeaders | None = None
+        """The way to homes' leaders, on a member of a cluster."""
         self._origin = secrets.randbits(ORIGIN_BITS)
         self._request_count = 0
         self._timestamp = 0
@@ -63,8 +66,13 @@ class Forwarding:
         self._next_key = 0
         metadata.on_catalog_change.append(lambda _: self._wake_all())
 
-    def open(self, address: str, client: ClientIdentity, state: SessionState) -> Awaitable[Stream]:
-        """Open a stream to a forwarded session that goes on with a session's state."""
+    def open(
+        self, address: str, client: ClientIdentity, state: SessionState, epoch: int = 0
+    ) -> Awaitable[Stream]:
+        """Open a stream to a forwarded session that goes on with a session's state.
+
+        With this process's ``epoch``, the session is one at a home's leader.
+        """
         prime = Prime(
             client.process_id,
             client.user_id,
@@ -73,8 +81,10 @@ class Forwarding:
             client.connected_at,
             state,
             client.server_address,
+            epoch,
         )
-        return self.transport.open_stream(address, EXECUTE, encode_prime(prime))
+        method = EXECUTE_AT_HOME if epoch else EXECUTE
+        return self.transport.open_stream(address, method, encode_prime(prime))
 
     def new_request(self, last_timestamp: int) -> RequestName:
         """Name a batch that has not been sent yet; ``last_timestamp`` is of this node's replica."""

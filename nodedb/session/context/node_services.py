@@ -372,8 +372,17 @@ class NodeServices(Generic[SessionT]):
         return forwarded if is_engaged or forwarded.query_start >= session.query_start else session
 
     def all_sessions(self) -> list[SessionT]:
-        """Return the session that works for each client that is known here, as ``find_session``."""
-        process_ids = dict.fromkeys((*self.sessions, *self.forwarded_sessions))
+        """Return the session that works for each client that is known here, as ``find_session``.
+
+        An idle session at a home's leader is left out: its gateway may have gone on without it.
+        """
+        has_all = self.transactions.coordination.runs_sessions_at_leader
+        forwarded = (
+            process_id
+            for process_id, each in self.forwarded_sessions.items()
+            if has_all or each.is_running or each.block.state != "idle"
+        )
+        process_ids = dict.fromkeys((*self.sessions, *forwarded))
         found = [self.find_session(process_id) for process_id in process_ids]
         return [session for session in found if session is not None]
 

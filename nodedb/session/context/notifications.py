@@ -140,6 +140,11 @@ class NotificationHub:
         pending = self._pending.get(session.process_id)
         return 0 if pending is None else pending.text_bytes
 
+    def is_about_to_listen(self, session: ChannelUser) -> bool:
+        """Tell whether a session's transaction has run LISTEN."""
+        pending = self._pending.get(session.process_id)
+        return pending is not None and any(is_listen for is_listen, _ in pending.actions)
+
     def channels(self, session: ChannelUser) -> list[str]:
         """Return the channels a session listens to, here or by its forwarded session."""
         return list(session.channels)

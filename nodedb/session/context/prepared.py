@@ -62,6 +62,7 @@ class PreparedStatement:
         "plan_key",
         "plan_snapshot",
         "prepared_at",
+        "shape",
         "statement",
         "text",
     )
@@ -93,6 +94,8 @@ class PreparedStatement:
         """Other sessions have it too: none may see it while it is being planned."""
         self.is_unplanned = False
         """It came from another node, and has not been used here yet."""
+        self.shape = 0
+        """A checksum of the columns that it had at that node, or 0."""
         self.prepared_at = 0
         self._decoders: (
             tuple[Sequence[int], FormatContext, Callable[..., tuple[Datum, ...]]] | None

@@ -95,6 +95,8 @@ class SequenceValues:
 
     def restore(self, state: SequenceState) -> None:
         """Have currval and lastval return what they did on another node."""
+        if self._cached and state.values != self._values:
+            self._cached.clear()  # They may be below what was drawn there.
         self._values = state.values
         self._last = state.last or None
         self.version += 1

@@ -84,7 +84,7 @@ class SystemDefaults:
             return
         if not session.is_running:
             self._tell(session, names)
-        if session.is_running or session.block.state != "idle":
+        if session.is_running or session.block.client_state != "idle":
             again = partial(self._tell_until_idle, session, names)
             self._node.timers.later(AGAIN_SECONDS, again)
 
@@ -95,7 +95,8 @@ class SystemDefaults:
             is_fixed_at_start = variable is not None and variable.context.endswith("backend")
             if is_fixed_at_start or name in settings.given_at_start:
                 continue
-            if name.removeprefix("default_") in CHARACTERISTICS and session.block.state != "idle":
+            is_in_block = session.block.client_state != "idle"
+            if name.removeprefix("default_") in CHARACTERISTICS and is_in_block:
                 continue  # A transaction stays what it began as.
             built_in = "" if variable is None else variable.default
             settings.set_default(name, self.values.get(name, built_in))

@@ -157,6 +157,8 @@ async def wait_until_served(session: SessionContext) -> None:
     if session.block.is_placed:
         return
     forwarding = session.forwarding
+    if not session.node.transactions.coordination.runs_sessions_at_leader:
+        forwarding = session.node.forwarding  # An executor waits for its lease like a gateway.
     while not session.leadership.may_serve:
         transaction, manager = session.block.transaction, session.node.transactions
         if not manager.epoch or (transaction and transaction.epoch != manager.epoch):

@@ -17,7 +17,7 @@ from nodedb.derived.index_build import index_visibility
 from nodedb.session.context.api import ResultColumn
 from nodedb.session.context.prepared import PlannedCall, Portal, PreparedStatement
 from nodedb.session.context.statement_tracking import note_planning
-from nodedb.session.execution.result_shape import changed_result_type, has_same_shape
+from nodedb.session.execution.result_shape import changed_result_type, has_same_shape, shape_of
 from nodedb.session.plans.plan_cache import TEXT_BYTES_MAX, PlanKey, PreparedPlan, as_dml, is_dml
 from sql.ast import utility as u
 from sql.ast.ddl import CreateTableAs
@@ -186,6 +186,9 @@ def plan_restored(session: SessionContext, prepared: PreparedStatement) -> None:
         prepared.parameter_types = plan_carried(session, prepared)
     else:
         plan_by_itself(session, prepared)
+        if prepared.shape and prepared.shape != shape_of(prepared.columns or ()):
+            prepared.plan = prepared.columns = None
+            raise changed_result_type()
     prepared.is_unplanned = False
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
+from zlib import crc32
 
 from sql.errors import FeatureNotSupported
 
@@ -28,6 +29,11 @@ def check_columns(portal: Portal, result: Result) -> None:
 def has_same_shape(old: Sequence[ResultColumn], new: Sequence[ResultColumn]) -> bool:
     """Tell whether a client that was told of the old columns can read rows of the new ones."""
     return [(c.name, c.type) for c in old] == [(c.name, c.type) for c in new]
+
+
+def shape_of(columns: Sequence[ResultColumn]) -> int:
+    """Return a checksum, never 0, by which another node can tell the same."""
+    return crc32(repr([(c.name, c.type.oid) for c in columns]).encode()) | 1 << 32
 
 
 def changed_result_type() -> FeatureNotSupported:

@@ -113,6 +113,8 @@ class PreparedState(msgspec.Struct, frozen=True, gc=False, array_like=True):
     is_sql: bool
     prepared_at: int
     checksum: int = 0
+    shape: int = 0
+    """A checksum of the columns that the client expects, 0 if that is not known."""
 
 
 class SequenceState(msgspec.Struct, frozen=True, gc=False, array_like=True):
@@ -150,6 +152,8 @@ class Prime(msgspec.Struct, frozen=True, gc=False, array_like=True):
     state: SessionState
     server_address: str = ""
     """Where the client has connected to."""
+    epoch: int = 0
+    """The gateway's epoch, if it forwards to a home's leader."""
 
 
 class RequestName(msgspec.Struct, frozen=True, gc=False, array_like=True):
@@ -170,6 +174,22 @@ class Recorded(msgspec.Struct, frozen=True, gc=False, array_like=True):
 
     data: bytes
     sequences: SequenceState | None = None
+    sent_bytes: int = 0
+    """How much of the answer had been sent before ``data``."""
+    variables: dict[str, str] | None = None
+    """What SET has given the session, if the transaction has set anything."""
+    pinned: str = ""
+    """Why the session cannot go on without its executor, "" if it can."""
+
+
+class AcquiredState(msgspec.Struct, frozen=True, gc=False, array_like=True):
+    """What a session has acquired at its executor, in that process's ``epoch``, for its gateway."""
+
+    epoch: int
+    advisory_locks: tuple[tuple[tuple[int, ...], bool, int], ...]
+    """(key, whether it is shared, how often it was taken)."""
+    has_on_commit_tables: bool
+    random: tuple[int, ...]
 
 
 class BatchBegin(msgspec.Struct, frozen=True, gc=False, array_like=True):
@@ -182,6 +202,8 @@ class BatchBegin(msgspec.Struct, frozen=True, gc=False, array_like=True):
     request: RequestName | None = None
     trace: str = ""
     """W3C ``traceparent`` of the client's request, where that is traced."""
+    at_home: tuple[int, int, int] | None = None
+    """Home, slot and number of a request to a home's leader (``nodedb.txn.home_requests``)."""
 
 
 class BatchEnd(msgspec.Struct, frozen=True, gc=False, array_like=True):
@@ -200,6 +222,7 @@ class BatchEnd(msgspec.Struct, frozen=True, gc=False, array_like=True):
     catalog_index: int
     timestamp: int
     pinned: str
+    acquired: AcquiredState | None = None
 
 
 class Cancel(msgspec.Struct, frozen=True, gc=False, array_like=True):
@@ -218,12 +241,14 @@ class RefusalHeader(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """Header of REFUSED.
 
     ``is_open``: an earlier run of the request may be committed, or will be; ask again by its name.
-    ``is_unknown``: nobody knows any more what has become of it.
+    ``is_unknown``: nobody knows any more what has become of it. ``is_unavailable``: other batches
+    would be refused too.
     """
 
     reason: str
     is_open: bool = False
     is_unknown: bool = False
+    is_unavailable: bool = False
 
 
 Header = BatchBegin | BatchEnd | Cancel | Notifications | RefusalHeader

@@ -150,6 +150,20 @@ _NUMBERS_TRANSACTION: Final = frozenset(
         "txid_current_if_assigned",
     )
 )
+# Functions beyond the harmless ones that use only the transaction, or state that moves with it.
+_OF_ANY_PROCESS: Final = frozenset(
+    (
+        "currval",
+        "lastval",
+        "nextval",
+        "pg_advisory_xact_lock",
+        "pg_advisory_xact_lock_shared",
+        "pg_notify",
+        "pg_try_advisory_xact_lock",
+        "pg_try_advisory_xact_lock_shared",
+        "uuid_generate_v4",
+    )
+)
 _RUN_QUERIES: Final = ("table_to_xml", "schema_to_xml", "database_to_xml")
 # System views of what the leader's sessions and sequences are doing.
 _LEADER_VIEWS: Final = frozenset(
@@ -263,6 +277,20 @@ def needs_leader_beside_rows(bound: BoundStatement) -> bool:
         not isinstance(node, _WRITES) and _site_of_node(node) > ExecutionSite.ROWS
         for node in walk(bound.plan)
     )
+
+
+def depends_on_process(bound: BoundStatement) -> bool:
+    """Tell whether a statement may need the process of its client, apart from what routines do."""
+    for node in walk(bound.plan):
+        if isinstance(node, CallExpr):
+            function = node.function
+            if function.call is None and function.name not in _OF_ANY_PROCESS:
+                site = _site_of_function(function.name, function.volatility)
+                if site is not ExecutionSite.HERE or function.name == "setseed":
+                    return True
+        elif isinstance(node, VirtualScan) or _site_of_node(node) is ExecutionSite.LEADER:
+            return True
+    return False
 
 
 def _site_of_node(node: Any) -> ExecutionSite:

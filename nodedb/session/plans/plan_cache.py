@@ -23,6 +23,7 @@ from nodedb.session.plans.execution_site import (
     reads_rows_and_catalog,
     site_of_bound,
 )
+from nodedb.session.plans.home_route import HomeRoute, route_of
 from nodedb.session.plans.key_relations import (
     bounding_relations,
     cascaded_relations,
@@ -100,6 +101,7 @@ class PreparedPlan:
         "_checks_by_routines",
         "_may_be_gateway",
         "_reads_rows_and_catalog",
+        "_route",
         "_site",
         "_variants",
         "bound",
@@ -128,6 +130,7 @@ class PreparedPlan:
         """What PostgreSQL calls it where writing is refused."""
         self.bound = bound
         self.plan = plan
+        self._route: HomeRoute | None = None
         self._site: ExecutionSite | None = None
         self._reads_rows_and_catalog: bool | None = None
         self._may_be_gateway: bool | None = None
@@ -173,6 +176,12 @@ class PreparedPlan:
         if self._site is None:
             self._site = site_of_bound(self.bound)
         return self._site
+
+    def route(self, snapshot: CatalogSnapshot) -> HomeRoute:
+        """Return the home at whose leader it is best run."""
+        if self._route is None:
+            self._route = route_of(self.bound, self.lock_relations, snapshot)
+        return self._route
 
     @property
     def reads_rows_and_catalog(self) -> bool:

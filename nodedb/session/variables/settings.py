@@ -137,6 +137,7 @@ class Settings:
         "log_statement",
         "log_waits_ms",
         "logs_statements",
+        "may_forward",
         "meaning",
         "on_encoding_change",
         "on_role_change",
@@ -172,6 +173,7 @@ class Settings:
         self.is_snapshot = False
         self.is_serializable = False
         self.injects_errors = False
+        self.may_forward = True
         self.on_role_change: Callable[[], None] = lambda: None
         self.on_encoding_change: Callable[[str], None] = lambda _name: None
         self.format = FormatContext()
@@ -805,6 +807,7 @@ EFFECTS: Final[dict[str, Callable[[Settings, str], None]]] = {
     "client_min_messages": lambda s, v: setattr(
         s, "client_min_messages", "notice" if v == "info" else v
     ),
+    "nodedb.forwarding": lambda s, v: setattr(s, "may_forward", v == "on"),
     "nodedb.inject_retry_errors": _set_injection,
     "nodedb.as_of_system_time": _set_as_of,
     "nodedb.read_consistency": lambda s, v: setattr(s, "read_level", parse_level(v)),

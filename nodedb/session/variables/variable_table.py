@@ -2900,6 +2900,18 @@ VARIABLES: Final = (
         "Where a new table's rows go: to its home, hashed over all groups, or (auto) home until it is large.",
     ),
     (
+        "nodedb.forwarding",
+        "bool",
+        "on",
+        "",
+        "",
+        "",
+        "",
+        "user",
+        "nodedb",
+        "Runs statements on tables at home in the process that leads the home; off: in the client's.",
+    ),
+    (
         "nodedb.inject_retry_errors",
         "bool",
         "off",

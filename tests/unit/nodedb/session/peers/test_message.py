@@ -17,18 +17,18 @@ STATE = f.SessionState(
 STATE_HEX = (
     "9595"
     "81a161a131" "81a162a132" "81a163a133" "9193a164c0a134" "91a3652e66"
-    "9196a170a853454c454354203192" "1700" "c20500"
+    "9197a170a853454c454354203192" "1700" "c2050000"
     "91a4676f6e65" "91a76368616e6e656c" "9281cd400007cd4000"
 )  # fmt: skip
 GOLDEN: list[tuple[int, f.Header | None, bytes, str]] = [
     (f.DATA, None, b"abc", "4400000000616263"),
     (f.PART, None, b"abc", "5400000000616263"),
-    (f.BATCH, f.BatchBegin(3), b"Q", "42000000079603c0c000c0a051"),
+    (f.BATCH, f.BatchBegin(3), b"Q", "42000000089703c0c000c0a0c051"),
     (
         f.BATCH,
         f.BatchBegin(3, STATE, f.BlockState(9, has_snapshot=True), 250),
         b"",
-        f"42{len(STATE_HEX) // 2 + 9:08x}9603{STATE_HEX}9209c3ccfac0a0",
+        f"42{len(STATE_HEX) // 2 + 10:08x}9703{STATE_HEX}9209c3ccfac0a0c0",
     ),
     (f.CANCEL, f.Cancel("why"), b"", "580000000591a3776879"),
     (f.PING, None, b"", "5000000000"),
@@ -43,15 +43,15 @@ GOLDEN: list[tuple[int, f.Header | None, bytes, str]] = [
         f.END,
         f.BatchEnd(3, "I", None, 4, 5, ""),
         b"C",
-        "45000000089603a149c00405a043",
+        "45000000099703a149c00405a0c043",
     ),
     (
         f.BATCH,
         f.BatchBegin(3, request=f.RequestName(7, 8, 9, is_repeated=True)),
         b"Q",
-        "420000000b9603c0c00094070809c3a051",
+        "420000000c9703c0c00094070809c3a0c051",
     ),
-    (f.REFUSED, f.RefusalHeader("no"), b"", "520000000693a26e6fc2c2"),
+    (f.REFUSED, f.RefusalHeader("no"), b"", "520000000794a26e6fc2c2c2"),
     (f.NOTIFY, f.Notifications(((7, "c", "p"),)), b"", "4e00000008919193" + "07a163a170"),
 ]
 
@@ -77,6 +77,18 @@ def test_what_the_release_before_sends_is_understood_and_it_understands_this_one
     assert msgspec.msgpack.decode(sent, type=before).number == 3  # type: ignore[attr-defined]
 
 
+def test_frames_from_before_homes_are_understood() -> None:
+    for golden, header in (
+        ("42000000079603c0c000c0a051", f.BatchBegin(3)),
+        ("45000000089603a149c00405a043", f.BatchEnd(3, "I", None, 4, 5, "")),
+        ("520000000693a26e6fc2c2", f.RefusalHeader("no")),
+    ):
+        assert f.decode_frame(bytes.fromhex(golden))[1] == header
+    state = STATE_HEX.replace("9197a170", "9196a170").replace("c2050000", "c20500")
+    before = bytes.fromhex(f"97cd03e80a05ab3139322e302e322e313a377b{state}a0")
+    assert f.decode_prime(before) == f.Prime(1000, 10, 5, "192.0.2.1:7", 123, STATE)
+
+
 def test_every_kind_has_golden_bytes() -> None:
     assert {kind for kind, *_ in GOLDEN} == f.KINDS
 
@@ -84,7 +96,7 @@ def test_every_kind_has_golden_bytes() -> None:
 def test_golden_bytes_of_a_request() -> None:
     prime = f.Prime(1000, 10, 5, "192.0.2.1:7", 123, STATE)
     payload = f.encode_prime(prime)
-    assert payload.hex() == f"97cd03e80a05ab3139322e302e322e313a377b{STATE_HEX}a0"
+    assert payload.hex() == f"98cd03e80a05ab3139322e302e322e313a377b{STATE_HEX}a000"
     assert f.decode_prime(payload) == prime
     # The release before has no ``server_address``.
     before = bytes.fromhex(f"96cd03e80a05ab3139322e302e322e313a377b{STATE_HEX}")

@@ -1,0 +1,165 @@
+"""Surveys a whole batch before it runs: which home it is about, and whether it may be forwarded.
+
+Only plain batches leave the client's process: queries and DML, perhaps after a BEGIN. They are
+planned here through the plan cache, so a statement that recurs costs a few lookups.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from nodedb.pgwire import message as m
+from nodedb.pgwire.errors import ConnectionLost, FatalError, log_unless_expected
+from nodedb.session.context.prepared import PreparedStatement, declared_type
+from nodedb.session.execution import as_of, preparing
+from nodedb.session.plans.execution_site import ExecutionSite
+from nodedb.session.plans.plan_cache import is_dml
+from sql.ast.utility import Begin, CommitStatement
+from sql.errors import QueryCanceled, SqlError
+from sql.functions.long_calls import suspendable
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from nodedb.session.context.context import SessionContext
+    from nodedb.session.session import Session
+    from sql.ast.utility import Statement
+
+_PASSIVE: Final = (m.Sync, m.DescribePortal, m.DescribeStatement)
+
+
+class Survey:
+    """What a batch executes."""
+
+    __slots__ = (
+        "begins_block",
+        "has_effects",
+        "home",
+        "lean",
+        "may_move",
+        "runs_routines",
+        "statements",
+    )
+
+    def __init__(self) -> None:
+        self.statements: list[Statement | None] = []
+        self.home = 0
+        """The home of its first statement that has one."""
+        self.lean = 0
+        """How many more of its statements use homes than hashed tables."""
+        self.may_move = True
+        self.has_effects = False
+        self.runs_routines = False
+        self.begins_block = False
+
+    @property
+    def only_commits(self) -> bool:
+        """Tell whether it is a COMMIT, and begins no new block."""
+        statements = self.statements
+        return (
+            len(statements) == 1
+            and isinstance(statements[0], CommitStatement)
+            and not statements[0].chain
+        )
+
+    def add(self, session: SessionContext, prepared: PreparedStatement) -> None:
+        """Take the execution of a statement into account. Raises what planning it raises."""
+        statement = prepared.statement
+        self.statements.append(statement)
+        if isinstance(statement, Begin):
+            self.begins_block = True
+            modes = statement.modes
+            is_read_only = session.settings.is_read_only or modes.read_only or modes.as_of
+            self.may_move &= len(self.statements) == 1 and not is_read_only
+            return
+        if statement is None or not is_dml(statement) or as_of.text_of(session, statement):
+            self.may_move = False
+            return
+        plan, catalog = prepared.plan, session.node.metadata.catalog
+        if (
+            plan is None
+            or prepared.plan_snapshot is not catalog
+            or prepared.plan_epoch != session.settings.search_path_version
+        ):
+            plan = preparing.plan_by_itself(session, prepared)
+        route = plan.route(catalog)
+        self.home = self.home or route.home
+        self.lean += bool(route.home) - route.is_hashed
+        self.may_move &= route.may_move
+        self.has_effects |= plan.site is ExecutionSite.EFFECTS
+        self.runs_routines |= plan.bound.runs_routines
+
+
+def is_whole_batch(messages: Sequence[m.FrontendMessage]) -> bool:
+    """Tell whether the messages that a decoder has peeked at are one complete batch."""
+    return bool(messages) and (type(messages[-1]) is m.Sync or type(messages[0]) is m.Query)
+
+
+def text_of(session: SessionContext, messages: Sequence[m.FrontendMessage]) -> str:
+    """Return the text of a batch's last statement, for pg_stat_activity."""
+    for message in reversed(messages):
+        if type(message) is m.Query or type(message) is m.Parse:
+            return message.text
+    for message in reversed(messages):
+        if type(message) is m.Bind and message.statement in session.prepared:
+            return session.prepared[message.statement].text
+    return ""
+
+
+@suspendable
+def survey_batch(session: Session, messages: Sequence[m.FrontendMessage]) -> Survey | None:
+    """Survey a whole batch. Returns None if it is unusual or has an error, which running it shows.
+
+    Others run meanwhile if that takes long, and a cancellation is raised.
+    """
+    first = messages[0]
+    try:
+        if type(first) is m.Query:
+            return _survey_query(session, first.text)
+        return _survey_messages(session.context, messages)
+    except (QueryCanceled, ConnectionLost, FatalError):
+        raise
+    except Exception as error:  # noqa: BLE001  the messages are not taken yet: it would come again
+        if not isinstance(error, SqlError):
+            log_unless_expected(error)
+        return None
+
+
+@suspendable
+def _survey_query(session: Session, text: str) -> Survey:
+    survey = Survey()
+    for parsed in session.parse_simple(text):
+        if parsed.portal is not None:
+            prepared = parsed.portal.prepared
+        else:
+            prepared = PreparedStatement("", parsed.text, parsed.statement, ())
+            prepared.fixed_parameters = True
+        if survey.may_move:  # After DDL or SET, the rest cannot be planned ahead.
+            survey.add(session.context, prepared)
+        else:
+            survey.statements.append(parsed.statement)
+    return survey
+
+
+@suspendable
+def _survey_messages(
+    session: SessionContext, messages: Sequence[m.FrontendMessage]
+) -> Survey | None:
+    survey = Survey()
+    parsed: dict[str, PreparedStatement] = {}
+    portals: dict[str, PreparedStatement] = {}
+    for message in messages:
+        if type(message) is m.Bind:
+            name = message.statement
+            portals[message.portal] = parsed.get(name) or preparing.find(session, name)
+        elif type(message) is m.Execute:
+            if message.portal not in portals:
+                return None
+            survey.add(session, portals[message.portal])
+        elif type(message) is m.Parse:
+            statement = session.node.plans.parse_one(message.text, session.settings.rules)
+            types = tuple(map(declared_type, message.parameter_oids))
+            parsed[message.statement] = PreparedStatement("", message.text, statement, types)
+        elif not isinstance(message, _PASSIVE):
+            return None
+    return survey

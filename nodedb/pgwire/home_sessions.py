@@ -1,0 +1,270 @@
+"""The executor's side of forwarding to a home's leader, under distributed coordination.
+
+A ``HomeSession`` is a forwarded session (``nodedb.pgwire.forwarded_session``) whose transactions
+this process coordinates like those of its own clients. It need not lead anything. It differs from
+the sessions of a single coordinator in three ways:
+
+* It records a request in the home's vshard (``nodedb.txn.home_requests``), and never answers one
+  from a record: the gateway does that.
+* It ends with the epoch of its gateway, and with that of this process (PROTOCOL rule 106).
+* What the session acquires here, such as advisory locks, goes back to the gateway when no block is
+  open (PROTOCOL rule 107).
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+from cluster.transport.api import RemoteError
+from nodedb.pgwire.errors import ConnectionLost
+from nodedb.pgwire.forwarded_session import RECORDED_BYTES_MAX, ForwardedSession
+from nodedb.runtime.errors import LeaderChanged, SurelyNotCommitted
+from nodedb.session import state
+from nodedb.session.peers import message as f
+from nodedb.session.peers.retry import PAUSE_SECONDS_MIN
+from nodedb.txn import home_requests
+from nodedb.txn.home_requests import HomeRequest
+from nodedb.txn.liveness.calls import started
+from sql.errors import SqlError, StatementCompletionUnknown
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from cluster.transport.api import Peer, Stream
+    from nodedb.pgwire.config import PgWireSettings
+    from nodedb.runtime.waiter import Waiter
+    from nodedb.session.context.home_leaders import HomeLeaders
+    from nodedb.session.manager import SessionManager
+    from nodedb.txn.liveness.process import Liveness
+    from nodedb.txn.transaction import Transaction
+
+LEASE_WAIT_SECONDS: Final = 0.5
+"""An idle executor renews its epoch lease first. If that takes longer, it refuses the batch."""
+
+
+class HomeSessions:
+    """The sessions that this process executes. ``serve`` handles ``EXECUTE_AT_HOME`` streams."""
+
+    def __init__(
+        self, node: SessionManager, settings: PgWireSettings, homes: HomeLeaders, liveness: Liveness
+    ) -> None:
+        self.sessions: dict[int, HomeSession] = {}
+        """By process id."""
+        self.on_open: Callable[[], None] = lambda: None
+        self._node = node
+        self._settings = settings
+        self._homes = homes
+        self._liveness = liveness
+        liveness.on_fenced.append(self._end_with_gateway)
+        liveness.on_end.insert(0, lambda: self.close("the executor's epoch has ended"))
+
+    async def serve(self, peer: Peer, payload: bytes, stream: Stream) -> None:
+        """Run one session until its gateway closes the stream or it ends here."""
+        try:
+            prime = f.decode_prime(payload)
+            if self._liveness.has_ended(prime.epoch):
+                raise LeaderChanged
+            if (earlier := self.sessions.get(prime.process_id)) is not None:
+                earlier.abort("the session has another executor")
+            session = HomeSession(self._node, self._settings, prime, self._homes, peer.node_id)
+        except f.BadFrame as error:
+            raise RemoteError("08P01", str(error)) from error
+        except SqlError as error:
+            raise RemoteError(error.sqlstate, error.message) from error
+        self.sessions[prime.process_id] = session
+        self.on_open()
+        try:
+            await session.run(stream)
+        finally:
+            if self.sessions.get(prime.process_id) is session:
+                del self.sessions[prime.process_id]
+
+    @property
+    def busy_count(self) -> int:
+        """How many sessions would lose something if this process stopped now."""
+        return sum(session.is_busy for session in self.sessions.values())
+
+    def close(self, reason: str = "the node is shutting down") -> None:
+        """End all sessions here. Their gateways go on without this executor."""
+        for session in list(self.sessions.values()):
+            session.abort(reason)
+
+    def _end_with_gateway(self, _node_id: int, epoch: int) -> None:
+        for session in list(self.sessions.values()):
+            if session.gateway_epoch == epoch:
+                session.abort("the gateway's epoch has ended")
+
+
+class HomeSession(ForwardedSession):
+    """One session at its executor."""
+
+    def __init__(
+        self,
+        node: SessionManager,
+        settings: PgWireSettings,
+        prime: f.Prime,
+        homes: HomeLeaders,
+        gateway_id: int,
+    ) -> None:
+        self.gateway_id = gateway_id
+        self.gateway_epoch = prime.epoch
+        self.has_heard = True
+        """A batch has come since the watch over gateways cleared this."""
+        self._homes = homes
+        self._home_request: HomeRequest | None = None
+        self._is_pinned = False
+        self._may_refuse = False
+        """The gateway could run the present batch instead, because nothing was open before it."""
+        self._committing: Waiter[int] | None = None
+        super().__init__(node, settings, prime)
+
+    @property
+    def is_busy(self) -> bool:
+        """Tell whether it is amid a batch or a block, or has what its gateway lacks."""
+        return super().is_busy or self._is_pinned or self.context.advisory_locks.are_held
+
+    # The beginning of a batch
+
+    def _reason_to_refuse(self) -> str:
+        node = self._node
+        if self._is_pinned or (node.transactions.epoch and not node.is_draining):
+            return ""
+        return "it is draining, or has no epoch"
+
+    def _take_request(self, header: f.BatchBegin) -> bool:
+        """Prepare to record the batch's commit. Returns False, since it is always executed."""
+        block = self.context.block
+        self.has_heard = True
+        self._may_refuse = (self._was_idle or header.block is not None) and not self._is_pinned
+        self._sequences_version = self.context.sequence_values.version
+        if header.at_home is None:
+            self._home_request = None
+            block.record_request = self._forbid_effects if self._may_refuse else None
+            return False
+        home, slot, number = header.at_home
+        self._home_request = HomeRequest(home, self.gateway_epoch, slot, number)
+        block.record_request = self._record
+        if block.state == "idle":
+            block.completes = _no_completion
+        elif block.state == "open" and not block.has_waiting_checks():
+            self._try_record()  # Then COMMIT can take its fast path.
+        return False
+
+    async def admit(self) -> None:
+        """Wait for the epoch lease, under which the catalog that plans the batch is the newest."""
+        leadership, node = self.context.leadership, self._node
+        if not (self.is_in_batch and self._may_refuse) or leadership.may_serve:
+            return
+        deadline = node.clock.monotonic() + LEASE_WAIT_SECONDS
+        self.context.is_running = True  # So that a cancellation is not missed.
+        try:
+            while not leadership.may_serve and node.clock.monotonic() < deadline:
+                await node.transactions.pause(PAUSE_SECONDS_MIN / 10)
+        finally:
+            self.context.is_running = False
+        if not leadership.may_serve or self.context.interrupts.pending is not None:
+            self._refuse("it has no epoch lease", is_unavailable=not leadership.may_serve)
+            raise ConnectionLost("refused")
+
+    async def recover(self, error: Exception) -> bool:
+        """Refuse the batch in place of an error that the gateway may be able to avoid."""
+        block = self.context.block
+        is_open = isinstance(error, StatementCompletionUnknown) and self._home_request is not None
+        is_harmless = isinstance(error, LeaderChanged) or (
+            isinstance(error, SurelyNotCommitted)
+            and block.may_repeat
+            and block.lasting_count == self._lasting_count
+        )
+        if self.is_in_batch and (
+            is_open or (is_harmless and self._may_refuse and not self._has_sent)
+        ):
+            self.connection.out.clear()
+            self._refuse("its transaction has lost a leader", is_open=is_open)
+            raise ConnectionLost("refused")
+        return False
+
+    # Requests
+
+    def _has_effects(self, transaction: Transaction) -> bool:
+        block = self.context.block
+        is_defining = block.overlay is not None and block.overlay.is_changed
+        return transaction.has_rows or is_defining or block.announce is not None
+
+    async def _forbid_effects(self, transaction: Transaction) -> None:
+        """Refuse to commit what the gateway took for a read, and so would run again."""
+        if self._has_effects(transaction):
+            raise LeaderChanged
+
+    async def _record(self, transaction: Transaction) -> None:
+        request = self._home_request
+        if request is not None and self._has_effects(transaction):
+            await self._homes.requests.claim(transaction, request)
+            home_requests.write(transaction, request, self._recorded())
+
+    def _try_record(self) -> bool:
+        """Do as ``_record`` if that takes no waiting."""
+        block, request = self.context.block, self._home_request
+        transaction = block.transaction
+        assert transaction is not None
+        assert request is not None
+        if not transaction.writes:
+            if not block.before_commit and not self._has_effects(transaction):
+                block.record_request = None
+            return block.record_request is None
+        try:
+            if not self._homes.requests.try_claim(transaction, request):
+                return False
+            home_requests.write(transaction, request, self._recorded())
+        except SqlError:
+            return False  # The commit finds it again, and raises it.
+        block.record_request = None
+        return True
+
+    def _recorded(self) -> bytes:
+        """Return the rest of the answer, and the session's state as the commit will leave it."""
+        connection, data = self.connection, b""
+        if self.context.block.completes is not None:
+            data = bytes(connection.out) if self._draft is None else self._draft
+        if len(data) > RECORDED_BYTES_MAX:
+            if self._draft is None:
+                connection.flush()
+            else:
+                self._draft = b""
+                self.write(data)
+            data = b""
+        recorded = state.recorded(self.context, data, self._sent_bytes, self._sequences_version)
+        return f.encode_recorded(recorded)
+
+    def begin_commit(self) -> Waiter[Any] | None:
+        """Begin to commit what the fast path has written; None if that is over already."""
+        block = self.context.block
+        if self._try_record():
+            return block.commit_rows()
+        self._committing = started(block.commit())
+        return self._committing
+
+    def finish_commit(self) -> None:
+        """End that commit. Raises what it failed with."""
+        committing, self._committing = self._committing, None
+        if committing is None:
+            self.context.block.finish_commit(None)
+        elif committing.error is not None:
+            raise committing.error
+
+    # The end of a batch
+
+    def _tied_state(self) -> tuple[str, f.AcquiredState | None]:
+        session = self.context
+        session.block.record_request = self._home_request = None
+        if session.channels:
+            session.node.notifications.detach(session)  # The gateway listens from now on.
+        pinned, acquired = state.tied_state(session)
+        self._is_pinned = bool(pinned)
+        return pinned, acquired
+
+    def notify(self) -> None:
+        """Send no notifications between batches, because the gateway listens itself."""
+
+
+def _no_completion() -> None:
+    """Have the batch commit at its end, without a completion record in the log."""

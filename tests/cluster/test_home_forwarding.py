@@ -1,0 +1,265 @@
+"""A session's statements run at its home's leader, and its client cannot tell (ADR 0107)."""
+
+from __future__ import annotations
+
+import psycopg
+import pytest
+from psycopg import errors
+
+from tests.lib.cluster_process import PATIENT, RECOVERY_SECONDS, query, wait_for
+from tests.lib.forwarding import FORWARDED, await_blocked, in_thread, is_forwarded, roles
+from tests.lib.servers import default_cluster
+
+SCHEMA = """
+    SET nodedb.distribution = 'home';
+    CREATE TABLE t (id int PRIMARY KEY, n int);
+    CREATE TABLE numbered (id bigserial PRIMARY KEY, body text);
+    CREATE TABLE hashed (id int PRIMARY KEY, n int) WITH (distribution = 'hash');
+    INSERT INTO t SELECT g, 0 FROM generate_series(1, 20) g;
+    INSERT INTO hashed SELECT g, 0 FROM generate_series(1, 20) g;
+"""
+READ = "SELECT n FROM t WHERE id = 1"
+WRITE = "UPDATE t SET n = n + 1 WHERE id = 1"
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    with default_cluster(tmp_path_factory.mktemp("forwarding"), *PATIENT) as running:
+        query(running.nodes[0], SCHEMA)
+        yield running
+
+
+@pytest.fixture
+def nodes(cluster):
+    yield roles(cluster)
+    for node in cluster.nodes:
+        node.close_connections()
+    assert "Traceback" not in cluster.logs()
+
+
+@pytest.fixture
+def gateway(nodes):
+    return nodes[1]
+
+
+@pytest.fixture
+def client(gateway):
+    return gateway.connect()
+
+
+def one(connection, text, *parameters, **options):
+    return connection.execute(text, parameters or None, **options).fetchone()[0]
+
+
+def begin_forwarded(gateway, client):
+    assert not is_forwarded(gateway, client, "BEGIN")
+    assert is_forwarded(gateway, client, WRITE)
+
+
+@pytest.mark.parametrize(
+    ("text", "is_expected"),
+    [
+        (READ, True),
+        (WRITE, True),
+        ("SELECT count(*) FROM t JOIN numbered USING (id)", True),
+        ("INSERT INTO numbered (body) SELECT 'x' FROM hashed WHERE id = 1", True),
+        (f"{WRITE}; {READ}", True),
+        ("SELECT 1", False),
+        ("SELECT n FROM hashed WHERE id = 1", False),
+        ("UPDATE hashed SET n = (SELECT max(n) FROM t) WHERE id = 1", False),
+        ("SELECT count(*) FROM t, pg_class WHERE id = 1", False),
+        ("SELECT pg_advisory_lock(id) FROM t WHERE id = 1", False),
+        ("SELECT setval('numbered_id_seq', 1000 + id) FROM t WHERE id = 1", False),
+        (f"BEGIN; {WRITE}; COMMIT", False),
+        (f"BEGIN READ ONLY; {READ}", False),
+        ("COMMENT ON TABLE t IS 'x'", False),
+    ],
+)
+def test_only_plain_statements_on_a_home_leave(gateway, client, text, is_expected):
+    assert is_forwarded(gateway, client, text) == is_expected
+
+
+@pytest.mark.parametrize(
+    "before",
+    [
+        "SET nodedb.forwarding = off",
+        "SELECT pg_advisory_lock(1)",
+        "LISTEN news",
+        "CREATE TEMP TABLE mine (id int)",
+        "DECLARE held CURSOR WITH HOLD FOR SELECT 1",
+        "SELECT setseed(0.5)",
+        "SET nodedb.read_consistency = 'eventual'",
+        "BEGIN READ ONLY",
+        "BEGIN; SET CONSTRAINTS ALL DEFERRED",
+        "BEGIN; SELECT txid_current()",
+        "SELECT n FROM hashed WHERE id = 1; SELECT n FROM hashed WHERE id = 2",
+    ],
+)
+def test_a_session_with_ties_to_its_node_stays(gateway, client, before):
+    client.execute(before)
+    assert not is_forwarded(gateway, client, READ)
+
+
+def test_a_fast_path_made_here_does_not_keep_a_session_here(gateway, client):
+    client.execute("SET nodedb.forwarding = off")
+    for _ in range(3):
+        client.execute("SELECT n FROM t WHERE id = %s", (1,), prepare=True)
+    client.execute("RESET nodedb.forwarding")
+    before = gateway.metric(FORWARDED)
+    client.execute("SELECT n FROM t WHERE id = %s", (1,), prepare=True)
+    assert gateway.metric(FORWARDED) == before + 1
+
+
+def test_state_goes_along_and_comes_back(gateway, client):
+    client.execute("SET app.tenant = 'seven'")
+    text = "SELECT current_setting('app.tenant'), pg_backend_pid() FROM t WHERE id = 1"
+    assert client.execute(text).fetchall() == [("seven", client.info.backend_pid)]
+    insert = "INSERT INTO numbered (body) VALUES (%s) RETURNING id"
+    for _ in range(3):
+        assert one(client, insert, "x", prepare=True) == one(client, "SELECT lastval()")
+    client.execute("BEGIN ISOLATION LEVEL SERIALIZABLE; SET LOCAL app.tenant = 'eight'")
+    assert is_forwarded(gateway, client, text)
+    assert one(client, "SHOW transaction_isolation") == "serializable"
+    assert one(client, text) == "eight"
+    client.execute("SET app.person = 'ann'")
+    client.execute("COMMIT")
+    shown = [one(client, f"SHOW {name}") for name in ("app.tenant", "app.person")]
+    assert shown == ["seven", "ann"]
+    assert one(client, "SHOW transaction_isolation") == "read committed"
+
+
+def test_anything_runs_in_a_forwarded_block(gateway, client):
+    begin_forwarded(gateway, client)
+    client.execute("CREATE TABLE made (id int PRIMARY KEY)")
+    with client.cursor().copy("COPY made FROM STDIN") as copy:
+        for number in range(5000):
+            copy.write_row((number,))
+    client.execute("SAVEPOINT before")
+    with pytest.raises(errors.UniqueViolation):
+        client.execute("INSERT INTO made VALUES (1)")
+    client.execute("ROLLBACK TO before")
+    with client.pipeline():
+        client.cursor().executemany("INSERT INTO made VALUES (%s)", [(-1,), (-2,)])
+    client.execute("COMMIT")
+    assert one(client, "SELECT count(*) FROM made") == 5002
+
+
+def test_temporary_tables_return(gateway, client):
+    begin_forwarded(gateway, client)
+    client.execute("CREATE TEMP TABLE kept AS SELECT 1 AS id")
+    client.execute("CREATE TEMP TABLE emptied (id int) ON COMMIT DELETE ROWS")
+    client.execute("COMMIT")
+    assert not is_forwarded(gateway, client, READ)
+    client.execute("INSERT INTO emptied VALUES (1)")
+    assert one(client, "SELECT (SELECT count(*) FROM emptied) || ' ' || id FROM kept") == "0 1"
+
+
+def test_channels_return(nodes, gateway, client):
+    begin_forwarded(gateway, client)
+    client.execute("LISTEN news")
+    client.execute("NOTIFY news, 'own'")
+    client.execute("COMMIT")
+    other = nodes[2].connect()
+    assert is_forwarded(nodes[2], other, "SELECT pg_notify('news', 'other') FROM t WHERE id = 1")
+    heard = client.notifies(timeout=RECOVERY_SECONDS, stop_after=2)
+    assert [each.payload for each in heard] == ["own", "other"]
+
+
+def test_advisory_locks_return_without_a_gap(nodes, gateway, client):
+    begin_forwarded(gateway, client)
+    client.execute("SELECT pg_advisory_lock(5), pg_advisory_lock(5), pg_advisory_lock_shared(1, 2)")
+    other = nodes[2].connect()
+    waiting = in_thread(other, "SELECT pg_advisory_lock(5)")
+    await_blocked(gateway, other.info.backend_pid)
+    client.execute("COMMIT")
+    assert not is_forwarded(gateway, client, "SELECT pg_advisory_unlock(5)")
+    assert await_blocked(gateway, other.info.backend_pid) == [client.info.backend_pid]
+    assert one(client, "SELECT pg_advisory_unlock_shared(1, 2) AND pg_advisory_unlock(5)")
+    assert waiting.result(RECOVERY_SECONDS) == [("",)]
+
+
+def test_the_seed_returns(gateway, client):
+    begin_forwarded(gateway, client)
+    client.execute("SELECT setseed(0.25)")
+    drawn = [one(client, "SELECT random()")]
+    client.execute("COMMIT")
+    drawn.append(one(client, "SELECT random()"))
+    client.execute("SELECT setseed(0.25)")
+    assert [one(client, "SELECT random()") for _ in drawn] == drawn
+
+
+def test_a_held_cursor_keeps_its_session_at_the_executor_until_it_is_closed(gateway, client):
+    begin_forwarded(gateway, client)
+    client.execute("DECLARE held CURSOR WITH HOLD FOR SELECT id FROM t ORDER BY id")
+    client.execute("COMMIT")
+    assert [one(client, "FETCH held") for _ in range(2)] == [1, 2]
+    assert is_forwarded(gateway, client, "CLOSE held")
+    assert not is_forwarded(gateway, client, "SELECT 1")
+
+
+def test_a_statement_keeps_the_columns_that_it_was_prepared_with(nodes, gateway, client):
+    client.execute("CREATE TABLE shaped (id int PRIMARY KEY)")
+    client.pgconn.prepare(b"all", b"SELECT * FROM shaped")
+    query(nodes[0], "ALTER TABLE shaped ADD more int")
+    begin_forwarded(gateway, client)
+    result = client.pgconn.exec_prepared(b"all", [])
+    assert result.error_field(psycopg.pq.DiagnosticField.SQLSTATE) == b"0A000"
+
+
+def test_a_waiting_statement_is_seen_once_and_can_be_cancelled(nodes, gateway, client):
+    holder = nodes[2].connect()
+    begin_forwarded(nodes[2], holder)
+    pid, held_by = client.info.backend_pid, holder.info.backend_pid
+    for cancel in (client.cancel, lambda: query(nodes[0], f"SELECT pg_cancel_backend({pid})")):
+        waiting = in_thread(client, WRITE)
+        for node in nodes:
+            assert await_blocked(node, pid) == [held_by]
+            text = "SELECT pid, state, wait_event, query ^@ 'UPDATE t' FROM pg_stat_activity"
+            text += " WHERE pid = ANY (%s)"
+            assert sorted(query(node, text, [pid, held_by])) == sorted(
+                [
+                    (pid, "active", "transactionid", True),
+                    (held_by, "idle in transaction", "ClientRead", True),
+                ]
+            )
+            text = "SELECT count(*) FROM pg_locks WHERE pid = %s AND locktype = 'virtualxid'"
+            assert query(node, text, held_by) == [(1,)]
+        cancel()
+        assert waiting.result(RECOVERY_SECONDS) == "57014"
+    waiting = in_thread(client, WRITE)
+    await_blocked(gateway, pid)
+    query(gateway, f"SELECT pg_terminate_backend({held_by})")
+    assert waiting.result(RECOVERY_SECONDS) == 1
+
+
+def test_timeouts(gateway, client):
+    client.execute("SET statement_timeout = '300ms'")
+    with pytest.raises(errors.QueryCanceled, match="statement timeout"):
+        client.execute("SELECT pg_sleep(60) FROM t WHERE id = 1")
+    client.execute("RESET statement_timeout; SET idle_in_transaction_session_timeout = '1s'")
+    begin_forwarded(gateway, client)
+    text = f"SELECT 1 FROM pg_stat_activity WHERE pid = {client.info.backend_pid}"
+    wait_for(lambda: not query(gateway, text), RECOVERY_SECONDS, "end of the session")
+    with pytest.raises(errors.IdleInTransactionSessionTimeout):
+        client.execute("COMMIT")
+
+
+def test_a_statement_is_counted_once(gateway, client):
+    client.execute("CREATE EXTENSION IF NOT EXISTS pg_stat_statements")
+    for _ in range(4):
+        assert is_forwarded(gateway, client, "UPDATE t SET n = n * 1 WHERE id = 3")
+    text = "SELECT sum(calls) FROM pg_stat_statements WHERE query LIKE 'UPDATE t SET n = n *%'"
+    assert one(client, text) == 4
+
+
+def test_an_executor_is_no_second_user_of_a_database(cluster, gateway, client):
+    client.execute("CREATE DATABASE lonely")
+    query_there = psycopg.connect(gateway.dsn(dbname="lonely"), autocommit=True)
+    with query_there as there:
+        there.execute("CREATE TABLE t (id int PRIMARY KEY, n int) WITH (distribution = 'home')")
+    connections = {node: node.connect(dbname="lonely") for node in cluster.nodes}
+    forwarding = [node for node, each in connections.items() if is_forwarded(node, each, READ)]
+    own = connections.pop(forwarding[0])
+    for each in connections.values():
+        each.close()
+    own.execute("CREATE DATABASE lonely_copy TEMPLATE lonely")
