@@ -31,7 +31,7 @@ from nodedb.kv.request_locks import LockingAnswer, LockingRequest
 from nodedb.kv.request_locks import Release as Release  # noqa: PLC0414
 from nodedb.kv.request_locks import Touch as Touch  # noqa: PLC0414
 from nodedb.kv.request_locks import Unlock as Unlock  # noqa: PLC0414
-from nodedb.kv.sequence_requests import DrawnValues, DrawValues
+from nodedb.kv.sequence_requests import DrawnValues, DrawValues, HomeSequenceRequest, SequenceStates
 
 ExpectedValues = list[tuple[bytes, bytes | None]]
 Modifications = tuple[tuple[int, int], ...]
@@ -304,6 +304,7 @@ class AskApplied(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=24)
 
 Request = Union[
     DrawValues,
+    HomeSequenceRequest,
     AskApplied,
     TakeTimestamps,
     Read,
@@ -466,6 +467,7 @@ TOO_LONG: Final = "too long"
 
 Answer = Union[
     DrawnValues,
+    SequenceStates,
     AppliedUpTo,
     GivenTimestamps,
     MoveAnswer,

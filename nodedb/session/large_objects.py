@@ -91,7 +91,7 @@ class SessionLargeObjects:
         while True:
             if sequences.is_shared(tables.oids):
                 draw = session.sequence_values.draw
-                oid = await draw(tables.oids, sequences.home, session.interrupts)
+                oid = await draw(tables.oids, sequences.keeper_of(tables.oids), session.interrupts)
             else:
                 oid = await sequences.next_value(tables.oids)
             if await rows.add(ObjectRow(oid, session.user_id)):

@@ -122,7 +122,8 @@ class Services:
         session, sequences = self._session, self._session.node.sequences
         session.block.note_other_effects()
         if sequences.is_shared(sequence):
-            value = await session.sequence_values.draw(sequence, sequences.home, session.interrupts)
+            keeper = sequences.keeper_of(sequence)
+            value = await session.sequence_values.draw(sequence, keeper, session.interrupts)
         else:
             value = await sequences.next_value(sequence)
         session.sequence_values.note(sequence, value)

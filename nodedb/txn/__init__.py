@@ -103,6 +103,8 @@ Limits and differences: Isolation and locks
 * With several data groups, while a transaction of more than 50,000 keys or 16 MB commits, others
   wait for the keys between its first and last one in each index; old versions are kept for 10 s at
   least; and a session takes ``CACHE`` values of a sequence at a time.
+* In a cluster, a statement tries the locks of up to 1,024 rows at once, and releases those that it
+  has not come to before it waits. NOWAIT and SKIP LOCKED may meet such a lock for a moment.
 * A vshard does not move while a transaction holds a lock in it. A serializable transaction that
   read before the move and writes after it gets 40001, as may one of REPEATABLE READ that changes a
   moved row.

@@ -35,7 +35,7 @@ class CoordinationFacts(ABC):
     needs_catch_up: ClassVar[bool] = False
     """The oracle may be in another process, so a fresh snapshot has to await ``catch_up``."""
     shares_sequences: ClassVar[bool] = False
-    """Several processes draw from one sequence, so they ask the metadata leader for values."""
+    """Several processes draw from one sequence, so they ask its keeper for values."""
 
     hurried_ttl_seconds: ClassVar[int] = REPLICATED_TTL_SECONDS_MIN
     """How long replaced versions are kept while the disk is nearly full."""

@@ -33,7 +33,6 @@ from nodedb.kv.recall import recall
 from nodedb.kv.recent_writes import RecentWrites
 from nodedb.runtime.memory import TRANSACTION_BYTES_MAX, UNLIMITED, NodeMemory
 from nodedb.runtime.waiter import Interrupts, Waiter
-from nodedb.storage.key_codec import prefix_end
 from nodedb.txn.checks import ALL_CHECKS, Checks
 from nodedb.txn.coordination.one_log import SingleGroupCoordination, StandaloneCoordination
 from nodedb.txn.exported import ExportedSnapshots
@@ -494,17 +493,14 @@ class TransactionManager:
 
     async def load_keys(self, transaction: Transaction, keys: Iterable[bytes]) -> None:
         """Ask the groups how many rows share each key, where ``check_keys`` cannot tell."""
-        store = None
-        for key in keys:
-            check = waiting_check(transaction, key)
-            if check is not None and check.is_optimistic and transaction.participants is not None:
-                if store is None:
-                    store = self.statement_store(transaction)
-                    await store.catch_up()
-                    store = store.current()
-                transaction.participants.row_counts[key] = await store.count_keys(
-                    key, prefix_end(key), 2
-                )
+        participants = transaction.participants
+        wanted = sorted(
+            {key for key in keys if (c := waiting_check(transaction, key)) and c.is_optimistic}
+        )
+        if wanted and participants is not None:
+            store = self.statement_store(transaction)
+            await store.catch_up()
+            participants.row_counts.update(await store.current().count_under(wanted))
 
     def check_keys(self, transaction: Transaction, keys: Iterable[bytes]) -> None:
         """Check the waiting keys of deferrable constraints, and forget those that are unique.

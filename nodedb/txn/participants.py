@@ -16,9 +16,9 @@ wait for a leader or for a lock can be interrupted like any other wait of the se
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import defaultdict, deque
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum
 from itertools import repeat
 from typing import TYPE_CHECKING, Any, Final
@@ -31,6 +31,7 @@ from nodedb.kv.locks.table import ROW_MODES
 from nodedb.kv.ranged_dict import RangedDict, set_all, tables_in
 from nodedb.kv.recent_writes import ReadSet
 from nodedb.kv.request_locks import (
+    Granted,
     InspectKeys,
     LeftKey,
     NoteLeftKeys,
@@ -120,6 +121,22 @@ class FreshLocks:
     keys: tuple[bytes, ...]
 
 
+@dataclass(slots=True, eq=False)
+class EarlyState:
+    """What a statement has fetched for its next steps (``nodedb.txn.rows.early_locks``)."""
+
+    asked: dict[bytes, tuple[int, int]] = field(default_factory=dict)
+    """The group and the mode of each key that was requested, whatever the answer was."""
+    granted: dict[bytes, tuple[Granted, int]] = field(default_factory=dict)
+    """The answer that has granted a key, and the key's position in it."""
+    inspected: dict[bytes, bool] = field(default_factory=dict)
+    """The keys whose entry in ``Participants.seen`` is recent, and whether each was settled."""
+    knows_writers: bool = False
+    """The holders of the inspected keys were asked, so it is known which are settled."""
+    rowids: dict[int, deque[int]] = field(default_factory=dict)
+    """By storage, the ids under which the next rows without a primary key were requested."""
+
+
 class Participants:
     """One transaction's state in the data groups.
 
@@ -145,6 +162,8 @@ class Participants:
     """``left`` is complete above this timestamp, unless vshards have moved."""
     vouched: tuple[bytes, int, int] | None = None
     """A table's prefix, and two timestamps between which none of its rows has left its key."""
+    early: EarlyState | None = None
+    """Locks that its leaders have granted, but that count in ``modes`` only once claimed."""
     _unlocked: Waiter[None] | None = None
 
     def __init__(
@@ -447,8 +466,14 @@ class Participants:
         self.take_back((group_id, key) for key, group_id in changed.items())
 
     def take_back(self, places: Iterable[Place]) -> None:
-        """Have the leaders reduce its locks on keys to ``modes``, and drop its queued requests."""
-        modes = self.modes
+        """Have the leaders reduce its locks on keys to ``modes``, and drop its queued requests.
+
+        All early locks go too: the caller is about to wait, or has met what nobody expected.
+        """
+        modes, early, self.early = self.modes, self.early, None
+        if early is not None:
+            unclaimed = [(g, key) for key, (g, m) in early.asked.items() if modes.get(key, 0) < m]
+            places = dict.fromkeys((*places, *unclaimed))
         for group_id, keys in keys_by_group(places).items():
             freed = tuple(key for key in keys if key not in modes)
             weakened = tuple((key, 2 * modes[key] - 1) for key in keys if key in modes)

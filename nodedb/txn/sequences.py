@@ -9,7 +9,9 @@ PostgreSQL gives it a new file. Until their transaction commits its value lives 
 (``begin``), whatever is drawn from it; it is written with the transaction's rows (``write``), or
 forgotten without a trace.
 
-Under distributed coordination, the metadata leader is the *home* of all committed sequences.
+Under distributed coordination one process, its *keeper*, hands out a committed sequence's values.
+That is the leader of the sequence's home if it has one (``nodedb.txn.home_sequences``), and
+otherwise the metadata leader. The metadata leader writes the stored values of both kinds.
 """
 
 from __future__ import annotations
@@ -22,59 +24,25 @@ import msgspec
 from nodedb.kv.keys import SEQUENCE_STORAGE_ID, index_prefix, vshard_of
 from nodedb.kv.log_commands import RowWrites, encode_log_command
 from nodedb.runtime.errors import LeaderChanged
-from nodedb.runtime.waiter import Waiter
 from nodedb.storage.key_codec import prefix_end
-from sql.errors import NumericValueOutOfRange, SequenceGeneratorLimitExceeded, SqlError
+from nodedb.txn.running_sequence import Gate, RunningSequence
+from sql.errors import NumericValueOutOfRange, SqlError
 
 if TYPE_CHECKING:
-    from nodedb.runtime.waiter import Interrupts
+    from nodedb.runtime.waiter import Interrupts, Waiter
     from nodedb.txn.manager import TransactionManager
     from sql.catalog.descriptor import Sequence
 
-PREALLOCATED: Final = 32
-PREALLOCATED_MAX: Final = 1024
-BUSY_SECONDS: Final = 0.5
-"""At the home, a reservation that is used up within this time is followed by one twice as long."""
 _PREFIX: Final = index_prefix(SEQUENCE_STORAGE_ID, 1)
 _decoder: Final = msgspec.msgpack.Decoder(tuple[int, bool])
 
 
-class _Running:
-    """One sequence in memory: the exact state, and the value up to which the log has reserved."""
-
-    __slots__ = (
-        "ahead",
-        "generation",
-        "is_called",
-        "is_forgotten",
-        "is_private",
-        "last",
-        "remaining",
-        "reserved_at",
-        "reserving",
-        "steps",
-    )
-
-    def __init__(self, last: int, *, is_called: bool) -> None:
-        self.last = last
-        self.is_called = is_called
-        self.is_private = False
-        """Its transaction has not committed: nothing is written, and no other draws from it."""
-        self.is_forgotten = False
-        self.ahead, self.reserved_at = PREALLOCATED, float("-inf")
-        self.remaining = 0
-        self.steps: tuple[int, int, int] | None = None
-        """Increment and bounds that the reservation was made with: changed ones void it."""
-        self.generation = 0
-        """Grows when the value is set from outside.
-
-        A reservation under way then counts for nothing.
-        """
-        self.reserving: _Gate | None = None
+StoredValue = tuple[int, int, bool]
+"""The timestamp of a stored value's version, then its last_value and is_called."""
 
 
-class SequenceHome(Protocol):
-    """The way to the process that has the running values (``server.member.sequence_calls``)."""
+class SequenceKeeper(Protocol):
+    """The way to the process that has some sequences' running values (``nodedb.server.member``)."""
 
     async def draw(
         self, sequence: Sequence, wanted: int, interrupts: Interrupts
@@ -87,40 +55,64 @@ class SequenceHome(Protocol):
     async def read_all(self, sequences: list[Sequence]) -> list[tuple[int, bool]]:
         """Return (last_value, is_called) of each."""
 
+
+class LeaderKeeper(SequenceKeeper, Protocol):
+    """The way to the metadata leader."""
+
     def forget(self, storage_id: int) -> None:
         """Forget a storage that was dropped."""
 
 
-class Sequences:
-    """All sequences of a node. The methods named ``here`` are for the home."""
+class HomeKeeper(SequenceKeeper, Protocol):
+    """The way to the leaders of homes."""
 
-    home: SequenceHome
-    """Set in a member of a cluster, and asked where sequences are shared."""
+    async def give_back_all(self) -> None:
+        """Store the exact values that this process keeps, before it stops."""
+
+
+class Sequences:
+    """All sequences of a node. The methods named ``here`` are for the metadata leader."""
+
+    at_leader: LeaderKeeper
+    at_homes: HomeKeeper
+    """Both are set in a member of a cluster, and asked where sequences are shared."""
 
     def __init__(self, manager: TransactionManager) -> None:
         self._manager = manager
-        self._running: dict[int, _Running] = {}
+        self._running: dict[int, RunningSequence] = {}
+        self._replacing: set[int] = set()
+        """The storages for which a write of ``replace_here`` is in flight."""
 
     def is_shared(self, sequence: Sequence) -> bool:
-        """Tell whether the home has to be asked."""
+        """Tell whether the keeper has to be asked."""
         running = self._running.get(sequence.storage_id)
         return self._manager.coordination.shares_sequences and (
             running is None or not running.is_private
         )
 
-    def _find(self, sequence: Sequence) -> _Running:
+    def keeper_of(self, sequence: Sequence) -> SequenceKeeper:
+        """Return the way to a shared sequence's keeper."""
+        return self.at_homes if sequence.home else self.at_leader
+
+    def stored(self, sequence: Sequence) -> StoredValue:
+        """Return what this process's replica of the first data group has of a sequence."""
+        key = sequence_key(sequence.storage_id or sequence.id)
+        version, payload = self._manager.group.newest_version(key)
+        return version, *((sequence.start, False) if payload is None else _decoder.decode(payload))
+
+    def _find(self, sequence: Sequence) -> RunningSequence:
         storage_id = sequence.storage_id or sequence.id
         running = self._running.get(storage_id)
         if running is None:
-            stored = self._manager.group.newest(sequence_key(storage_id))
-            last, is_called = (sequence.start, False) if stored is None else _decoder.decode(stored)
-            running = self._running[storage_id] = _Running(last, is_called=is_called)
+            _, last, is_called = self.stored(sequence)
+            running = self._running[storage_id] = RunningSequence(last, is_called=is_called)
         return running
 
     async def _load(self, sequence: Sequence) -> None:
         """Wait for the value that another process has committed with the definition."""
         storage_id = sequence.storage_id or sequence.id
-        if self._manager.coordination.shares_sequences and storage_id not in self._running:
+        is_known = self.stored(sequence)[0] if sequence.home else storage_id in self._running
+        if self._manager.coordination.shares_sequences and not is_known:
             key = sequence_key(storage_id)
             await self._manager.settle(key, prefix_end(key))
 
@@ -130,7 +122,7 @@ class Sequences:
         steps = sequence.increment, sequence.min_value, sequence.max_value
         if running.remaining <= 0 or running.steps != steps:
             await self._ensure_reserved(sequence, running, 1)
-        running.last = _following(sequence, running)
+        running.last = running.following(sequence)
         running.is_called = True
         running.remaining = max(running.remaining - 1, 0)
         return running.last
@@ -140,19 +132,21 @@ class Sequences:
         running = self._running.get(sequence.storage_id or sequence.id)
         if running is None or running.remaining < wanted:
             return None
-        return _take(sequence, running, wanted)
+        return running.take(sequence, wanted)
 
     async def draw_here(self, sequence: Sequence, wanted: int) -> tuple[int, int]:
         """Return the first of the values given, and how many they are. 2200H at the end."""
         await self._load(sequence)
         running = self._find(sequence)
         await self._ensure_reserved(sequence, running, wanted)
-        return _take(sequence, running, wanted)
+        return running.take(sequence, wanted)
 
-    async def _ensure_reserved(self, sequence: Sequence, running: _Running, wanted: int) -> None:
+    async def _ensure_reserved(
+        self, sequence: Sequence, running: RunningSequence, wanted: int
+    ) -> None:
         if running.steps != (sequence.increment, sequence.min_value, sequence.max_value):
             running.steps = (sequence.increment, sequence.min_value, sequence.max_value)
-            self._set(running, running.last, is_called=running.is_called)
+            running.set(running.last, is_called=running.is_called)
         while not running.is_private:
             if running.is_forgotten:
                 raise LeaderChanged  # What was read anew since may give the same values.
@@ -163,19 +157,17 @@ class Sequences:
             else:
                 await self._reserve(sequence, running, wanted)
 
-    async def _reserve(self, sequence: Sequence, running: _Running, wanted: int) -> None:
+    async def _reserve(self, sequence: Sequence, running: RunningSequence, wanted: int) -> None:
         """Write a value some steps ahead; the steps in between may then be handed out."""
         manager = self._manager
         if manager.coordination.shares_sequences:
             if not manager.leader_term:
                 raise LeaderChanged
             # The entry goes to every process, and every session that draws waits for it.
-            now = manager.replicator.now()
-            is_busy, running.reserved_at = now < running.reserved_at + BUSY_SECONDS, now
-            running.ahead = min(2 * running.ahead, PREALLOCATED_MAX) if is_busy else PREALLOCATED
-        first, count = _stretch(sequence, running, wanted * -(-running.ahead // wanted))
-        ahead = _Running(first + (count - 1) * sequence.increment, is_called=True)
-        gate = running.reserving = _Gate()
+            running.pace(manager.replicator.now())
+        first, count = running.stretch(sequence, wanted * -(-running.ahead // wanted))
+        ahead = RunningSequence(first + (count - 1) * sequence.increment, is_called=True)
+        gate = running.reserving = Gate()
         generation = running.generation
         try:
             await self._write(sequence, ahead)
@@ -193,7 +185,7 @@ class Sequences:
                 f"({sequence.min_value}..{sequence.max_value})"
             )
         if self.is_shared(sequence):
-            await self.home.set_value(sequence, value, is_called=is_called)
+            await self.keeper_of(sequence).set_value(sequence, value, is_called=is_called)
         else:
             await self.set_here(sequence, value, is_called=is_called)
 
@@ -202,7 +194,7 @@ class Sequences:
         await self._load(sequence)
         running = self._find(sequence)
         before = running.last, running.is_called
-        self._set(running, value, is_called=is_called)
+        running.set(value, is_called=is_called)
         if running.is_private:
             return
         generation = running.generation
@@ -210,13 +202,8 @@ class Sequences:
             await self._write(sequence, running)
         except BaseException:
             if running.generation == generation:
-                self._set(running, before[0], is_called=before[1])
+                running.set(before[0], is_called=before[1])
             raise
-
-    @staticmethod
-    def _set(running: _Running, last: int, *, is_called: bool) -> None:
-        running.last, running.is_called, running.remaining = last, is_called, 0
-        running.generation += 1
 
     def state(self, sequence: Sequence) -> tuple[int, bool]:
         """Return (last_value, is_called) of one that is not shared."""
@@ -229,17 +216,40 @@ class Sequences:
 
     async def read_all(self, sequences: list[Sequence]) -> list[tuple[int, bool]]:
         """Return (last_value, is_called) of each."""
-        shared = {each.id: each for each in sequences if self.is_shared(each)}
-        states = await self.home.read_all(list(shared.values())) if shared else []
-        asked = dict(zip(shared, states, strict=True))
+        by_keeper: dict[SequenceKeeper, list[Sequence]] = {}
+        for each in filter(self.is_shared, sequences):
+            by_keeper.setdefault(self.keeper_of(each), []).append(each)
+        asked: dict[int, tuple[int, bool]] = {}
+        for keeper, kept in by_keeper.items():
+            asked.update(zip([s.id for s in kept], await keeper.read_all(kept), strict=True))
         return [asked.get(each.id) or self.state(each) for each in sequences]
 
     async def read_here(self, sequence: Sequence) -> tuple[int, bool]:
-        """Return (last_value, is_called)."""
+        """Return (last_value, is_called); of a sequence with a home, as they are stored."""
         await self._load(sequence)
-        return self.state(sequence)
+        return self.stored(sequence)[1:] if sequence.home else self.state(sequence)
 
-    async def _write(self, sequence: Sequence, running: _Running) -> None:
+    async def replace_here(
+        self, sequence: Sequence, value: StoredValue
+    ) -> tuple[bool, StoredValue]:
+        """Store a value for a home's leader, if the stored one has the version given (rule 118).
+
+        Tell whether it has, and return what is stored afterwards.
+        """
+        await self._load(sequence)
+        storage_id, (version, last, is_called) = sequence.storage_id, value
+        if not self._manager.leader_term or storage_id in self._replacing:
+            raise LeaderChanged
+        if (stored := self.stored(sequence))[0] != version:
+            return False, stored
+        self._replacing.add(storage_id)
+        try:
+            await self._propose(storage_id, last, is_called=is_called)
+        finally:
+            self._replacing.remove(storage_id)
+        return True, self.stored(sequence)
+
+    async def _write(self, sequence: Sequence, running: RunningSequence) -> None:
         await self._propose(
             sequence.storage_id or sequence.id, running.last, is_called=running.is_called
         )
@@ -255,7 +265,7 @@ class Sequences:
 
     def begin(self, sequence: Sequence, value: int, *, is_called: bool) -> None:
         """Begin a new storage, known to one transaction."""
-        running = _Running(value, is_called=is_called)
+        running = RunningSequence(value, is_called=is_called)
         running.is_private = True
         self._running[sequence.storage_id] = running
 
@@ -279,7 +289,7 @@ class Sequences:
         """Forget a storage that was begun in vain, or dropped."""
         self.forget_here(storage_id)
         if self._manager.coordination.shares_sequences:
-            self.home.forget(storage_id)
+            self.at_leader.forget(storage_id)
 
     def forget_here(self, storage_id: int) -> None:
         """Drop a storage's value from memory, so that the next use reads it again."""
@@ -310,62 +320,11 @@ class Sequences:
                 self._propose(storage_id, running.last, is_called=running.is_called)
         return bool(reserved)
 
-
-class _Gate(Waiter[None]):
-    """A waiter that several tasks can follow. They are woken in order."""
-
-    __slots__ = ("followers",)
-
-    def __init__(self) -> None:
-        super().__init__()
-        self.followers: list[Waiter[None]] = []
-
-    async def follow(self) -> None:
-        """Wait for the owner's result."""
-        follower: Waiter[None] = Waiter()
-        self.followers.append(follower)
-        await follower
-
-    def set_result(self, value: None) -> bool:
-        """Wake all followers."""
-        followers, self.followers = self.followers, []
-        result = super().set_result(value)
-        for follower in followers:
-            follower.set_result(None)
-        return result
-
-
-def _stretch(sequence: Sequence, running: _Running, wanted: int) -> tuple[int, int]:
-    """Return the next value, and how many of those wanted there are before a bound."""
-    first = _following(sequence, running)
-    bound = sequence.max_value if sequence.increment > 0 else sequence.min_value
-    return first, max(min(wanted, (bound - first) // sequence.increment + 1), 1)
-
-
-def _take(sequence: Sequence, running: _Running, wanted: int) -> tuple[int, int]:
-    first, count = _stretch(sequence, running, min(wanted, running.remaining))
-    running.last, running.is_called = first + (count - 1) * sequence.increment, True
-    running.remaining -= count
-    return first, count
-
-
-def _following(sequence: Sequence, running: _Running) -> int:
-    """Return the value after the present one."""
-    if not running.is_called:
-        return running.last
-    value = running.last + sequence.increment
-    if sequence.min_value <= value <= sequence.max_value:
-        return value
-    kind, bound = (
-        ("maximum", sequence.max_value)
-        if sequence.increment > 0
-        else ("minimum", sequence.min_value)
-    )
-    if not sequence.cycle:
-        raise SequenceGeneratorLimitExceeded(
-            f'nextval: reached {kind} value of sequence "{sequence.name}" ({bound})'
-        )
-    return sequence.min_value if sequence.increment > 0 else sequence.max_value
+    async def stop(self) -> None:
+        """Store the exact values of all sequences that this process keeps."""
+        self.write_back()
+        if self._manager.coordination.shares_sequences:
+            await self.at_homes.give_back_all()
 
 
 def sequence_key(storage_id: int) -> bytes:

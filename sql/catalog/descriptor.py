@@ -680,6 +680,11 @@ class Sequence(SchemaObject, frozen=True, kw_only=True):
     storage_id: int = 0
     temporary_session: int = 0
     unlogged: bool = False
+    home: int = 0
+    """The vshard whose leader hands out its values in a cluster; 0: the metadata leader does.
+
+    Once committed, this changes only together with ``storage_id``.
+    """
 
     def needs(self) -> Iterator[Need]:
         """Yield the column that it belongs to."""

@@ -20,11 +20,12 @@ import weakref
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field, replace
 from functools import partial
-from itertools import chain, count, groupby, islice
+from itertools import chain, count, groupby, islice, takewhile
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 from sql.catalog.derived_keys import same_columns
+from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.catalog.publishing import check_identity
 from sql.errors import ForeignKeyViolation
 from sql.executor.after_queue import AFTER
@@ -32,6 +33,7 @@ from sql.executor.key_lookups import (
     Constraint,
     constraint_of,
     in_batches,
+    index_keys,
     parent_rows,
     pick,
     referencing_rows,
@@ -39,6 +41,7 @@ from sql.executor.key_lookups import (
 from sql.executor.key_partitions import Key
 from sql.executor.node import BATCH_ROWS, chunks, datum_bytes
 from sql.executor.ruled_actions import act_by_statements, has_rules
+from sql.executor.scan_counts import by_index
 from sql.executor.violations import describe_key
 from sql.functions.trigger_functions import are_identical
 
@@ -48,6 +51,7 @@ if TYPE_CHECKING:
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import ForeignKey, Table
     from sql.executor.join import LoopCode
+    from sql.executor.store import EarlyLocks
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
 
@@ -493,6 +497,27 @@ class ForeignKeyWork:
         return values
 
     async def _check(self, changes: StatementChanges, context: ExecutionContext) -> None:
+        early: EarlyLocks | None = context.store.early_locks
+        if early is None:
+            await self._check_each(changes, context)
+            return
+        try:
+            for number, keys in changes.new_keys.items():
+                _want_parents(self.outgoing[number], keys, early, context)
+            await early.take()
+            await self._check_each(changes, context)
+        finally:
+            early.release()
+
+    def want_parents_of(
+        self, rows: Sequence[Row], early: EarlyLocks, context: ExecutionContext
+    ) -> None:
+        """Announce the locks that the checks of new rows will need."""
+        for constraint in self.outgoing:
+            keys = dict.fromkeys(pick(row, constraint.key.columns) for row in rows)
+            _want_parents(constraint, keys, early, context)
+
+    async def _check_each(self, changes: StatementChanges, context: ExecutionContext) -> None:
         queue: DeferredChecks | None = context.cache.get(DEFERRED)
         for number, keys in changes.new_keys.items():
             if not keys:
@@ -503,6 +528,19 @@ class ForeignKeyWork:
             else:
                 # Triggers, or other parts of the statement, may have changed the rows again.
                 await check_parents(constraint, keys, context, only_present=AFTER in context.cache)
+
+
+def _want_parents(
+    constraint: Constraint, keys: Iterable[Key], early: EarlyLocks, context: ExecutionContext
+) -> None:
+    """Announce the first batch of parents, if their keys tell where they are."""
+    queue: DeferredChecks | None = context.cache.get(DEFERRED)
+    if constraint.cast is not None or (queue is not None and queue.defers(constraint.key)):
+        return
+    whole = [key for key in islice(keys, BATCH_ROWS) if None not in key]
+    for part, share in constraint.by_parent(context.catalog, whole):
+        if part.key.referenced_index_id == PRIMARY_INDEX_ID and early.is_remote(part.parent):
+            early.want_rows(part.parent, index_keys(part, share), "key share")
 
 
 async def _lock_children(
@@ -643,6 +681,9 @@ async def _lock_parents(
             with_parent |= set(share).difference(without)
         return [key for key in keys if key not in with_parent]
     missing: list[Key] = []
+    early: EarlyLocks | None = context.store.early_locks
+    if early is not None and constraint.key.referenced_index_id == PRIMARY_INDEX_ID:
+        keys = keys[await _lock_unread(constraint, keys, early, context, at_snapshot=at_snapshot) :]
     while keys:
         found = await parent_rows(constraint, keys, context, for_child=at_snapshot)
         missing += [key for key in keys if key not in found]
@@ -656,6 +697,31 @@ async def _lock_parents(
             if newest is None or (changed and _has_other_key(constraint, row, newest))
         ]
     return missing
+
+
+async def _lock_unread(
+    constraint: Constraint,
+    keys: list[Key],
+    early: EarlyLocks,
+    context: ExecutionContext,
+    *,
+    at_snapshot: bool,
+) -> int:
+    """Lock the leading parents that are there and free, without a read; return their number.
+
+    The grant of a lock carries the row's newest version, which is all that the check needs.
+    """
+    parent, is_announced = constraint.parent, early.are_held
+    whole = index_keys(constraint, takewhile(lambda key: None not in key, keys))
+    locked = 0
+    try:
+        locked = await early.lock_present(parent, whole, at_snapshot=at_snapshot)
+    finally:
+        if not is_announced or locked < len(whole):
+            early.release()
+    if locked:
+        context.store.count_scan(by_index(parent, PRIMARY_INDEX_ID), locked, locked)
+    return locked
 
 
 def _has_other_key(constraint: Constraint, row: Row, newest: Row) -> bool:

@@ -12,6 +12,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from sql.catalog.keys import key_positions
+from sql.executor.early import early_locks
 from sql.executor.join import LoopCode
 from sql.executor.members import HierarchyNotes, TreeMemberCode, TreeMemberNotes, TreeMembers
 from sql.executor.merge import MergeNode
@@ -84,10 +85,19 @@ class HierarchyChange(ModifyNode):
             groups.setdefault(row[origin], []).append(row)
         unmatched = groups.pop(None, None)
         done = []
+        is_batch = self.may_lock_early and len(groups) > 1 and not self._members.can_tell_order
+        early = early_locks(self.target.table, context) if is_batch else None
+        if early is not None:
+            for table_id, group in groups.items():
+                joined = [row + row[stored] for row in group]
+                await self._node(table_id, context).want(joined, early, context)
+            await early.take()
         for table_id, group in groups.items():
             node = self._node(table_id, context)
             done += await node.apply([row + row[stored] for row in group], context, changes)
             await context.checkpoint()
+        if early is not None:
+            early.release()
         if unmatched and isinstance(self._named, MergeNode):
             done += await self._named.apply(unmatched, context, changes)
         return done
@@ -200,6 +210,7 @@ class TreeMemberUpdate(UpdateAction):
         keys = changed & key_positions(table)
         assign = _own_assignment(update.assign, member, self._width)
         super().__init__("update" if keys else "no key update", assign, changed, None)
+        self.drawn = update.drawn
         if keys and update.keys is not None:
             names = [named.target.table.columns[position].name for position in update.keys[0]]
             places = tuple(table.column_by_name[name].position for name in names)

@@ -20,7 +20,7 @@ from sql.executor.key_casts import KeyCast
 from sql.executor.key_partitions import Key, compare_alike, converted, spread
 from sql.executor.node import BATCH_ROWS
 from sql.executor.scan_counts import by_index, whole_table
-from sql.executor.store import KeySpan, TableAccess
+from sql.executor.store import TableAccess
 from sql.types.collated import collated_type
 from sql.types.compare import hash_key
 from sql.types.locales import PLAIN
@@ -167,6 +167,14 @@ def _index_columns(table: Table, index_id: int) -> tuple[int, ...]:
     return tuple(k.position for k in index.keys)
 
 
+def index_keys(constraint: Constraint, keys: Iterable[Key]) -> list[Key]:
+    """Return keys without NULLs as the parent's referenced index has them."""
+    parent, referenced = constraint.parent, constraint.key.referenced_columns
+    columns = _index_columns(parent, constraint.key.referenced_index_id)
+    order = [referenced.index(column) for column in columns]
+    return [tuple([converted(parent, referenced[at], key[at]) for at in order]) for key in keys]
+
+
 async def parent_rows(
     constraint: Constraint,
     keys: Collection[Key],
@@ -180,12 +188,8 @@ async def parent_rows(
     """
     parent = constraint.parent
     index_id = constraint.key.referenced_index_id
-    referenced = constraint.key.referenced_columns
-    order = [referenced.index(c) for c in _index_columns(parent, index_id)]
     whole = [key for key in keys if None not in key]
-    looked_up = [
-        tuple([converted(parent, referenced[at], key[at]) for at in order]) for key in whole
-    ]
+    looked_up = index_keys(constraint, whole)
     await context.store.catch_up()
     store = context.store.parents() if for_child else context.store.current()
     if index_id == PRIMARY_INDEX_ID:
@@ -222,14 +226,7 @@ async def referencing_rows(
     index_id, order = found
     for some in in_batches(wanted):
         prefixes = [tuple([converted(child, columns[at], key[at]) for at in order]) for key in some]
-        if index_id == PRIMARY_INDEX_ID:
-            for prefix in prefixes:
-                cursor = store.scan(child, [KeySpan(prefix, prefix)])
-                while batch := await cursor.next_batch():
-                    rows += batch
-                    await context.checkpoint()
-        else:
-            rows += chain(*await store.get_by_index(TableAccess(child), index_id, prefixes))
+        rows += chain(*await store.get_by_index(TableAccess(child), index_id, prefixes))
         await context.checkpoint()
     store.count_scan(by_index(child, index_id), len(wanted), len(rows))
     # An index of citext finds more than a parent of text asks for.

@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sql.executor.node import PlanNode
+    from sql.executor.store import EarlyLocks
     from sql.executor.target import ChangeNotes, TargetCode
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
@@ -27,13 +28,14 @@ if TYPE_CHECKING:
 class MergeAction:
     """One WHEN over joined rows. ``node`` writes, None: DO NOTHING.
 
-    ``values`` makes the row of an INSERT.
+    ``values`` makes the row of an INSERT, and draws from the sequences ``drawn`` for it.
     """
 
     is_matched: bool
     condition: LoopCode | None
     node: ModifyNode | None
     values: LoopCode | None
+    drawn: tuple[int, ...] = ()
 
 
 class MergeNode(ModifyNode):
@@ -78,6 +80,12 @@ class MergeNode(ModifyNode):
             done += await self._merge([row], context, changes)
         return done
 
+    async def want(self, rows: list[Row], early: EarlyLocks, context: ExecutionContext) -> None:
+        """Announce the locks of matched rows, if it takes no condition to tell their WHEN."""
+        first = next((action for action in self.actions if action.is_matched), None)
+        if first is not None and first.condition is None and isinstance(first.node, ChangeNode):
+            await first.node.want(rows, early, context)
+
     async def _merge(
         self, rows: list[Row], context: ExecutionContext, changes: ChangeNotes | None
     ) -> list[Row]:
@@ -95,7 +103,8 @@ class MergeNode(ModifyNode):
                     rows += await self._change(action.node, taken, context, changes, done)
             for action, taken in zip(self.actions, chosen, strict=True):
                 if action.values is not None and action.node is not None and taken:
-                    news = [await run_code(action.values, row, context) for row in taken]
+                    with context.session.drawing(action.drawn, len(taken)):
+                        news = [await run_code(action.values, row, context) for row in taken]
                     done += await action.node.apply(news, context, changes)
         return done
 

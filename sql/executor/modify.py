@@ -22,10 +22,12 @@ from sql.errors import (
     SqlError,
 )
 from sql.executor.after_queue import AFTER
+from sql.executor.early import Windows, clustering_key, early_locks, gathered
 from sql.executor.exclusion import first_violation, is_excluded
+from sql.executor.foreign_keys import StatementChanges
 from sql.executor.join import LoopCode, run_code
 from sql.executor.node import Batches, PlanNode, RowMeter, RunningNode, chunks
-from sql.executor.store import LockedRow, LockStrength
+from sql.executor.store import ConflictRule, EarlyLocks, LockedRow, LockStrength
 from sql.executor.target import until_fault
 from sql.executor.triggers import decide, refuse_changed
 from sql.executor.wrappers import Details, ForeignChange
@@ -53,6 +55,10 @@ class ModifyNode(PlanNode):
     before: Sequence[TriggerCode] = ()
     runs_programs = False
     """Whether it calls a volatile routine: that sees the rows before its own, and may write."""
+    may_lock_early = False
+    """Whether it waits for nothing but rows, so that it may read and lock ahead of its work."""
+    has_one_batch = False
+    """Whether its input is a short VALUES list, so that the end follows the first batch at once."""
     is_returned = False
     """Whether the statement that it is part of has RETURNING."""
 
@@ -104,6 +110,9 @@ class ModifyNode(PlanNode):
         operator = self.children[0].open(context)
         if self.runs_programs:
             operator = RunningNode(_one_by_one(operator))
+        early = context.store.early_locks if self.may_lock_early else None
+        if early is not None and not self.has_one_batch and early.is_remote(self.target.table):
+            operator = RunningNode(gathered(operator))
         try:
             while rows := await operator.next_batch():
                 done = await self.apply(rows, context, changes)
@@ -124,6 +133,8 @@ class ModifyNode(PlanNode):
         finally:
             operator.close()
             meter.release()
+            if early is not None:
+                early.release()
 
     async def accepted(
         self, rows: Sequence[Row], context: ExecutionContext
@@ -212,6 +223,11 @@ class ConflictCode:
     views: tuple[tuple[str, LoopCode], ...] = ()
     """The views that are written through, and whether each shows the existing row."""
 
+    @property
+    def rule(self) -> ConflictRule:
+        """What storage has to know of it."""
+        return ConflictRule(self.arbiters, self.strength, self.changed)
+
     async def chosen(self, context: ExecutionContext) -> tuple[int, ...]:
         """Return the arbiters of this execution; 42P10 when none is left."""
         found = []
@@ -271,12 +287,35 @@ class InsertNode(ModifyNode):
         if self._conflict is not None:
             return await self._insert_each(rows, self._conflict, context, changes)
         rows, fault = await self.accepted(rows, context)
+        is_last = self.has_one_batch and fault is None and AFTER not in context.cache
+        if is_last and type(changes) is StatementChanges and changes.work.outgoing:
+            await self._lock_with_parents(rows, changes, context)
         await target.insert(rows, context)
         if fault is not None:
             raise fault
         if changes is not None:
             changes.inserted(rows)
         return rows
+
+    async def _lock_with_parents(
+        self, rows: list[Row], changes: StatementChanges, context: ExecutionContext
+    ) -> None:
+        """Request the rows' keys together with the parents that the statement's end will lock."""
+        early = context.store.early_locks
+        if early is not None and self.may_lock_early:
+            if early.is_remote(self.target.table):
+                early.want_writes(self.target.access, (), rows)
+            changes.work.want_parents_of(rows, early, context)
+            await early.take()
+
+    def want_conflicts(self, rows: Sequence[Row], early: EarlyLocks) -> None:
+        """Announce rows for ON CONFLICT, unless something else is locked or run between them."""
+        target, conflict = self.target, self._conflict
+        is_plain = not (target.exclusions or target.foreign) and (
+            target.triggers is None or not target.triggers.has_row_triggers
+        )
+        if conflict is not None and is_plain:
+            early.want_conflicts(target.access, rows, conflict.rule)
 
     async def _insert_each(
         self,
@@ -289,10 +328,18 @@ class InsertNode(ModifyNode):
             conflict = replace(conflict, arbiters=await conflict.chosen(context), tests={})
         rows, fault = await self.target.permitted(self.policy_check, rows, context)
         done = []
-        for row in rows:
+        is_batch = self.may_lock_early and len(rows) > 1
+        early = early_locks(self.target.table, context) if is_batch else None
+        windows = None if early is None else Windows(early, len(rows))
+        for at, row in enumerate(rows):
+            if windows is not None and (window := windows.due(at)):
+                self.want_conflicts(rows[window], windows.early)
+                await windows.early.take()
             result = await self._insert_one(row, conflict, context, changes)
             if result is not None:
                 done.append(result)
+        if early is not None:
+            early.release()
         if fault is not None:
             raise fault
         return done
@@ -450,6 +497,10 @@ class ChangeNode(ModifyNode):
             final.append(row)
         return newest, final
 
+    async def want(self, rows: list[Row], early: EarlyLocks, context: ExecutionContext) -> None:
+        """Announce the locks that ``apply`` will need for these rows."""
+        await self.action.want(self, rows, early, context)
+
     def _targets(self, rows: list[Row], context: ExecutionContext) -> tuple[list[Row], list[Row]]:
         """Return the target rows that come for the first time, and the rows that they are in."""
         key = self.target.table.clustering_key
@@ -500,6 +551,16 @@ class ChangeAction:
         )
         return locked
 
+    async def want(
+        self, node: ChangeNode, joined: list[Row], early: EarlyLocks, context: ExecutionContext
+    ) -> None:
+        """Announce the locks that these joined rows will need."""
+        del context
+        table, olds = node.target.table, list(map(node.places.old_row, joined))
+        early.want_rows(table, [clustering_key(table, old) for old in olds], self._strength)
+        if self.verb == "Delete":
+            early.want_writes(node.target.access, olds, ())
+
     async def write(
         self,
         node: ChangeNode,  # noqa: ARG002
@@ -524,6 +585,8 @@ class UpdateAction(ChangeAction):
 
     verb = "Update"
     purpose = "updating"
+    drawn: tuple[int, ...] = ()
+    """The sequences that ``assign`` draws from for each row (``sql.planner.draws``)."""
 
     def __init__(
         self,
@@ -543,20 +606,43 @@ class UpdateAction(ChangeAction):
         """Lock target rows, weakly where their keys stay."""
         if self.keys is None or self._strength != "update":
             return await super().lock(node, olds, joined, context)
+        early = early_locks(node.target.table, context) if len(olds) > 1 else None
+        # If early locks are held, a caller has announced these rows together with others.
+        windows = None if early is None or early.are_held else Windows(early, len(olds))
         table, store = node.target.table, context.store
         locked: list[LockedRow] = []
-        for old, row in zip(olds, joined, strict=True):
-            strength = await self._strength_for(old, row, context)
-            (result,) = await store.lock(table, [old], strength, "wait", self.purpose)
-            newest = result.row
-            if strength != "update" and result.changed and newest is not None:
-                # Its keys may have been changed since: then the weaker lock is not enough.
-                strength = await self._strength_for(newest, row, context)
-                if strength == "update":
-                    (again,) = await store.lock(table, [newest], strength, "wait", self.purpose)
-                    result = LockedRow(again.row, changed=True)
-            locked.append(result)
+        try:
+            for at, (old, row) in enumerate(zip(olds, joined, strict=True)):
+                if windows is not None and (window := windows.due(at)):
+                    await self.want(node, joined[window], windows.early, context)
+                    await windows.early.take()
+                strength = await self._strength_for(old, row, context)
+                (result,) = await store.lock(table, [old], strength, "wait", self.purpose)
+                newest = result.row
+                if strength != "update" and result.changed and newest is not None:
+                    # Its keys may have been changed since: then the weaker lock is not enough.
+                    strength = await self._strength_for(newest, row, context)
+                    if strength == "update":
+                        (again,) = await store.lock(table, [newest], strength, "wait", self.purpose)
+                        result = LockedRow(again.row, changed=True)
+                locked.append(result)
+        finally:
+            if windows is not None:
+                windows.early.release()
         return locked
+
+    async def want(
+        self, node: ChangeNode, joined: list[Row], early: EarlyLocks, context: ExecutionContext
+    ) -> None:
+        """Announce the locks that these joined rows will need, each in its strength."""
+        if self.keys is None or self._strength != "update":
+            await super().want(node, joined, early, context)
+            return
+        table = node.target.table
+        for row in joined:
+            old = node.places.old_row(row)
+            strength = await self._strength_for(old, row, context)
+            early.want_rows(table, (clustering_key(table, old),), strength)
 
     async def _strength_for(self, old: Row, joined: Row, context: ExecutionContext) -> LockStrength:
         """Return the lock that a row needs: the strong one only if its keys change."""
@@ -578,7 +664,11 @@ class UpdateAction(ChangeAction):
         changes: ChangeNotes | None,
     ) -> list[Row]:
         """Compute, verify, write."""
-        assigned, fault = await until_fault(self.assign, joined, context)
+        if self.drawn:
+            with context.session.drawing(self.drawn, len(joined)):
+                assigned, fault = await until_fault(self.assign, joined, context)
+        else:
+            assigned, fault = await until_fault(self.assign, joined, context)
         if fault is not None:
             olds, joined = olds[: len(assigned)], joined[: len(assigned)]
         if node.before or node.runs_programs:

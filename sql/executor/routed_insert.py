@@ -6,10 +6,11 @@ Source: PostgreSQL docs, "Table Partitioning", "INSERT".
 from __future__ import annotations
 
 from dataclasses import replace
-from itertools import groupby
+from itertools import groupby, repeat
 from typing import TYPE_CHECKING, Any
 
 from sql.catalog.keys import key_positions
+from sql.executor.early import Windows, early_locks
 from sql.executor.join import LoopCode, run_code
 from sql.executor.members import HierarchyNotes, TreeMemberCode, TreeMembers
 from sql.executor.modify import ConflictCode, InsertNode, ModifyNode
@@ -19,6 +20,7 @@ from sql.executor.wrappers import MOVED_INTO
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
+    from sql.executor.store import EarlyLocks
     from sql.executor.target import ChangeNotes, TargetCode
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
@@ -59,29 +61,53 @@ class RoutedInsertNode(ModifyNode):
         if len(ids) > 1 and self._conflict is None and not self.members.can_tell_order:
             done = await self._insert_grouped(rows, ids, context, changes)
         if done is None:
-            done, at = [], 0
-            for table_id, run in groupby(ids):
-                start, at = at, at + len(list(run))
-                member, node = self._node(table_id)
-                if changes.is_moving and member.target.foreign is not None:
-                    context.cache[MOVED_INTO, table_id] = True
-                own = list(map(member.to_own, rows[start:at]))
-                written = await node.apply(own, context, changes.of(member))
-                done += [(*member.to_named(row), table_id) for row in written]
-                await context.checkpoint()
+            done = await self._insert_in_order(rows, ids, context, changes)
         if fault is not None:
             raise fault
         return done
+
+    async def _insert_in_order(
+        self, rows: list[Row], ids: list[int], context: ExecutionContext, changes: HierarchyNotes
+    ) -> list[Row]:
+        """Insert each run of rows that go to one partition."""
+        is_batch = self.may_lock_early and self._conflict is not None and len(ids) > 1
+        early = early_locks(self.target.table, context) if is_batch else None
+        windows = None if early is None or self.members.can_tell_order else Windows(early, len(ids))
+        runs = [(table_id, len(list(run))) for table_id, run in groupby(ids)]
+        done: list[Row] = []
+        at = 0
+        for table_id, length in runs if windows is None else zip(ids, repeat(1)):
+            if windows is not None and (window := windows.due(at)):
+                await self._lock_for_conflicts(rows[window], ids[window], windows.early)
+            start, at = at, at + length
+            member, node = self._node(table_id)
+            if changes.is_moving and member.target.foreign is not None:
+                context.cache[MOVED_INTO, table_id] = True
+            own = list(map(member.to_own, rows[start:at]))
+            written = await node.apply(own, context, changes.of(member))
+            done += [(*member.to_named(row), table_id) for row in written]
+            await context.checkpoint()
+        if early is not None:
+            early.release()
+        return done
+
+    async def _lock_for_conflicts(self, rows: list[Row], ids: list[int], early: EarlyLocks) -> None:
+        for table_id, places in _by_partition(ids).items():
+            member, node = self._node(table_id)
+            own = [member.to_own(rows[at]) for at in places]
+            # These rows are not verified yet, and a NULL makes no key.
+            required = [c.position for c in member.target.table.visible_columns if c.not_null]
+            node.want_conflicts(
+                [r for r in own if all(r[at] is not None for at in required)], early
+            )
+        await early.take()
 
     async def _insert_grouped(
         self, rows: list[Row], ids: list[int], context: ExecutionContext, changes: HierarchyNotes
     ) -> list[Row] | None:
         """Insert one batch for each partition; None, and nothing is written, if any is refused."""
-        groups: dict[int, list[int]] = {}
-        for at, table_id in enumerate(ids):
-            groups.setdefault(table_id, []).append(at)
         batches = []
-        for table_id, places in _batches(groups):
+        for table_id, places in _batches(_by_partition(ids)):
             member, node = self._node(table_id)
             to_own = member.to_own
             own, fault = await node.accepted([to_own(rows[at]) for at in places], context)
@@ -90,13 +116,22 @@ class RoutedInsertNode(ModifyNode):
             batches.append((member, places, own))
             await context.checkpoint()
         done = rows[: len(ids)]
-        for member, places, own in batches:
-            await member.target.insert(own, context)
-            changes.of(member).inserted(own)
-            if self.returning is not None or changes.is_moving:
-                for at, row in zip(places, own, strict=True):
-                    done[at] = (*member.to_named(row), ids[at])
-            await context.checkpoint()
+        early = early_locks(self.target.table, context) if len(batches) > 1 else None
+        try:
+            if early is not None and len(ids) <= BATCH_ROWS:
+                for member, _, own in batches:
+                    early.want_writes(member.target.access, (), own)
+                await early.take()
+            for member, places, own in batches:
+                await member.target.insert(own, context)
+                changes.of(member).inserted(own)
+                if self.returning is not None or changes.is_moving:
+                    for at, row in zip(places, own, strict=True):
+                        done[at] = (*member.to_named(row), ids[at])
+                await context.checkpoint()
+        finally:
+            if early is not None:
+                early.release()
         return done
 
     def _node(self, table_id: int) -> tuple[TreeMemberCode, InsertNode]:
@@ -109,6 +144,14 @@ class RoutedInsertNode(ModifyNode):
             node.adopt_checks(self, member.on_named)
             found = self._nodes[table_id] = member, node
         return found
+
+
+def _by_partition(ids: list[int]) -> dict[int, list[int]]:
+    """Return the positions of each partition's rows."""
+    groups: dict[int, list[int]] = {}
+    for at, table_id in enumerate(ids):
+        groups.setdefault(table_id, []).append(at)
+    return groups
 
 
 def _batches(groups: dict[int, list[int]]) -> Iterator[tuple[int, list[int]]]:

@@ -9,8 +9,10 @@ scan with its filter and projection is one generated loop.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
+from contextlib import nullcontext
 from functools import partial
 from itertools import islice
+from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, TypeGuard
 
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
@@ -34,6 +36,8 @@ from sql.types.array import ArrayValue
 from sql.types.catalog import TEXT, VARCHAR
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from sql.catalog.catalog import VirtualTable
     from sql.catalog.descriptor import Sequence as SequenceDescriptor
     from sql.catalog.descriptor import Table
@@ -137,6 +141,8 @@ class ValuesNode(StagedNode):
     """Literal rows; each is a compiled value function, or if all are constant the row itself."""
 
     name = "Values Scan"
+    drawn: Mapping[int, tuple[int, ...]] = MappingProxyType({})
+    """The sequences that a batch is sure to draw from, by the position of its first row."""
     batch_rows = BATCH_ROWS
 
     def __init__(
@@ -156,7 +162,9 @@ class ValuesNode(StagedNode):
         for start in range(0, len(self._rows), self.batch_rows):
             batch = list(self._rows[start : start + self.batch_rows])
             if not self._are_constant:
-                batch = [await f(context) if is_async else f(context) for f, is_async in batch]
+                drawn = self.drawn.get(start)
+                with context.session.drawing(drawn, 1) if drawn else nullcontext():
+                    batch = [await f(context) if is_async else f(context) for f, is_async in batch]
             batch = await self.staged(batch, context)
             if batch:
                 yield batch

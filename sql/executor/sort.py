@@ -9,6 +9,7 @@ from itertools import groupby
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.errors import InvalidRowCountInLimitClause, InvalidRowCountInResultOffsetClause
+from sql.executor.early import clustering_key, early_locks
 from sql.executor.external_sort import SortedRuns
 from sql.executor.node import BATCH_ROWS, SLOTS, Batches, PlanNode, RowMeter
 from sql.executor.ordering import SortSpec, sorted_positions
@@ -381,6 +382,28 @@ async def _lock_members(
     """Lock each row in the table that it is in, in the order of the rows."""
     origin, _, stored = target.positions[len(target.table.columns) :][:3]
     found = [(at, row) for at, row in enumerate(current) if row and row[origin] is not None]
+    early = early_locks(target.table, context) if len(found) > 1 else None
+    try:
+        if early is not None:
+            for _, row in found:
+                if (member := members[row[origin]]).foreign is None:
+                    early.want_rows(member, (clustering_key(member, row[stored]),), target.strength)
+            await early.take()
+        await _lock_runs(target, members, found, current, changed, context)
+    finally:
+        if early is not None:
+            early.release()
+
+
+async def _lock_runs(
+    target: LockTarget,
+    members: Mapping[int, Table],
+    found: list[tuple[int, Row]],
+    current: list[Row | None],
+    changed: list[bool],
+    context: ExecutionContext,
+) -> None:
+    origin, _, stored = target.positions[len(target.table.columns) :][:3]
     for member_id, run in groupby(found, lambda each: each[1][origin]):
         member, wanted = members[member_id], list(run)
         if member.foreign is not None:

@@ -16,7 +16,7 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Mapping, Sequence
+    from collections.abc import AsyncGenerator, Iterable, Mapping, Sequence
 
     from sql.catalog.descriptor import Table
     from sql.catalog.tokens import TokenQuery, TokenRange
@@ -177,12 +177,65 @@ class LockedRow(NamedTuple):
     changed: bool
 
 
+class ConflictRule(NamedTuple):
+    """ON CONFLICT as ``Store.insert_or_conflict`` is told of it, and the columns that it sets."""
+
+    arbiters: tuple[int, ...]
+    strength: LockStrength | None
+    changed: frozenset[int]
+
+
+class EarlyLocks(Protocol):
+    """Requests the row locks of several steps together, where each request is a round trip.
+
+    The wishes are hints. They change no result and no error, and the steps still ask the store for
+    their locks. A lock that no step has asked for is released before any wait for a row.
+    """
+
+    @property
+    def are_held(self) -> bool:
+        """Whether the last ``take`` still counts: nothing has released its locks since."""
+
+    def is_remote(self, table: Table) -> bool:
+        """Tell whether locking a table's rows may take requests at all."""
+
+    def want_rows(
+        self, table: Table, keys: Iterable[tuple[Datum, ...]], strength: LockStrength
+    ) -> None:
+        """Expect the rows with these clustering keys to be locked."""
+
+    def want_writes(self, access: TableAccess, gone: Sequence[Row], come: Sequence[Row]) -> None:
+        """Expect the rows ``come`` to take the place of ``gone``; either may be empty."""
+
+    def want_conflicts(self, access: TableAccess, rows: Sequence[Row], rule: ConflictRule) -> None:
+        """Expect ``insert_or_conflict`` to be called for each of these rows, in this order."""
+
+    async def take(self) -> None:
+        """Try all that was wished for. The caller has to ``release``, also after an error."""
+
+    async def lock_present(
+        self, table: Table, keys: Sequence[tuple[Datum, ...]], *, at_snapshot: bool
+    ) -> int:
+        """Lock rows FOR KEY SHARE without reading them first, and return how many of them.
+
+        It stops at the first that is absent or in use, or with ``at_snapshot`` newer than the
+        transaction's snapshot. The caller has to ``release``.
+        """
+
+    def release(self) -> None:
+        """Release the locks that no step has asked for."""
+
+
 class Store(Protocol):
     """One statement's access to rows."""
 
     @property
     def lanes(self) -> LaneState | None:
         """Set where reads cost round trips, and those of several lanes can share one."""
+
+    @property
+    def early_locks(self) -> EarlyLocks | None:
+        """None where a lock never takes a request."""
 
     async def get(self, table: Table, key: tuple[Datum, ...]) -> Row | None:
         """Return the row with this clustering key."""

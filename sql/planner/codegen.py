@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
 from sql.planner import runtime
-from sql.planner.draws import drawn_sequences
+from sql.planner.draws import drawn_sequences, may_interfere
 from sql.planner.parameter_lists import ParameterList, parameter_list
 from sql.planner.parts import AllTrue, Outlined, TupleOf, regrouped
 from sql.planner.walk import (
@@ -703,7 +703,14 @@ def batch_function(
     writer.line("out = []")
     writer.line("append = out.append")
     drawing: AbstractContextManager[None] = nullcontext()
-    if not conditions and (drawn := drawn_sequences(expressions or ())):
+    if (drawn := drawn_sequences(expressions or ())) and not may_interfere(conditions):
+        if conditions:  # They go first, because only the rows that pass will draw.
+            writer.line("passed = []")
+            with writer.block("for r in rows:"):
+                writer.guard_all(conditions, "continue")
+                writer.line("passed.append(r)")
+            writer.line("rows = passed")
+            conditions = ()
         drawing = writer.block(
             f"with context.session.drawing({writer.constant(drawn)}, len(rows)):"
         )

@@ -17,21 +17,28 @@ CURRVAL_NAMES: Final = ("currval", "lastval")
 
 
 def drawn_sequences(expressions: Iterable[Any]) -> tuple[int, ...]:
-    """Return a sequence's OID for each expression that is its ``nextval``, cast or not.
+    """Return a sequence's OID for each ``nextval`` that computing the expressions is sure to call.
 
-    None at all beside anything else that might look at a sequence, or set it.
+    That is one that stands only in casts and in the arguments of calls, and not in CASE and the
+    like. None at all beside anything else that might look at a sequence, or set it.
     """
-    drawn, others = [], []
-    for each in expressions:
-        call = each
-        while isinstance(call, b.CastExpr):
-            call = call.operand
-        match call:
-            case b.CallExpr(args=(b.Const(value=int() as oid),)) if call.function.name == "nextval":
+    drawn, others, stack = [], [], list(expressions)
+    while stack:
+        match each := stack.pop():
+            case b.CallExpr(args=(b.Const(value=int() as oid),)) if each.function.name == "nextval":
                 drawn.append(oid)
+            case b.CastExpr():
+                stack.append(each.operand)
+            case b.CallExpr() if each.function.call is None and not _may_interfere(each):
+                stack += each.args
             case _:
                 others.append(each)
-    return () if not drawn or any(map(_may_interfere, walk(tuple(others)))) else tuple(drawn)
+    return () if not drawn or may_interfere(others) else tuple(drawn)
+
+
+def may_interfere(expressions: Iterable[Any]) -> bool:
+    """Tell whether expressions might look at a sequence, draw from it, or set it."""
+    return any(map(_may_interfere, walk(tuple(expressions))))
 
 
 def _may_interfere(node: Any) -> bool:

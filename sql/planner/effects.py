@@ -102,6 +102,15 @@ class CallRules:
             for f in called_functions(tuple(expressions))
         )
 
+    def waits_only_for_rows(self, expressions: Any) -> bool:
+        """Tell whether nothing among expressions sleeps, or takes a lock of another kind."""
+        return not self._is_volatile or not any(
+            f.volatility == "volatile"
+            and (f.is_async or f.call is not None)
+            and f.name != "nextval"
+            for f in called_functions(tuple(expressions))
+        )
+
     def cheapest_first(self, conditions: list[Any]) -> list[Any]:
         """Order conditions: those with routines by their COST, sub-queries after their equals."""
         if not self._runs_routines:

@@ -11,8 +11,16 @@ from sql.executor.modify import InsertNode, ModifyNode
 from sql.executor.routed_insert import RoutedInsertNode
 from sql.executor.triggers import NO_COLUMNS
 from sql.planner.codegen import condition_function, positions, row_function
+from sql.planner.draws import drawn_sequences
 from sql.planner.guards import policy_function
-from sql.planner.modify import TargetCodes, change_node, hierarchy_node, runs_programs, scanned_ids
+from sql.planner.modify import (
+    TargetCodes,
+    change_node,
+    hierarchy_node,
+    may_lock_early,
+    runs_programs,
+    scanned_ids,
+)
 from sql.planner.plan import NOTHING, Planner, Want, code
 from sql.planner.walk import used_columns
 
@@ -47,6 +55,7 @@ def plan_merge(
         actions,
     )
     node.runs_programs = runs_programs(planner, plan, plan.target)
+    node.may_lock_early = may_lock_early(planner, plan, node)
     _share_operations(node, [action.node for action in actions if action.node is not None])
     node.alias = plan.scan.alias
     node.kept = codes
@@ -56,7 +65,7 @@ def plan_merge(
     if members is not None and isinstance(plan.scan, b.HierarchyScan):
         node.presence = at[plan.scan.origin.id]
         whole = hierarchy_node(planner, node, plan.scan, members)
-        whole.runs_programs = node.runs_programs
+        whole.runs_programs, whole.may_lock_early = node.runs_programs, node.may_lock_early
         return planner.finish(whole, conditions)
     return planner.finish(node, conditions)
 
@@ -114,4 +123,5 @@ def _action(
         condition,
         insert,
         code(row_function(values, columns, planner.plan_subquery)),
+        drawn_sequences(values),
     )

@@ -33,6 +33,7 @@ from sql.executor.modify import (
     TargetPlaces,
     UpdateAction,
 )
+from sql.executor.node import BATCH_ROWS
 from sql.executor.partition_cascade import PartitionCascade
 from sql.executor.routed_insert import RoutedInsertNode
 from sql.executor.scan import EmptyNode, is_clustered_scan
@@ -50,6 +51,7 @@ from sql.planner.codegen import (
     value_function,
 )
 from sql.planner.column_use import note_handed_on
+from sql.planner.draws import drawn_sequences
 from sql.planner.exclusion import plan_exclusions
 from sql.planner.foreign import note_lock, plan_direct_change, plan_writer
 from sql.planner.guards import policy_function
@@ -271,12 +273,20 @@ def plan_modify(
     node.runs_programs = runs_programs(planner, plan, plan.target)
     if node.target.triggers is not None and not node.target.triggers.are_conditions_pure:
         node.runs_programs = True
+    node.may_lock_early = may_lock_early(planner, plan, node)
     return planner.finish(node, conditions)
 
 
 def runs_programs(planner: Planner, plan: b.LogicalPlan, target: b.TargetTable) -> bool:
     """Tell whether a statement, or a check of its table, calls a volatile routine."""
     return planner.calls.goes_row_by_row((plan, *(check.expression for check in target.checks)))
+
+
+def may_lock_early(planner: Planner, plan: b.LogicalPlan, node: ModifyNode) -> bool:
+    """Tell whether nobody can notice that a statement reads and locks ahead of its writes."""
+    if node.runs_programs or node.before or node.target.foreign or isinstance(node, InsteadNode):
+        return False
+    return planner.calls.waits_only_for_rows((plan,))
 
 
 def _insert(planner: Planner, plan: b.InsertPlan, codes: TargetCodes) -> ModifyNode:
@@ -305,6 +315,9 @@ def _insert(planner: Planner, plan: b.InsertPlan, codes: TargetCodes) -> ModifyN
         node = RoutedInsertNode(layout, child, target, returning, conflict, members=members)
     else:
         node = InsertNode(layout, child, target, returning, conflict)
+    node.has_one_batch = isinstance(plan.input, b.OneRow) or (
+        isinstance(plan.input, b.ValuesPlan) and len(plan.input.rows) <= BATCH_ROWS
+    )
     operations = {"INSERT": NO_COLUMNS}
     if conflict is not None and conflict.assign is not None:
         operations["UPDATE"] = conflict.changed
@@ -477,7 +490,8 @@ def change_node(planner: Planner, plan: Any, codes: TargetCodes, child: PlanNode
         assign = code(compiled)
         assign.ahead = subqueries_ahead(compiled, child.layout, (), items, planner.sub_plans)
         key_values = None if made is None else (keys, code(made))
-        action = UpdateAction(strength, assign, changed, key_values)
+        action = update = UpdateAction(strength, assign, changed, key_values)
+        update.drawn = drawn_sequences(assignments.values())
     else:
         action = DeleteAction(strength)
     places = TargetPlaces([at[c] for c in scan_ids], len(child.layout))

@@ -28,6 +28,7 @@ from sql.executor.window import WindowNode
 from sql.planner import estimate as est
 from sql.planner.collated import plain_column
 from sql.planner.column_use import note_members
+from sql.planner.draws import drawn_sequences
 from sql.planner.effects import wanted_calls
 from sql.planner.loops import key_rows_function
 from sql.planner.nearest import plan_nearest
@@ -289,11 +290,36 @@ def _with_some_last(plan: b.SortPlan, is_late: Callable[[Any], bool]) -> b.Proje
     return b.ProjectPlan(replace(plan, input=below), expressions, project.columns)
 
 
+def _with_draws_last(plan: b.LimitPlan) -> b.ProjectPlan | None:
+    """Call ``nextval`` above a limit: below it, nobody knows how many rows will draw.
+
+    The rows that an OFFSET skips draw too, so such a limit stays as it is.
+    """
+    if plan.offset is not None or plan.ties:
+        return None
+    return _lifted(plan.input, lambda below: replace(plan, input=below))
+
+
+def _lifted(source: Any, limited: Callable[[Any], Any]) -> b.ProjectPlan | None:
+    if isinstance(source, b.SortPlan):
+        source = _with_some_last(source, is_volatile)
+    if not isinstance(source, b.ProjectPlan):
+        return None
+    if drawn_sequences(source.expressions):
+        return replace(source, input=limited(source.input))
+    # Such a list only hides the columns that were sorted by.
+    is_plain = all(isinstance(each, b.ColumnVar) for each in source.expressions)
+    below = _lifted(source.input, limited) if is_plain else None
+    return None if below is None else replace(source, input=below)
+
+
 def plan_limit(
     self: Planner, plan: b.LimitPlan, conditions: list[Any], needed: set[int], want: Want
 ) -> PlanNode:
     """Plan LIMIT and tell the nodes below how many rows suffice."""
     below = needed | used_columns(tuple(conditions)) | used_columns(plan.ties)
+    if (late := _with_draws_last(plan)) is not None:
+        return self.finish(self.plan(late, [], below, want), conditions)
     first_rows = not isinstance(plan.limit, b.Const) or (
         plan.limit.value is not None and plan.limit.value < 10_000
     )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import chain
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
@@ -27,6 +28,7 @@ from sql.planner.access import (
     sargables,
 )
 from sql.planner.codegen import positions, row_function, value_function
+from sql.planner.draws import drawn_sequences
 from sql.planner.effects import may_run_ahead
 from sql.planner.foreign import plan_foreign_scan
 from sql.planner.indexes import readable_indexes
@@ -300,6 +302,11 @@ def plan_values(
     node = ValuesNode([c.id for c in plan.columns], rows, plan.alias, are_constant=constant)
     if self.calls.goes_row_by_row(plan.rows):
         node.batch_rows = 1
+    elif not constant and any(is_async for _, is_async in rows):
+        node.drawn = {
+            start: drawn_sequences(chain(*plan.rows[start : start + node.batch_rows]))
+            for start in range(0, len(rows), node.batch_rows)
+        }
     node.sub_plans += sub_plans
     node.rows = float(max(1, len(rows)))
     node.total_cost = node.rows * est.CPU_TUPLE

@@ -63,6 +63,8 @@ class ListCursor:
 class DictStore:
     """All tables by id: {clustering key: row}."""
 
+    early_locks = None
+
     def __init__(self) -> None:
         self.tables: dict[int, dict[Row, Row]] = {}
         self.snapshots: dict[int, dict[Row, Row]] = {}

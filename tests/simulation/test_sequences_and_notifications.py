@@ -70,7 +70,7 @@ class SharingMember(DistributedMember):
         drawn = self.world.drawn
         before = max(drawn, default=0)
         with contextlib.suppress(SqlError):
-            value, _ = await self.sequences.home.draw(COUNTER, 1, Interrupts())
+            value, _ = await self.sequences.at_leader.draw(COUNTER, 1, Interrupts())
             if value <= before or value in drawn:
                 self.world.wrong.append(f"{value} is drawn twice, or after {before}")
             drawn.add(value)

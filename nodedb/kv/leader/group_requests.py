@@ -106,6 +106,7 @@ class GroupRequests:
         self._peers = peers
         self._last_cutover = peers.last_cutover
         self._handlers: dict[type, Callable[[Any, int], r.Answer | Waiter[r.Answer]]] = {}
+        self._group_handlers: dict[type, Callable[[Any, int], r.Answer | Waiter[r.Answer]]] = {}
         self._by_node: dict[int, Exchange] = {}
         self._watched: dict[Exchange, None] = {}
         """The exchanges that may have requests waiting. A timer runs while there are any."""
@@ -116,6 +117,12 @@ class GroupRequests:
     def serve(self, kind: type, handler: Callable[[Any, int], r.Answer | Waiter[r.Answer]]) -> None:
         """Have ``handler(request, epoch)`` answer a kind of request to the metadata group."""
         self._handlers[kind] = handler
+
+    def serve_in_groups(
+        self, kind: type, handler: Callable[[Any, int], r.Answer | Waiter[r.Answer]]
+    ) -> None:
+        """Do the same for a request to any data group. The handler checks who leads."""
+        self._group_handlers[kind] = handler
 
     def make_exchange(self, newest: NewestTimestamp, duplex: Duplex) -> Exchange:
         """Return this end of a connection."""
@@ -199,6 +206,9 @@ class GroupRequests:
             _hand_on(NO_REPLICA if handler is None else handler(request, epoch), reply)
             return
         at_once = leader.at_once.get(type(request))
+        if at_once is None and (handler := self._group_handlers.get(type(request))) is not None:
+            _hand_on(handler(request, epoch), reply)
+            return
         is_behind = last_cutover < leader.fences.last_cutover
         if at_once is None or is_behind or not at_once(request, epoch, reply):
             _hand_on(begin_answer(_answer_later(leader, request, epoch, last_cutover)), reply)

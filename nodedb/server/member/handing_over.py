@@ -50,7 +50,8 @@ class HandOvers:
 
     ``transfer(group_id, node_id)`` starts Raft's leadership transfer, and may do nothing.
     ``write_back(group_id)`` proposes the state that the leader has only in memory, and tells
-    whether there was any. It is called once in each attempt, when no locks are left.
+    whether there was any. It is called once in each attempt, when no locks are left. The transfer
+    then waits while ``is_writing(group_id)`` says that some of it is on its way to another group.
     """
 
     def __init__(
@@ -60,6 +61,7 @@ class HandOvers:
         leader_of: Callable[[int], LockedGroup | None],
         transfer: Callable[[int, int], None],
         write_back: Callable[[int], bool] = lambda _group_id: False,
+        is_writing: Callable[[int], bool] = lambda _group_id: False,
     ) -> None:
         self._replicas = replicator.replicas
         self._now = replicator.now
@@ -67,6 +69,7 @@ class HandOvers:
         self._leader_of = leader_of
         self._transfer = transfer
         self._write_back = write_back
+        self._is_writing = is_writing
         self._wishes: dict[int, _Wish] = {}
 
     def ask(self, group_id: int, successor: int, patience_seconds: float) -> None:
@@ -99,7 +102,8 @@ class HandOvers:
         has_written: bool = False,
     ) -> None:
         is_in_time = core.is_leader and not core.transferring_to and self._now() < deadline
-        is_awaited = is_in_time and leader.is_in_use
+        is_writing = has_written and self._is_writing(core.group_id)
+        is_awaited = is_in_time and (leader.is_in_use or is_writing)
         if is_in_time and not is_awaited:
             # A leader accepts no proposals during a transfer, so these go one poll earlier.
             if not has_written and self._write_back(core.group_id):

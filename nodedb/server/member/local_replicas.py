@@ -5,7 +5,6 @@ from __future__ import annotations
 import logging
 from typing import TYPE_CHECKING, Final, Protocol
 
-from cluster.ids import FIRST_DATA_GROUP
 from cluster.transport.methods import GROUP_LEADERS
 from nodedb.server.member.directory import StatusExchange
 from nodedb.server.member.handing_over import HandOvers
@@ -77,14 +76,16 @@ class LocalReplicas:
             statement_count,
         )
         self.meter = self._exchange.meter
-        self.write_back: Callable[[], bool] = lambda: False
-        """Proposes what group 1's leader has only in memory, and tells whether there was any."""
+        self.write_back: Callable[[int], bool] = lambda _group_id: False
+        self.is_writing: Callable[[int], bool] = lambda _group_id: False
+        """These two are for ``HandOvers``. The sessions set them, for their sequences."""
         self._hand_overs = HandOvers(
             replicator,
             member.timers,
             lambda group_id: leader.state if (leader := self._leaders.get(group_id)) else None,
             member.placing.transfer,
-            lambda group_id: group_id == FIRST_DATA_GROUP and self.write_back(),
+            lambda group_id: self.write_back(group_id),  # noqa: PLW0108  it is set later
+            lambda group_id: self.is_writing(group_id),  # noqa: PLW0108
         )
         self._settled: object = None
         """The versions that were current when no replica was left to open or remove."""

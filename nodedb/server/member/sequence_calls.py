@@ -1,9 +1,12 @@
-"""Sequences under distributed coordination: the metadata leader hands out all their values.
+"""Sequences under distributed coordination: the requests to the metadata leader.
 
-It does so only under its leader lease, so the values are ordered by real time. ``nextval`` is sent
-in the frame that the requests of one event-loop iteration share. If the leader refuses it there, it
-is sent again as a separate call, like every other operation. Such a call follows changes of leader
-and can return an error. A draw whose answer is lost leaves a gap.
+It stores the values of all sequences, and hands out those of the sequences without a home
+(``nodedb.server.member.home_sequence_calls`` has the others).
+
+It draws only under its leader lease, so the values are ordered by real time. ``nextval`` is sent in
+the frame that the requests of one event-loop iteration share. If the leader refuses it there, it is
+sent again as a separate call, like every other operation. Such a call follows changes of leader and
+can return an error. A draw whose answer is lost leaves a gap.
 """
 
 from __future__ import annotations
@@ -20,8 +23,9 @@ from nodedb.kv.sequence_requests import DrawnValues, DrawValues
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Waiter
 from nodedb.txn.liveness.calls import in_background, started
+from nodedb.txn.sequences import StoredValue
 from sql.catalog.descriptor import Sequence
-from sql.errors import SqlError, StatementCompletionUnknown
+from sql.errors import SerializationFailure, SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
     from nodedb.kv.leader.group_requests import GroupRequests
@@ -54,13 +58,22 @@ class _ForgetCall(msgspec.Struct, frozen=True, array_like=True, tag=4):
     storage_id: int
 
 
-_Call = _DrawCall | _SetCall | _ReadCall | _ForgetCall
+class _ReplaceCall(msgspec.Struct, frozen=True, array_like=True, tag=140):
+    sequence_id: int
+    storage_id: int
+    value: StoredValue
+
+
+_Call = _DrawCall | _SetCall | _ReadCall | _ForgetCall | _ReplaceCall
 _calls: Final[msgspec.msgpack.Decoder[_Call]] = msgspec.msgpack.Decoder(_Call)
 _encode: Final = msgspec.msgpack.encode
 
 
 class SequenceCalls:
-    """Sends and answers these requests. Implements ``nodedb.txn.sequences.SequenceHome``."""
+    """Sends and answers these requests.
+
+    Implements ``nodedb.txn.sequences.LeaderKeeper`` and ``nodedb.txn.home_sequences.StoredValues``.
+    """
 
     def __init__(
         self,
@@ -78,7 +91,7 @@ class SequenceCalls:
 
     def attach(self) -> None:
         """Start sending and answering."""
-        self._sequences.home = self
+        self._sequences.at_leader = self
         self._liveness.on_leader_call(SEQUENCE, self._on_call)
         self._requests.serve(DrawValues, self._on_draw)
 
@@ -114,6 +127,16 @@ class SequenceCalls:
     def forget(self, storage_id: int) -> None:
         """Have the leader free the memory of a dropped sequence's storage."""
         in_background(self._liveness.ask_leader(SEQUENCE, _encode(_ForgetCall(storage_id))))
+
+    def guess(self, sequence: Sequence) -> StoredValue:
+        """Return the stored value in this process's replica, which may be behind."""
+        return self._sequences.stored(sequence)
+
+    async def replace(self, sequence: Sequence, value: StoredValue) -> tuple[bool, StoredValue]:
+        """Compare and set. A repeat of a call that has succeeded finds another version."""
+        call = _ReplaceCall(sequence.id, sequence.storage_id, value)
+        answer = await self._liveness.ask_leader(SEQUENCE, _encode(call))
+        return msgspec.msgpack.decode(answer, type=tuple[bool, StoredValue])
 
     # Answering
 
@@ -151,6 +174,11 @@ class SequenceCalls:
                 return await sequences.draw_here(call.sequence, call.wanted)
             case _ReadCall():
                 return [await sequences.read_here(sequence) for sequence in call.sequences]
+            case _ReplaceCall():
+                sequence = self._metadata.catalog.get(call.sequence_id)
+                if not isinstance(sequence, Sequence) or sequence.storage_id != call.storage_id:
+                    raise SerializationFailure("the sequence was changed or dropped")
+                return await sequences.replace_here(sequence, call.value)
             case _SetCall():
                 await sequences.set_here(call.sequence, call.value, is_called=call.is_called)
             case _ForgetCall():

@@ -5,8 +5,10 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
+from cluster.ids import FIRST_DATA_GROUP
 from cluster.transport.methods import MAINTENANCE, SCHEDULER_REST
 from nodedb.server.member.global_locks import GlobalLockWiring
+from nodedb.server.member.home_sequence_calls import SEQUENCE_SWEEP_SECONDS, HomeSequenceCalls
 from nodedb.server.member.left_storage import SWEEP_SECONDS, LeftStorage
 from nodedb.server.member.notify_calls import NotifyCalls
 from nodedb.server.member.sequence_calls import SequenceCalls
@@ -17,6 +19,7 @@ from nodedb.session.statements.table_maintenance import MaintenanceServer
 from sql.errors import AdminShutdown
 
 if TYPE_CHECKING:
+    from cluster.metadata.state import ClusterState
     from nodedb.server.cron.scheduler import Scheduler
     from nodedb.server.member.data_groups import DataGroups
     from nodedb.server.member.member import ClusterMember
@@ -41,12 +44,8 @@ def join_sessions(
     member.propose_as_leader = partial(propose_gently, leadership, transactions, forwarding)
     liveness.on_call(SCHEDULER_REST, scheduler.rest)
     member.tasks.repeat("written rows", TELL_SECONDS, WrittenCounts(sessions, member).tell)
-    leadership.on_begin.append(sessions.sequences.forget_all)
     groups.replicas.meter.take_counts = sessions.load.take_by_client
-    groups.replicas.write_back = sessions.sequences.write_back
-    SequenceCalls(
-        sessions.sequences, sessions.metadata, leadership, liveness, groups.calls.requests
-    ).attach()
+    _share_sequences(sessions, member, groups)
     NotifyCalls(
         sessions.notifications,
         liveness,
@@ -64,6 +63,27 @@ def join_sessions(
     for hooks in (leadership.on_begin, leadership.on_end, liveness.on_begin, liveness.on_end):
         hooks.append(partial(_follow_lead, scheduler, member))
     member.tasks.repeat("rebalancer", STEP_SECONDS, Rebalancer(sessions).step)
+
+
+def _share_sequences(sessions: SessionManager, member: ClusterMember, groups: DataGroups) -> None:
+    sequences, metadata, requests = sessions.sequences, sessions.metadata, groups.calls.requests
+    member.leadership.on_begin.append(sequences.forget_all)
+    calls = SequenceCalls(sequences, metadata, member.leadership, member.liveness, requests)
+    calls.attach()
+    homes = HomeSequenceCalls(groups.router, metadata, requests, calls, member.liveness.has_ended)
+    homes.attach(sequences)
+
+    def write_back(group_id: int) -> bool:
+        has_own = group_id == FIRST_DATA_GROUP and sequences.write_back()
+        return homes.kept.write_back(group_id) or has_own
+
+    def sweep_before_a_move(cluster: ClusterState) -> None:
+        if cluster.wanted:
+            sessions.timers.soon(homes.sweep)
+
+    groups.replicas.write_back, groups.replicas.is_writing = write_back, homes.kept.is_writing
+    metadata.on_cluster_change.append(sweep_before_a_move)
+    member.tasks.repeat("sequences", SEQUENCE_SWEEP_SECONDS, homes.sweep)
 
 
 def _follow_lead(scheduler: Scheduler, member: ClusterMember) -> None:

@@ -682,7 +682,7 @@ class NodeServer:
         self._scheduler.stop()
         if self._fatal is None:
             self.sessions.schema_changes.stop()
-            self.sessions.sequences.write_back()
+            await loop_result(self.sessions.sequences.stop())
         if self._home_sessions is not None:
             self._home_sessions.close()
         await self.sql.close()

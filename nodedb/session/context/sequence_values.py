@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
@@ -12,7 +13,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from nodedb.runtime.waiter import Interrupts
-    from nodedb.txn.sequences import SequenceHome
+    from nodedb.txn.sequences import SequenceKeeper
     from sql.catalog.descriptor import Sequence
 
 
@@ -31,14 +32,14 @@ class SequenceValues:
         self.version = 0
         """Grows whenever what currval or lastval returns may have changed."""
 
-    async def draw(self, sequence: Sequence, home: SequenceHome, interrupts: Interrupts) -> int:
+    async def draw(self, sequence: Sequence, keeper: SequenceKeeper, interrupts: Interrupts) -> int:
         """Return a shared sequence's next value; the rest of a CACHE stays with the session."""
         storage_id, step = sequence.storage_id or sequence.id, sequence.increment
         stock = self._cached if sequence.cache > 1 else self._ahead
         for value in stock.get(storage_id, ()):
             return value
         expected = self._expected.get(sequence.id, 0)
-        first, count = await home.draw(sequence, max(sequence.cache, expected), interrupts)
+        first, count = await keeper.draw(sequence, max(sequence.cache, expected), interrupts)
         if expected:
             self._expected[sequence.id] = expected - count
         if count > 1:
@@ -51,7 +52,7 @@ class SequenceValues:
         if self._expected:  # A subquery of such a batch.
             yield
             return
-        self._expected = {each: rows * sequence_ids.count(each) for each in sequence_ids}
+        self._expected = {each: rows * count for each, count in Counter(sequence_ids).items()}
         try:
             yield
         finally:

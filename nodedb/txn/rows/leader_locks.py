@@ -26,7 +26,7 @@ from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.fibers import send_notices
 from nodedb.txn.concurrent import interruptible
 from nodedb.txn.coordinator import PAUSE_SECONDS_MAX, PAUSE_SECONDS_MIN, REQUEST_SECONDS
-from nodedb.txn.participants import FreshLocks, RowWait, StrongerLock
+from nodedb.txn.participants import EarlyState, FreshLocks, RowWait, StrongerLock
 from nodedb.txn.places import Version, keys_by_group
 from nodedb.txn.refusals import refusal_error, unreachable
 from sql.errors import LockNotAvailable, SqlError
@@ -56,7 +56,9 @@ class LeaderLocks:
         self._pause = self._unserved_until = 0.0
 
     def try_plainly(self, key: bytes, vshard: int, mode: int) -> bool:
-        """Lock a key by a synchronous call, if its leader is local and the key is free."""
+        """Lock a key without a request, if it was granted early or is free at a local leader."""
+        if self._participants.early is not None and self._claim(key, vshard, mode):
+            return True
         group_id, vshards = self._route(key, vshard)
         leader = self._router.local.leaders.get(group_id)
         if leader is None or not leader.state.is_leading:
@@ -76,6 +78,8 @@ class LeaderLocks:
     ) -> None:
         """Lock those keys that are free; with ``in_order``, only up to the first that is not."""
         participants = self._participants
+        if participants.early is not None and not present_at:
+            places = self._not_at_hand(places, mode, in_order=in_order)
         granted: list[tuple[int, list[bytes], Granted]] = []
         asked: list[tuple[int, list[bytes]]] = []
         keys = list(places)
@@ -127,6 +131,10 @@ class LeaderLocks:
         Otherwise the caller must go on with ``take_if_free`` or ``wait_for``.
         """
         participants, transaction = self._participants, self._transaction
+        if participants.early is not None:
+            if not present_at and self.try_plainly(key, vshard, mode):
+                return None
+            self._release_early()
         group_id, vshards = self._route(key, vshard)
         is_timed = transaction.lock_timeout_ms or transaction.log_waits_ms
         wait_ms = self._poll_ms(0.0, is_logged=False) if is_timed else POLL_MS
@@ -220,6 +228,67 @@ class LeaderLocks:
                     await self._before_next_try(group_id, answer)
                     keys += some
         return lockers
+
+    # Early locks (``nodedb.txn.rows.early_locks``)
+
+    def is_local(self, vshard: int) -> bool:
+        """Tell whether this process leads a vshard's group."""
+        leader = self._router.local.leaders.get(self._router.routing.group_at(vshard))
+        return leader is not None and leader.state.is_leading
+
+    async def take_early(self, wanted: Mapping[bytes, tuple[int, int]]) -> None:
+        """Try keys, each with its vshard and mode, once at their remote leaders.
+
+        A refusal is ignored here. The step that needs the key asks again, and deals with it.
+        """
+        participants, group_at = self._participants, self._router.routing.group_at
+        early = participants.early = participants.early or EarlyState()
+        parts: dict[tuple[int, int], dict[bytes, int]] = {}
+        for key, (vshard, mode) in wanted.items():
+            if key not in early.asked and participants.modes.get(key, 0) < mode:
+                parts.setdefault((group_at(vshard), mode), {})[key] = vshard
+        calls, number = [], 0
+        for (group_id, mode), places in parts.items():
+            keys, vshards = list(places), list(places.values())
+            if self.is_local(vshards[0]):
+                continue
+            request = self._request(group_id, keys, vshards, mode, 0, 0)
+            # They share a number, or a leader would refuse the one that another has overtaken.
+            number = participants.lock_count = number or request.number
+            early.asked.update(dict.fromkeys(keys, (group_id, mode)))
+            calls.append((keys, participants.send(group_id, replace(request, number=number))))
+        for keys, call in calls:
+            answer = await self._transaction.interrupts.wait(call)
+            if isinstance(answer, Granted) and answer.lock_lease:
+                participants.note_left(answer.left)
+                for at, key in enumerate(keys):
+                    if answer.versions[at]:
+                        early.granted[key] = answer, at
+
+    def _claim(self, key: bytes, vshard: int, mode: int) -> bool:
+        """Make an early lock one of the transaction's, in a mode no stronger than it has."""
+        early = self._participants.early
+        if early is None or (granted := early.granted.get(key)) is None:
+            return False
+        group_id, granted_mode = early.asked[key]
+        if granted_mode < mode:
+            return False
+        self._hold(group_id, key, vshard, mode, *granted)
+        return True
+
+    def _not_at_hand(
+        self, places: Mapping[bytes, int], mode: int, *, in_order: bool
+    ) -> dict[bytes, int]:
+        """Lock the keys that need no request, and return the others."""
+        left: dict[bytes, int] = {}
+        for key, vshard in places.items():
+            if (left and in_order) or not self.try_plainly(key, vshard, mode):
+                left[key] = vshard
+        return left
+
+    def _release_early(self) -> None:
+        """Hold no lock during a wait that the statement has not come to yet (rule 120)."""
+        self._participants.take_back(())
 
     def _route(self, key: bytes, vshard: int) -> tuple[int, list[int]]:
         """Return a key's group and the vshards that it must own. System rows never move."""

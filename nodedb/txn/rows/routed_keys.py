@@ -447,6 +447,10 @@ class RoutedKeys:
         """Fetch the newest versions of unlocked keys, whose presence decides what happens next."""
         known = self.participants.known
         unknown = [(k, v) for k, v in places if k not in known]
+        early = self.participants.early
+        if early is not None and (early.knows_writers or not to_insert):
+            self.settled |= {key for key, _ in unknown if to_insert and early.inspected.get(key)}
+            unknown = [place for place in unknown if place[0] not in early.inspected]
         if self.at_leaders is not None and unknown:
             lockers = await self.at_leaders.inspect(dict(unknown))
             if to_insert:

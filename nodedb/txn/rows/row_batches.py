@@ -34,7 +34,7 @@ BATCH_ROWS_MIN: Final = 8
 """Fewer rows are as quick one by one."""
 TOKEN_ROWS_MAX: Final = 128
 """In a table with an inverted index, this many rows are written per loop iteration."""
-_NO_ROWS_FAULT: Final = ("40", "53", "55", "57")
+NO_ROWS_FAULT: Final = ("40", "53", "55", "57")
 """Classes of errors that another try would not raise again: deadlocks, limits, cancellations."""
 
 
@@ -142,7 +142,7 @@ class BatchWriter:
                 token_changes(index, self._makers, *row) for row in zip(before, after, strict=True)
             ]
         except SqlError as error:
-            if error.sqlstate[:2] in _NO_ROWS_FAULT:
+            if error.sqlstate[:2] in NO_ROWS_FAULT:
                 raise
             return None
         return _token_writes(index, changes, keys, vshards)
@@ -199,7 +199,7 @@ class BatchWriter:
         try:
             return [index_values(index, self._makers, row) for row in rows]
         except SqlError as error:
-            if error.sqlstate[:2] in _NO_ROWS_FAULT:
+            if error.sqlstate[:2] in NO_ROWS_FAULT:
                 raise
             return None
 

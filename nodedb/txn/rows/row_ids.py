@@ -54,6 +54,15 @@ async def fetch_rowids(store: RowView, count: int) -> int:
             await store.catch_up()
 
 
+async def with_rowid(store: RowView, codec: TableCodec, row: Row) -> Row:
+    """Like ``with_rowids`` for one row, whose id may have been chosen for its early locks."""
+    early = None if store.routed is None else store.routed.participants.early
+    at = codec.rowid_position
+    if early is not None and row[at] is None and (ids := early.rowids.get(codec.table.storage_id)):
+        return (*row[:at], ids.popleft(), *row[at + 1 :])
+    return (await with_rowids(store, codec, (row,)))[0]
+
+
 async def with_rowids(store: RowView, codec: TableCodec, rows: Sequence[Row]) -> list[Row]:
     """Return the rows with a new row id wherever theirs is NULL."""
     position, following = codec.rowid_position, await fetch_rowids(store, len(rows))

@@ -9,15 +9,19 @@ Source: PostgreSQL docs, "Transaction Isolation".
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from contextlib import suppress
 from hashlib import blake2b
+from itertools import groupby
+from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final, Self
 
-from nodedb.kv.keys import HEADER_BYTES, TIMESTAMP_MAX, index_prefix
+from nodedb.kv.keys import HEADER_BYTES, PREFIX, TIMESTAMP_MAX, index_prefix
 from nodedb.kv.locks.table import (
     ROW_UPDATE,
     LockTable,
 )
+from nodedb.storage.key_codec import prefix_end
 from nodedb.storage.long_values import (
     HasLongValues,
     chunks_prefix,
@@ -354,12 +358,15 @@ class RowView:
             give_way=self.manager.give_way,
         )
 
-    async def count_keys(self, start: bytes, end: bytes, enough: int) -> int:
-        """Count the keys of a range, up to ``enough``."""
-        scan, count = self.scan_keys([(start, end)], limit=enough), 0
-        while count < enough and (items := await scan.next_batch()):
-            count += len(items)
-        return min(count, enough)
+    async def count_under(self, prefixes: Sequence[bytes]) -> dict[bytes, int]:
+        """Count the keys under each of some sorted prefixes, with one scan for each index."""
+        counts = dict.fromkeys(prefixes, 0)
+        for _, of_index in groupby(prefixes, itemgetter(slice(PREFIX.size))):
+            scan = self.scan_keys([(prefix, prefix_end(prefix)) for prefix in of_index])
+            while items := await scan.next_batch():
+                for key, _ in items:
+                    counts[prefixes[bisect_right(prefixes, key) - 1]] += 1
+        return counts
 
     async def row_count(self, table: Table) -> int:
         """Return the approximate number of rows."""

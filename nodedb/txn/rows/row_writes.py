@@ -39,7 +39,7 @@ from nodedb.txn.rows.row_batches import (
     RowChange,
     portions,
 )
-from nodedb.txn.rows.row_ids import fetch_rowids, rowid_nearby, take_rowids, with_rowids
+from nodedb.txn.rows.row_ids import fetch_rowids, rowid_nearby, take_rowids, with_rowid, with_rowids
 from nodedb.txn.rows.row_locks import STRENGTHS, is_settled, lock_holder, lock_present
 from nodedb.txn.table_codec import (
     IndexCodec,
@@ -410,7 +410,7 @@ async def insert_or_conflict(
     codec = store.codec_of(access.table)
     makers = dict(access.makers)
     if codec.rowid_position >= 0:
-        (row,) = await with_rowids(store, codec, (row,))
+        row = await with_rowid(store, codec, row)
     clustering = codec.clustering_of(row)
     if not arbiters or PRIMARY_INDEX_ID in arbiters:
         found = await lock_present(store, codec, store.row_key(codec, clustering), mode)

@@ -10,6 +10,7 @@ from math import inf
 from typing import TYPE_CHECKING, Any
 
 from nodedb.txn.rows import row_locks, row_reads, row_writes
+from nodedb.txn.rows.early_locks import EarlyRowLocks
 from nodedb.txn.rows.row_versions import RowVersions
 from nodedb.txn.rows.row_view import RowView
 from nodedb.txn.rows.rows_by_key import rows_by_key
@@ -50,6 +51,14 @@ class StatementStore(RowView):
     def row_facts(self) -> RowVersions:
         """The source of system columns such as ``xmin``. Few statements need it."""
         return RowVersions(self)
+
+    @property
+    def early_locks(self) -> EarlyRowLocks | None:
+        """What requests the locks of several steps together, where leaders grant them."""
+        routed = self.routed
+        if routed is None or routed.at_leaders is None:
+            return None
+        return EarlyRowLocks(self, routed, routed.at_leaders)
 
     def scan(
         self,

@@ -48,6 +48,7 @@ from sql.ddl.newer import (
     tool_feature,
 )
 from sql.ddl.row_changes import follow_row_changes
+from sql.ddl.sequence_homes import follow_homes
 from sql.errors import InternalError, SerializationFailure
 
 if TYPE_CHECKING:
@@ -126,6 +127,8 @@ async def change_catalog(
             overlay = block.ensure_overlay()
             changed = overlay.changed_since(before)
             if await follow_row_changes(environment, _in_use(overlay.base, changed)):
+                changed = overlay.changed_since(before)
+            if await follow_homes(environment, changed):
                 changed = overlay.changed_since(before)
             if not has_version(session.node, STANDARD_DOMAINS_VERSION):
                 for _, after in changed:

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from nodedb.txn.sequences import PREALLOCATED
+from nodedb.txn.running_sequence import PREALLOCATED
 from sql.catalog.descriptor import Sequence
 from sql.errors import DiskFull, NumericValueOutOfRange, SequenceGeneratorLimitExceeded
 from tests.unit.nodedb.txn.simulation import SimulatedNode, Task

@@ -1,0 +1,120 @@
+"""One sequence in the memory of the process that hands out its values, and the arithmetic of it."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from nodedb.runtime.waiter import Waiter
+from sql.errors import SequenceGeneratorLimitExceeded
+
+if TYPE_CHECKING:
+    from sql.catalog.descriptor import Sequence
+
+PREALLOCATED: Final = 32
+PREALLOCATED_MAX: Final = 1024
+BUSY_SECONDS: Final = 0.5
+"""In a cluster, a reservation that follows another within this time is twice as long."""
+
+
+class RunningSequence:
+    """The exact state of a sequence, and how many further values the log has reserved."""
+
+    __slots__ = (
+        "ahead",
+        "generation",
+        "is_called",
+        "is_forgotten",
+        "is_private",
+        "last",
+        "remaining",
+        "reserved_at",
+        "reserving",
+        "steps",
+    )
+
+    def __init__(self, last: int, *, is_called: bool) -> None:
+        self.last = last
+        self.is_called = is_called
+        self.is_private = False
+        """Its transaction has not committed: nothing is written, and no other draws from it."""
+        self.is_forgotten = False
+        self.ahead, self.reserved_at = PREALLOCATED, float("-inf")
+        self.remaining = 0
+        self.steps: tuple[int, int, int] | None = None
+        """Increment and bounds that the reservation was made with: changed ones void it."""
+        self.generation = 0
+        """Grows when the value is set from outside.
+
+        A reservation under way then counts for nothing.
+        """
+        self.reserving: Gate | None = None
+
+    def set(self, last: int, *, is_called: bool) -> None:
+        """Set the value, which voids the reservation."""
+        self.last, self.is_called, self.remaining = last, is_called, 0
+        self.generation += 1
+
+    def pace(self, now: float) -> None:
+        """Choose the length of the reservation that begins now."""
+        is_busy, self.reserved_at = now < self.reserved_at + BUSY_SECONDS, now
+        self.ahead = min(2 * self.ahead, PREALLOCATED_MAX) if is_busy else PREALLOCATED
+
+    def following(self, sequence: Sequence) -> int:
+        """Return the next value. Raises SequenceGeneratorLimitExceeded (2200H)."""
+        if not self.is_called:
+            return self.last
+        value = self.last + sequence.increment
+        if sequence.min_value <= value <= sequence.max_value:
+            return value
+        if not sequence.cycle:
+            raise limit_reached(sequence)
+        return sequence.min_value if sequence.increment > 0 else sequence.max_value
+
+    def stretch(self, sequence: Sequence, wanted: int) -> tuple[int, int]:
+        """Return the next value, and how many of those wanted there are before a bound."""
+        first = self.following(sequence)
+        bound = sequence.max_value if sequence.increment > 0 else sequence.min_value
+        return first, max(min(wanted, (bound - first) // sequence.increment + 1), 1)
+
+    def take(self, sequence: Sequence, wanted: int) -> tuple[int, int]:
+        """Hand out reserved values; return the first of them and their number."""
+        first, count = self.stretch(sequence, min(wanted, self.remaining))
+        self.last, self.is_called = first + (count - 1) * sequence.increment, True
+        self.remaining -= count
+        return first, count
+
+
+def limit_reached(sequence: Sequence) -> SequenceGeneratorLimitExceeded:
+    """Return the error (2200H) of a sequence that has no value left."""
+    kind, bound = (
+        ("maximum", sequence.max_value)
+        if sequence.increment > 0
+        else ("minimum", sequence.min_value)
+    )
+    return SequenceGeneratorLimitExceeded(
+        f'nextval: reached {kind} value of sequence "{sequence.name}" ({bound})'
+    )
+
+
+class Gate(Waiter[None]):
+    """A waiter that several tasks can follow. They are woken in order."""
+
+    __slots__ = ("followers",)
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.followers: list[Waiter[None]] = []
+
+    async def follow(self) -> None:
+        """Wait for the owner's result."""
+        follower: Waiter[None] = Waiter()
+        self.followers.append(follower)
+        await follower
+
+    def set_result(self, value: None) -> bool:
+        """Wake all followers."""
+        followers, self.followers = self.followers, []
+        result = super().set_result(value)
+        for follower in followers:
+            follower.set_result(None)
+        return result
