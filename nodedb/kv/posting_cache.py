@@ -43,7 +43,7 @@ class CachedToken:
 
 
 class PostingCache:
-    """One data group's cache. ``indexes`` has the prefixes under which it may hold tokens."""
+    """One process's cache. ``indexes`` has the prefixes under which it may hold tokens."""
 
     def __init__(self) -> None:
         self.indexes: set[bytes] = set()

@@ -99,7 +99,10 @@ class CachedScan:
 
 
 class RowCache:
-    """One data group's row cache. ``ranges`` has the cached scans by key prefix."""
+    """The row cache of one process. ``ranges`` has the cached scans by key prefix.
+
+    Its data groups share it: only tables at home are cached, and each is in one group at a time.
+    """
 
     def __init__(self) -> None:
         self.ranges: dict[bytes, dict[object, CachedScan]] = {}

@@ -15,7 +15,7 @@ from nodedb.kv.range_requests import AggregateRanges, ScanRanges
 from nodedb.kv.row_xmins import answer_read
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection
+    from collections.abc import Callable, Collection, Iterable
 
     from nodedb.kv.group import DataGroup
     from nodedb.kv.leader.group_leader import GroupLeader
@@ -54,6 +54,19 @@ class LocalGroups:
         if self._routing is not None:
             self._known_cutover = self._routing.last_cutover
         return leader.fences.last_cutover > self._known_cutover
+
+    def home_leader(self, home: int) -> GroupLeader | None:
+        """Return the leader of a home's group, if it serves here and the home is not moving."""
+        assert self._routing is not None
+        leader = self.leaders.get(self._routing.group_at(home))
+        if leader is None or not leader.state.is_serving() or home in leader.fences.closed:
+            return None
+        is_ahead = leader.fences.last_cutover > self._known_cutover and self._is_ahead(leader)
+        return None if is_ahead else leader
+
+    def leads_homes(self, homes: Iterable[int]) -> bool:
+        """Tell whether this process serves all these homes; 0 stands for a hashed table."""
+        return all(home and self.home_leader(home) is not None for home in homes)
 
     def showing(
         self, group_id: int, keys: Collection[bytes], timestamp: int = -1

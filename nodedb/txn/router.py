@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Hashable, Sequence
 
     from nodedb.txn.coordinator import Coordinator
+    from nodedb.txn.local_snapshots import LocalSnapshots
     from nodedb.txn.participants import Participants
     from nodedb.txn.routing import Routing
     from nodedb.txn.running import RunningTransactions
@@ -78,6 +79,8 @@ class Router:
     """The kind of coordination that uses this router. It is set when routing begins."""
     batches: BatchedTimestamps
     """Set by ``nodedb.server.member.group_timestamps``, before distributed coordination begins."""
+    snapshots: LocalSnapshots
+    """Set together with ``batches``."""
     may_keys_have_changed: Callable[[bytes, int], Awaitable[bool]]
     """Asks the ``key_changes`` of all processes. It is set when distributed coordination begins."""
 
@@ -133,7 +136,7 @@ class Router:
     def leave(self, transaction: Transaction) -> None:
         """Free what a transaction has locked at the leaders."""
         participants, transaction.participants = transaction.participants, None
-        if participants is not None:
+        if participants is not None and (participants.asked or participants.lock_leases):
             self.coordinator.later(participants.rollback())
 
     def names_by_group(self) -> dict[int, tuple[int, ...]]:

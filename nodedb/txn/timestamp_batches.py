@@ -87,6 +87,11 @@ class BatchedTimestamps:
         self._rowid = self._rowids_end = 0
         self._rowids_until = -math.inf
 
+    @property
+    def unsent(self) -> TimestampBatch | None:
+        """The request that has yet to leave, if there is one."""
+        return self._next_batch
+
     def allocate(self) -> TimestampBatch:
         """Return the request that leaves next."""
         batch = self._next_batch

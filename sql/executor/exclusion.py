@@ -66,7 +66,7 @@ class Exclusion(NamedTuple):
         equal = [(self.types[place], key[place]) for place in self.equal_places]
         await store.lock_values(table, self.definition.index_id, equal)
         while True:
-            await store.catch_up()
+            await store.catch_up(table)
             row = await self._first_conflict(store.current(), key, own, context)
             if row is None:
                 return None

@@ -466,11 +466,12 @@ class ForeignKeyWork:
                 own: keys[key] and back.assigned(keys[key], context)
                 for own, key in back.equals(keys, context).items()
             }
-        await context.store.catch_up()
+        parts = constraint.by_child(context.catalog, keys)
+        await context.store.catch_up(*[part.child for part, _ in parts])
         purpose = "updating" if columns else "deleting"
         found = [
             (part, rows)
-            for part, share in constraint.by_child(context.catalog, keys)
+            for part, share in parts
             if (rows := await _lock_children(part, share, purpose, context))
         ]
         if not found or not columns:
@@ -648,7 +649,7 @@ async def check_parents(
 
 async def _present(constraint: Constraint, keys: list[Key], context: ExecutionContext) -> list[Key]:
     """Return the keys that a child row still has."""
-    await context.store.catch_up()
+    await context.store.catch_up(constraint.child)
     rows = await referencing_rows(constraint, keys, context)
     present = {pick(row, constraint.key.columns) for row in rows}
     return [key for key in keys if key in present]
@@ -771,8 +772,9 @@ async def referenced_key(
 ) -> Key | None:
     """Return one of a parent's keys that a child row has."""
     equals = None if constraint.cast is None else constraint.cast.back.equals(keys, context)
-    await context.store.catch_up()
-    for part, share in constraint.by_child(context.catalog, keys if equals is None else equals):
+    parts = constraint.by_child(context.catalog, keys if equals is None else equals)
+    await context.store.catch_up(*[part.child for part, _ in parts])
+    for part, share in parts:
         if rows := await referencing_rows(part, share, context):
             key = part.finder(share)(rows[0]) or pick(rows[0], part.key.columns)
             return key if equals is None else equals.get(key, key)

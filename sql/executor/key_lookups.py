@@ -190,7 +190,7 @@ async def parent_rows(
     index_id = constraint.key.referenced_index_id
     whole = [key for key in keys if None not in key]
     looked_up = index_keys(constraint, whole)
-    await context.store.catch_up()
+    await context.store.catch_up(parent)
     store = context.store.parents() if for_child else context.store.current()
     if index_id == PRIMARY_INDEX_ID:
         rows = await store.get_many(parent, looked_up, frozenset(key_positions(parent)))

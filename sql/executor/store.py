@@ -398,8 +398,12 @@ class Store(Protocol):
         committed since are not there.
         """
 
-    async def catch_up(self) -> None:
-        """Have ``current``, ``parents`` and ``following`` show all that is committed by now."""
+    async def catch_up(self, *tables: Table) -> None:
+        """Have ``current``, ``parents`` and ``following`` show all that is committed by now.
+
+        With ``tables``, which must not be partitioned, that holds only for those, and not for
+        ``following``. Naming them can save a round trip.
+        """
 
     def current(self) -> Store:
         """Return a view for constraint checks.

@@ -313,7 +313,7 @@ class DictStore:
     def parents(self) -> DictStore:
         return self.current()
 
-    async def catch_up(self) -> None:
+    async def catch_up(self, *_tables: Table) -> None:
         pass
 
     def current(self) -> DictStore:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from cluster.ids import VSHARD_COUNT
 from nodedb.kv.keys import index_prefix, prefix_range, vshard_of
 from nodedb.kv.locks.table import ROW_KEY_SHARE
 from nodedb.txn.participants import Level
@@ -16,6 +17,9 @@ if TYPE_CHECKING:
     from tests.serializability.history import Append
 
 PARENTS, CHILDREN, STRANGERS = (index_prefix(110 + n, 1) for n in range(3))
+HOME_LISTS = index_prefix(120, 1), index_prefix(121, 1)
+LIST_HOMES = {prefix[:4]: home for home, prefix in enumerate(HOME_LISTS, VSHARD_COUNT)}
+"""The homes of ``HOME_LISTS``, by their storages."""
 PARENT = 0, PARENTS + bytes(4)
 HOMES: dict[bytes, int] = {}
 """The homes of tables by their prefixes, while a world with homes runs."""
@@ -23,6 +27,8 @@ HOMES: dict[bytes, int] = {}
 
 def place_of(key: bytes) -> int:
     """Return a key's vshard: some are distributed by a name, whatever follows in the key."""
+    if key[:4] in LIST_HOMES:
+        return LIST_HOMES[key[:4]]
     return HOMES.get(key[:6]) or vshard_of(
         key[6:10] if key.startswith((LISTS, STRANGERS)) else key[6:]
     )

@@ -24,6 +24,7 @@ from typing import Final, NamedTuple
 from tests.simulation.distributed import DistributedWorld
 from tests.simulation.home_moves import MovingHomesWorld
 from tests.simulation.last_agent_commits import HastyLastAgentWorld, LastAgentWorld
+from tests.simulation.led_homes import HomeWorld
 from tests.simulation.move_canaries import RestlessWorld
 from tests.simulation.moves import MovingWorld, StandaloneWorld
 from tests.simulation.placement import PlacementWorld
@@ -43,6 +44,7 @@ WORLDS: Final[dict[str, type[World]]] = {
     "edits": EditingWorld,
     "hasty-edits": HastyEditingWorld,
     "lives": DistributedWorld,
+    "led-homes": HomeWorld,
     "restless": RestlessWorld,
     "moving-homes": MovingHomesWorld,
     "spreading": SpreadingWorld,

@@ -67,6 +67,8 @@ ABORTED = (
 class Clients:
     """All clients of a run, and what they were told."""
 
+    list_prefixes = (LISTS,) * len(GROUPS)
+
     def __init__(self, world: TransactionWorld, chance: Random) -> None:
         self.world = world
         self.chance = chance
@@ -349,7 +351,8 @@ class Lists(Attempt):
         note(self.client, self.began, self.ended_at, outcome, self.done)
 
     def _place(self, key: int) -> tuple[int, bytes]:
-        return GROUPS[key % KEYS % len(GROUPS)], LISTS + key.to_bytes(4, "big")
+        at = key % KEYS % len(GROUPS)
+        return GROUPS[at], self.clients.list_prefixes[at] + key.to_bytes(4, "big")
 
     async def read(self, transaction: KeyValueTransaction, key: int) -> None:
         place = self._place(key)

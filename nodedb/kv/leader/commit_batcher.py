@@ -137,6 +137,7 @@ class CommitBatcher:
         if self._replica.core.term != self._state.term or not pending.is_prepared:
             return False
         self._newest.observe(timestamp)
+        pending.is_numbered = True
         told = Outcome(name, timestamp, is_decision=False)
         self._add_step((told, pending, reply), intent.writes)
         return True
@@ -145,7 +146,7 @@ class CommitBatcher:
 
     def number(self, request: r.Commit, pending: Pending, reply: r.OnAnswer) -> None:
         """Commit a transaction that was just validated, at a timestamp requested from now on."""
-        asking = self._allocate()
+        asking = pending.asking = self._allocate()
         if asking is self._asking:
             self._validated.append((request, pending, reply))
         else:
@@ -178,13 +179,16 @@ class CommitBatcher:
                 self._pending.remove(name)
                 reply(r.Refused(r.BEFORE_TERM))
             else:
-                pending.bound = timestamp - 1
+                pending.bound, pending.is_numbered = timestamp - 1, True
                 commit = (
                     DecidingCommit(name, timestamp, writes, request.groups)
                     if request.groups
                     else OneGroupCommit(name, timestamp, writes)
                 )
                 self._add_step((commit, pending, reply), writes)
+        for _, pending, _ in commits:
+            if pending.followers:
+                pending.settle()  # Local snapshots wait for the timestamp (rule 110).
         commits.clear()
 
     # The entry

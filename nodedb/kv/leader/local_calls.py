@@ -115,7 +115,8 @@ class LocalCalls:
         It needs no read locks: it has its timestamp, so any writer of what it read gets a later
         one.
         """
-        self._pending.add(Pending(transaction_id, timestamp - 1, keys, None, self._now()))
+        pending = Pending(transaction_id, timestamp - 1, keys, None, self._now(), is_numbered=True)
+        self._pending.add(pending)
 
     def remove_pending(self, transaction_id: int, term: int) -> None:
         """Release a transaction's pending writes and locks: its entry is applied or lost."""

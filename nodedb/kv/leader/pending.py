@@ -48,6 +48,10 @@ class Pending(msgspec.Struct, eq=False):
     """The group whose log has the decision, once the transaction is prepared."""
     followers: list[Waiter[None]] = []
     _sorted: list[bytes] | None = None
+    asking: object = None
+    """This leader's request to the oracle, if that will bring its commit timestamp."""
+    is_numbered: bool = False
+    """This process has heard of its commit timestamp, or knows that it will get none."""
 
     @property
     def is_prepared(self) -> bool:
@@ -83,6 +87,8 @@ class PendingTable:
         self._all: dict[int, Pending] = {}
         self.get = self._all.get
         """Returns a transaction's entry."""
+        self.all = self._all.values
+        """Returns the entries without copying them, for a caller that changes nothing."""
         self._writers: dict[bytes, Pending] = {}
         self._long: dict[int, Pending] = {}
         self.holding: dict[int, Pending] = {}

@@ -166,6 +166,7 @@ class DataGroups:
         self.gateway_statements.attach()
 
     def _make_leader(self, group: DataGroup) -> GroupLeader:
+        group.row_cache = self._transactions.group.row_cache  # One budget for the process.
         host = LeaderHost(self._replicator, self._timers, self._newest, self.allocate, self.ask)
         leader = GroupLeader(group, host, self.router.is_locked_plainly)
         leader.lock_grants.on_wait = self._transactions.lock_waits.note_wait

@@ -9,6 +9,7 @@ from cluster.transport.api import RemoteError, TransportError
 from cluster.transport.methods import TIMESTAMPS
 from nodedb.kv import request as r
 from nodedb.kv.leader.group_requests import begin_answer
+from nodedb.txn.local_snapshots import LocalSnapshots
 from nodedb.txn.timestamp_batches import POLL_SECONDS, BatchedTimestamps
 
 if TYPE_CHECKING:
@@ -54,6 +55,9 @@ class GroupTimestamps:
         self._transport.on_call(TIMESTAMPS, self._on_timestamps)
         self._batches = BatchedTimestamps(self, router.coordinator, self._transactions.timers)
         router.batches = self._batches
+        router.snapshots = LocalSnapshots(
+            router.coordinator, self._batches, router.routing, router.local
+        )
         self._calls.before_flush.append(self._batches.flush)
         self._calls.serve(r.TakeTimestamps, self._on_take)
 

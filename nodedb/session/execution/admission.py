@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Literal
 
 from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_SHARE
 from nodedb.runtime.errors import LeaderChanged
@@ -24,6 +24,9 @@ if TYPE_CHECKING:
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum
 
+SnapshotUse = Literal["any", "planned", "none"]
+"""Which tables a caller reads at a statement's snapshot: any, those of the plan, or none."""
+
 
 def table_mode(plan: PreparedPlan) -> int:
     """Return the table lock a plan's statement takes."""
@@ -38,6 +41,7 @@ async def new_context(
     plan: PreparedPlan | None,
     *,
     will_run: bool = True,
+    reads: SnapshotUse = "any",
 ) -> ExecutionContext:
     """Prepare one execution: privileges, free space, table locks, snapshot.
 
@@ -55,13 +59,11 @@ async def new_context(
         # COPY has the plan of an INSERT, but no values for it.
         has_values = len(parameters) >= len(plan.bound.parameters)
         await lock_relations(session, plan, parameters if has_values else None)
-    if session.node.transactions.coordination.needs_catch_up and _needs_timestamp(
-        session, transaction, plan
-    ):
-        if plan is not None and plan.reads_rows_and_catalog:
-            await _catch_up_between_changes(session, transaction)
-        else:
-            await session.node.transactions.catch_up(session.interrupts)
+    is_partial = (
+        session.node.transactions.coordination.needs_catch_up
+        and _needs_timestamp(session, transaction, plan)
+        and await _catch_up(session, transaction, plan, reads)
+    )
     if plan is not None:
         # Asked after every wait, in the iteration that takes the snapshot (PROTOCOL rule 37).
         if plan.site is not ExecutionSite.HERE and not session.leadership.may_serve:
@@ -73,6 +75,10 @@ async def new_context(
     if transaction.is_snapshot and transaction.catalog is None:
         transaction.catalog = session.node.metadata.catalog
     store = session.node.transactions.statement_store(transaction)
+    if (routed := store.routed) is not None:
+        routed.is_partial = is_partial
+        if plan is not None and (tables := plan.snapshot_tables(session.catalog)):
+            routed.is_led_here = routed.router.local.leads_homes({each.home for each in tables})
     if session.trace is not None:
         session.trace_transaction()
     context = session.make_context(parameters, store.newest() if session.reads_newest else store)
@@ -81,6 +87,23 @@ async def new_context(
         if plan.counted_vshard != NO_TABLE and session.point_vshard < 0:
             session.point_vshard = plan.counted_vshard
     return context
+
+
+async def _catch_up(
+    session: SessionContext, transaction: Transaction, plan: PreparedPlan | None, reads: SnapshotUse
+) -> bool:
+    """Make the next snapshot recent; return True if only for the tables that it is used for."""
+    manager = session.node.transactions
+    if plan is not None and plan.reads_rows_and_catalog:
+        await _catch_up_between_changes(session, transaction)
+        return False
+    tables: tuple[Table, ...] | None = None
+    if reads != "any" and not (transaction.is_snapshot or session.reads_newest):
+        tables = () if plan is None or reads == "none" else plan.snapshot_tables(session.catalog)
+    if tables is not None:
+        return await manager.coordination.catch_up_in(transaction, tables, session.interrupts)
+    await manager.catch_up(session.interrupts)
+    return False
 
 
 async def _catch_up_between_changes(session: SessionContext, transaction: Transaction) -> None:

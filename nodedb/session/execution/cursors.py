@@ -39,6 +39,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from nodedb.session.context.context import SessionContext
+    from nodedb.session.execution.admission import SnapshotUse
     from sql.catalog.snapshot import CatalogSnapshot
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
@@ -119,10 +120,12 @@ def _check_updatable(statement: u.DeclareCursor) -> None:
         )
 
 
-async def _open(session: SessionContext, portal: Portal, source: PreparedStatement) -> None:
+async def _open(
+    session: SessionContext, portal: Portal, source: PreparedStatement, reads: SnapshotUse = "any"
+) -> None:
     """Begin the query of ``source`` for a portal, to be computed as its rows are wanted."""
     portal.pace = Pace()
-    await planned.open_portal(session, portal, source)
+    await planned.open_portal(session, portal, source, reads=reads)
     _note_opened(session, portal, source)
 
 
@@ -164,7 +167,7 @@ async def open_bound(session: SessionContext, portal: Portal) -> None:
         keyed = PreparedStatement("", text, query, source.parameter_types)
         if preparing.plan(session, keyed).bound.row_keys:
             source = keyed
-    await _open(session, portal, source)
+    await _open(session, portal, source, "planned")
 
 
 async def _begin(session: SessionContext, portal: Portal, run: RunPortal) -> Result | None:

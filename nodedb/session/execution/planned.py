@@ -35,7 +35,7 @@ async def run(session: SessionContext, portal: Portal) -> Result:
                 portal.position = len(result.rows) + 1
                 return result
             preparing.plan(session, prepared)
-        context = await open_portal(session, portal)
+        context = await open_portal(session, portal, reads="planned")
         if portal.is_simple_query and prepared.plan is not None:
             root = prepared.plan.plan.root
             if isinstance(root, RuleNode) and root.selected:
@@ -62,6 +62,7 @@ async def open_portal(
     source: PreparedStatement | None = None,
     *,
     explained: ExplainedFilling | None = None,
+    reads: admission.SnapshotUse = "any",
 ) -> ExecutionContext:
     """Begin executing a portal's plan, or that of ``source``, a statement much the same.
 
@@ -78,7 +79,7 @@ async def open_portal(
             # A simple query: nobody was told of its columns.
             source.plan = source.columns = None
         plan = preparing.plan(session, source)
-    context = await admission.new_context(session, portal.parameters, plan)
+    context = await admission.new_context(session, portal.parameters, plan, reads=reads)
     suited = preparing.suited_plan(session, plan, context)
     if session.settings.explain_min_duration_ms >= 0:
         text = source.text if source.from_sql else session.query_text

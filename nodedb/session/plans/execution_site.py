@@ -295,7 +295,7 @@ def depends_on_process(bound: BoundStatement) -> bool:
 
 def _site_of_node(node: Any) -> ExecutionSite:
     if isinstance(node, CallExpr):
-        return _site_of_function(node.function.name, node.function.volatility)
+        return site_of_function(node.function.name, node.function.volatility)
     if isinstance(node, TableScan | HierarchyScan):
         # A session's connections to foreign servers are where its transactions run.
         return ExecutionSite.LEADER if node.has_foreign_rows else ExecutionSite.ROWS
@@ -308,7 +308,8 @@ def _site_of_node(node: Any) -> ExecutionSite:
     return ExecutionSite.HERE
 
 
-def _site_of_function(name: str, volatility: str) -> ExecutionSite:
+def site_of_function(name: str, volatility: str) -> ExecutionSite:
+    """Return where a built-in function may run."""
     if name in _READS_LEADER:
         return ExecutionSite.LEADER
     if name in _NUMBERS_TRANSACTION or name.startswith(_RUN_QUERIES):

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeVar, cast
 
 from nodedb.session.plans.asked_catalog import Answers, AskedCatalog
 from nodedb.session.plans.counted_vshard import counted_vshard
@@ -31,6 +31,7 @@ from nodedb.session.plans.key_relations import (
     written_tables,
 )
 from nodedb.session.plans.process_ids import node_of
+from nodedb.session.plans.snapshot_tables import snapshot_tables
 from sql.ast.query import (
     Delete,
     DmlStatement,
@@ -57,7 +58,7 @@ from sql.planner import PhysicalPlan, plan_statement
 from sql.planner.variants import Variants, plan_for_values
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Callable, Mapping, Sequence
 
     from sql.access.session_catalog import SessionCatalog
     from sql.ast.utility import Statement
@@ -101,8 +102,10 @@ class PreparedPlan:
         "_checks_by_routines",
         "_may_be_gateway",
         "_reads_rows_and_catalog",
+        "_relations",
         "_route",
         "_site",
+        "_snapshot_tables",
         "_variants",
         "bound",
         "checked_privileges",
@@ -135,6 +138,7 @@ class PreparedPlan:
         self._reads_rows_and_catalog: bool | None = None
         self._may_be_gateway: bool | None = None
         self._checks_by_routines: bool | None = None
+        self._snapshot_tables: tuple[Table, ...] | Literal["unknown"] | None = "unknown"
         self._variants = Variants(bound, plan) if plan.guesses else None
         self.checked_privileges = False
         self.columns: tuple[Any, ...] | None = None
@@ -157,7 +161,7 @@ class PreparedPlan:
         """Those of ``lock_relations`` that foreign keys need, whichever partitions are written."""
         self._bounding = bounding_relations(bound, catalog.snapshot) if self.is_writing else set()
 
-        found = map(catalog.snapshot.get, bound.relations)
+        found = self._relations = list(map(catalog.snapshot.get, bound.relations))
         self.materialized = tuple(view for view in found if is_materialized(view))
         """Materialized views that are read."""
         self.counted_vshard = counted_vshard(map(catalog.snapshot.get, bound.relations))
@@ -189,6 +193,12 @@ class PreparedPlan:
         if self._reads_rows_and_catalog is None:
             self._reads_rows_and_catalog = reads_rows_and_catalog(self.bound)
         return self._reads_rows_and_catalog
+
+    def snapshot_tables(self, catalog: Callable[[], SessionCatalog]) -> tuple[Table, ...] | None:
+        """Return the tables that it reads at its snapshot; None if it may read any."""
+        if isinstance(self._snapshot_tables, str):
+            self._snapshot_tables = snapshot_tables(self.bound, catalog(), self._relations)
+        return self._snapshot_tables
 
     def look_ahead(self) -> None:
         """Find out now what admission asks where it must not be suspended."""

@@ -150,8 +150,8 @@ class CallStack:
         context.catalog, context.memory, context.cache = fresh.catalog, fresh.memory, {}
         context.format = fresh.format
 
-    def caller_store(self) -> StatementStore:
-        """Return the rows as the statement sees them that has called a program not volatile."""
+    def _snapshot_owner(self) -> Activation:
+        """Return the outermost of the running programs that share their caller's snapshot."""
         owner = self.activations[-1]
         for activation in reversed(self.activations):
             if activation.is_volatile:
@@ -159,11 +159,24 @@ class CallStack:
             owner = activation
             if owner.store is not None or owner.caller is not self.context:
                 break
+        return owner
+
+    def has_caller_store(self) -> bool:
+        """Tell whether ``caller_store`` can answer without a new snapshot."""
+        owner = self._snapshot_owner()
+        store = owner.store or owner.caller.store
+        return store is not None and not store.is_partial
+
+    def caller_store(self) -> StatementStore:
+        """Return the rows as the statement sees them that has called a program not volatile."""
+        owner = self._snapshot_owner()
         if owner.store is None:
             transaction = self.session.block.transaction
             assert transaction is not None
             manager = self.session.node.transactions
-            owner.store = owner.caller.store or manager.statement_store(transaction)
+            store = owner.caller.store or manager.statement_store(transaction)
+            # A deferred trigger's caller has taken no snapshot of the tables that it may read.
+            owner.store = store.newest() if store.is_partial else store
         return owner.store
 
     # Errors

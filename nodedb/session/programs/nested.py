@@ -274,13 +274,18 @@ class NestedStatement:
         self, values: tuple[Datum, ...], limit: int, take: RowReceiver | None
     ) -> StatementOutcome:
         found = await self._locked_plan(values)
-        return await found.run(await self._admit(found, values), limit, take)
+        return await found.run(await self._admit(found, values, "planned"), limit, take)
 
-    async def _admit(self, found: NestedPlan, values: tuple[Datum, ...]) -> ExecutionContext:
+    async def _admit(
+        self, found: NestedPlan, values: tuple[Datum, ...], reads: admission.SnapshotUse = "any"
+    ) -> ExecutionContext:
         if self._session.tables_in_work and found.plan.is_writing:
             admission.check_not_in_work(self._session, found.plan)
-        context = await admission.new_context(self._session, values, found.plan)
-        if not self._stack.activations[-1].is_volatile:
+        is_volatile = self._stack.activations[-1].is_volatile
+        if not is_volatile:
+            reads = "none" if self._stack.has_caller_store() else "any"
+        context = await admission.new_context(self._session, values, found.plan, reads=reads)
+        if not is_volatile:
             context.store = self._stack.caller_store()
         return context
 

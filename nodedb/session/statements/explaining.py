@@ -142,7 +142,9 @@ async def explain(session: SessionContext, statement: u.Explain, portal: Portal)
     options = dataclasses.replace(options, planning_us=planning_us)
     if options.analyze:
         await as_of.enter(session, statement)
-    context = await admission.new_context(session, parameters, plan, will_run=options.analyze)
+    context = await admission.new_context(
+        session, parameters, plan, will_run=options.analyze, reads="planned"
+    )
     transaction = session.block.transaction
     participants = None if transaction is None else transaction.participants
     traffic: dict[int, Traffic] = {}

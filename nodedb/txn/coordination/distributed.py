@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from cluster.metadata.data import ClusterData
     from nodedb.txn.global_locks.ddl_requests import CatalogQuestion
     from nodedb.txn.transaction import Transaction
+    from sql.catalog.descriptor import Table
 
 _READ_COMMITTED: Final = Level.READ_COMMITTED
 _Answer = TypeVar("_Answer")
@@ -64,6 +65,19 @@ class DistributedCoordination(RoutedCoordination):
         except r.Unanswered:
             await interruptible(router.coordinator.timestamp(REQUEST_SECONDS), interrupts)
 
+    async def catch_up_in(
+        self, transaction: Transaction, tables: Sequence[Table], interrupts: Interrupts
+    ) -> bool:
+        """Take the snapshot without the oracle, if that is in another process (rule 110)."""
+        router, participants = self.router, self.participants_of(transaction)
+        if router.batches.renew():
+            return False
+        if participants.id and (timestamp := await router.snapshots.take(tables, interrupts)):
+            participants.snapshot = timestamp
+            return True
+        await self.catch_up(interrupts)
+        return False
+
     def fresh_timestamp(self) -> int:
         """Return the timestamp of the newest batch."""
         return self.router.batches.recent
@@ -75,8 +89,9 @@ class DistributedCoordination(RoutedCoordination):
         return self.router.coordinator.newest.value
 
     def take_snapshot(self, transaction: Transaction) -> int:
-        """Read at the newest batch's timestamp, or at the transaction's snapshot."""
-        participants, timestamp = self.participants_of(transaction), self.router.batches.recent
+        """Read as of the last ``catch_up`` or ``catch_up_in``, or at the transaction's snapshot."""
+        participants = self.participants_of(transaction)
+        timestamp = max(self.router.batches.recent, participants.snapshot)
         transaction.snapshot = transaction.snapshot or timestamp
         if transaction.is_snapshot:
             timestamp = transaction.snapshot

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from nodedb.txn.running import RunningTransactions
     from nodedb.txn.table_codec import TableCodec, Values
     from nodedb.txn.transaction import Transaction
+    from sql.catalog.descriptor import Table
 
 _Answer = TypeVar("_Answer")
 
@@ -46,6 +47,17 @@ class Coordination(CoordinationFacts):
 
     async def catch_up(self, interrupts: Interrupts) -> None:
         """Make the next snapshots show all that was committed before this call. Raises 57P03."""
+
+    async def catch_up_in(
+        self, transaction: Transaction, tables: Sequence[Table], interrupts: Interrupts
+    ) -> bool:
+        """Do as ``catch_up`` for a READ COMMITTED statement that reads only these tables.
+
+        Returns True if the transaction's next snapshot may be too old for other tables.
+        """
+        del transaction, tables
+        await self.catch_up(interrupts)
+        return False
 
     def recent_timestamp(self) -> int:
         """Return a timestamp above all that were handed out before the last ``catch_up``."""

@@ -32,6 +32,7 @@ from nodedb.txn.liveness.calls import started
 from nodedb.txn.local_groups import NotLocal
 from nodedb.txn.moves import OTHER_TABLE, follow, lost_track
 from nodedb.txn.places import Version, keys_by_group
+from nodedb.txn.rows.home_reads import HomeRows
 from nodedb.txn.rows.leader_locks import LeaderLocks
 from nodedb.txn.rows.read_batch import ReadBatch
 from nodedb.txn.table_codec import IndexCodec, TableCodec, Values, former_values
@@ -61,9 +62,12 @@ class RoutedKeys:
         "_ahead",
         "_batch",
         "_found",
+        "_home",
         "_locks",
         "at_leaders",
         "before_command",
+        "is_led_here",
+        "is_partial",
         "participants",
         "router",
         "settled",
@@ -81,6 +85,11 @@ class RoutedKeys:
         )
         self.timestamp = timestamp
         self.before_command = before_command
+        self.is_led_here = False
+        """A hint: this process led all tables of the statement's plan when that began."""
+        self.is_partial = False
+        """The timestamp is recent only for the tables of the statement's plan (rule 112)."""
+        self._home: HomeRows | None = None
         self._locks = router.running.locks
         self.at_leaders = (
             LeaderLocks(router, transaction, self.participants)
@@ -108,6 +117,23 @@ class RoutedKeys:
     def note_home(self, codec: TableCodec) -> None:
         """Remember the vshard of a storage that is at home, because its keys do not tell it."""
         self.participants.homes[codec.rows.prefix[:4]] = codec.home
+
+    def home_rows(self, key: bytes) -> HomeRows | None:
+        """Return the home of a key's storage, if this process leads it and may read it directly."""
+        home, found = self.participants.homes.get(key[:4]), self._home
+        if not home:
+            return None
+        if found is not None and found.home == home:
+            return found
+        router, participants, timestamp = self.router, self.participants, self.timestamp
+        leader = router.local.home_leader(home)
+        if leader is None or router.routing.group_at(home, timestamp) != leader.group.group_id:
+            return None
+        router.coordinator.newest.observe(timestamp)
+        is_snapshot = timestamp == participants.snapshot
+        reads = participants.reads_in(leader.group.group_id) if is_snapshot else None
+        found = self._home = HomeRows(leader, home, timestamp, reads)
+        return found
 
     def row_place(self, codec: TableCodec, clustering: Values) -> ShardedKey:
         """Return a row's key and vshard; remember the vshard if the whole key does not give it."""

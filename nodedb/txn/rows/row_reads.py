@@ -1,7 +1,8 @@
 """Scans and index lookups: choose a cursor for a statement's view, or read a few rows at once.
 
-The cursors are in ``scan`` and ``routed_scan``. With one data group, repeated scans of a whole
-table or index are served from the row cache.
+The cursors are in ``scan``, ``home_reads`` and ``routed_scan``. With one data group, and for a
+table whose home this process leads, repeated scans of a whole table or index are served from the
+row cache.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ from typing import TYPE_CHECKING, Final, cast
 
 from msgspec.msgpack import Ext
 
+from nodedb.kv.keys import PREFIX
 from nodedb.kv.row_cache import cache_bytes_max
 from nodedb.storage.key_codec import prefix_end
 from nodedb.storage.long_values import (
@@ -20,6 +22,7 @@ from nodedb.storage.long_values import (
     ValueReference,
 )
 from nodedb.storage.row_codec import decode_stored, encode_stored
+from nodedb.txn.local_groups import NotLocal
 from nodedb.txn.rows.long_reads import fetch
 from nodedb.txn.rows.routed_scan import (
     LockedScan,
@@ -31,6 +34,7 @@ from nodedb.txn.rows.routed_scan import (
 )
 from nodedb.txn.rows.row_locks import STRENGTHS
 from nodedb.txn.rows.scan import (
+    BATCH_ROWS,
     FIRST_BATCH_ROWS,
     BufferedScan,
     CachingRowScan,
@@ -43,10 +47,11 @@ from nodedb.txn.rows.scan import (
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Table
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
-    from nodedb.kv.group import Item
+    from nodedb.kv.group import DataGroup, Item
     from nodedb.kv.posting_cache import CachedToken
+    from nodedb.kv.recent_writes import ReadSet
     from nodedb.kv.row_cache import CachedScan
     from nodedb.txn.rows.row_view import RowView
     from nodedb.txn.table_codec import (
@@ -74,7 +79,7 @@ def scan(
 ) -> Cursor:
     """Scan the clustered rows in key order."""
     codec, routed = store.codec_of(table), store.routed
-    if routed is not None:
+    if routed is not None and routed.home_rows(codec.rows.prefix) is None:
         asked = RoutedScan.of_spans(routed, codec, None, spans, reverse=reverse, limit=limit)
         if pushdown is not None and (message := pushdown()) is not None:
             # The first rows of all groups may be those that this transaction has deleted.
@@ -87,7 +92,9 @@ def scan(
     keys = None if spans is None else codec.rows.whole_keys(spans)
     if keys is not None:
         keys.sort(reverse=reverse)
-        return KeyScan(keys, codec, store.read_payloads, columns, store.fetching, limit=limit)
+        read = store.read_payloads if routed is None else _read_ahead(store, keys)
+        if read is not None:
+            return KeyScan(keys, codec, read, columns, store.fetching, limit=limit)
     source = store.scan_keys(codec.rows.ranges(spans), reverse=reverse, limit=limit)
     cursor = RowScan(source, codec, columns, store.fetching)
     if spans is None and limit is None and not reverse and not store.may_meet_chunks(codec):
@@ -100,21 +107,40 @@ def scan(
     return cursor
 
 
+def _read_ahead(
+    store: RowView, keys: list[bytes]
+) -> Callable[[list[bytes]], tuple[list[bytes | None], int]] | None:
+    """Read a batch of keys at home now, because a ``KeyScan`` could not wait for them later."""
+    found = store.read_at_home(keys) if len(keys) <= BATCH_ROWS else None
+    if found is None:
+        return None
+    by_key, skipped = dict(zip(keys, found[0], strict=True)), found[1]
+    return lambda some: (list(map(by_key.__getitem__, some)), skipped)
+
+
 def _cached(store: RowView, prefix: bytes, form: object) -> CachedScan | None:
     """Return the row cache's entry for scans of a whole table or index, if there is one."""
-    if store.routed is not None:
+    if store.routed is not None and store.routed.home_rows(prefix) is None:
         return None
     return store.group.row_cache.open(prefix, form, store.manager.memory)
+
+
+def _searched_group(store: RowView, prefix: bytes) -> tuple[DataGroup, ReadSet | None] | None:
+    """Return the group and the read set of an index, if its searches may use the caches."""
+    if store.routed is None:
+        return store.group, store.reads
+    home = store.routed.home_rows(prefix)
+    return (home.group, home.reads) if home is not None and home.is_quiet(prefix) else None
 
 
 def cached_fetches(
     store: RowView, codec: TableCodec, columns: frozenset[int] | None
 ) -> CachedScan | None:
     """Return the rows that earlier index searches have cached, if this view can use them."""
-    is_plain = store.routed is None and not store.transaction.writes and store.reads is None
-    if not is_plain or store.may_meet_chunks(codec):
+    found = None if store.transaction.writes else _searched_group(store, codec.rows.prefix)
+    if found is None or found[1] is not None or store.may_meet_chunks(codec):
         return None
-    group, cached = store.group, _cached(store, codec.rows.prefix, (codec, columns))
+    group, cached = found[0], _cached(store, codec.rows.prefix, (codec, columns))
     if cached is None:
         return None
     group.check_range(codec.rows.prefix, store.timestamp)
@@ -124,8 +150,9 @@ def cached_fetches(
 
 def cached_token(store: RowView, start: bytes, end: bytes) -> CachedToken | None:
     """Return a token's cached postings; their range then counts as read."""
-    transaction, group, memory = store.transaction, store.group, store.manager.memory
-    if store.routed is not None or (
+    transaction, memory = store.transaction, store.manager.memory
+    found = _searched_group(store, start[: PREFIX.size])
+    if found is None or (
         transaction.writes
         and (
             transaction.is_unsorted(start, store.before_command)
@@ -133,12 +160,13 @@ def cached_token(store: RowView, start: bytes, end: bytes) -> CachedToken | None
         )
     ):
         return None
+    group, reads = found
     newest = max(group.last_timestamp, group.unseen_timestamp)
     token = group.row_cache.postings.open(start, store.timestamp, newest, cache_bytes_max(memory))
     if token is not None:
         group.check_range(start, store.timestamp)
-        if store.reads is not None and token.following != start:
-            store.reads.add_range(start, token.following or end)
+        if reads is not None and token.following != start:
+            reads.add_range(start, token.following or end)
     return token
 
 
@@ -149,6 +177,8 @@ def aggregate(
     if store.routed is None or (spans is not None and not spans):
         return None
     codec = store.codec_of(table)
+    if store.routed.home_rows(codec.rows.prefix) is not None:
+        return None
     ranges = codec.rows.ranges(spans)
     form = None if store.has_written_in(ranges) else pushdown()
     if form is None:
@@ -191,7 +221,7 @@ def scan_index(
     index = codec.index_by_id[index_id]
     space, reader = index.entries, index.reader(codec, columns)
     source: BufferedScan
-    if routed is None:
+    if routed is None or routed.home_rows(space.prefix) is not None:
         source = store.scan_keys(space.ranges(spans), reverse=reverse, limit=limit)
     else:
         source = asked = RoutedScan.of_spans(
@@ -278,9 +308,14 @@ def first_rows(
     columns: frozenset[int] | None = None,
 ) -> list[Row] | None:
     """Return the first rows of some spans, or None if that would have to wait."""
-    if store.routed is not None:
-        return None
     codec = store.codec_of(table)
+    if store.routed is not None:
+        if (view := store.at_home(codec.rows.prefix)) is None:
+            return None
+        try:
+            return first_rows(view, table, index_id, spans, count, reverse=reverse, columns=columns)
+        except NotLocal:
+            return None
     index = None if index_id == PRIMARY_INDEX_ID else codec.index_by_id[index_id]
     space = codec.rows if index is None else index.entries
     found, rest = _first_items(store, space.ranges(spans), count, reverse=reverse)

@@ -14,7 +14,7 @@ from contextlib import suppress
 from hashlib import blake2b
 from itertools import groupby
 from operator import itemgetter
-from typing import TYPE_CHECKING, Any, Final, Self
+from typing import TYPE_CHECKING, Any, Final, Self, cast
 
 from nodedb.kv.keys import HEADER_BYTES, PREFIX, TIMESTAMP_MAX, index_prefix
 from nodedb.kv.locks.table import (
@@ -29,7 +29,9 @@ from nodedb.storage.long_values import (
 from nodedb.txn.counts import INSERTED, REWRITTEN, SCANS, WRITE_KINDS, write_key
 from nodedb.txn.large_buffer import COMMAND, PAYLOAD
 from nodedb.txn.liveness.calls import started
+from nodedb.txn.local_groups import NotLocal
 from nodedb.txn.moves import OTHER_TABLE, follow
+from nodedb.txn.rows.home_reads import HomeScan
 from nodedb.txn.rows.long_reads import LongRows
 from nodedb.txn.rows.routed_keys import RoutedKeys
 from nodedb.txn.rows.routed_scan import (
@@ -131,9 +133,14 @@ class RowView:
     @property
     def lanes(self) -> LaneState | None:
         """What lanes share with this view; None unless it can send their reads together."""
-        if self.routed is None or (batch := self.routed.batch) is None:
+        if self.routed is None or self.routed.is_led_here or (batch := self.routed.batch) is None:
             return None
         return batch.lanes
+
+    @property
+    def is_partial(self) -> bool:
+        """Tell whether the snapshot is recent only for the tables of the statement's plan."""
+        return self.routed is not None and self.routed.is_partial
 
     def use_preconditions(self, keys: Preconditions) -> None:
         """Record preconditions instead of locking, for an optimistic write of one row.
@@ -192,12 +199,34 @@ class RowView:
             routed = RoutedKeys(routed.router, transaction, timestamp, command)
         return type(self)(self.manager, transaction, timestamp, command, self.reads, routed)
 
-    async def catch_up(self) -> None:
-        """Make later calls of ``current`` see all that is committed by now. Raises 57P03."""
+    async def catch_up(self, *tables: Table) -> None:
+        """Make later calls of ``current`` see all that is committed by now. Raises 57P03.
+
+        A caller that names the tables which it will read may spare the oracle (rule 110).
+        """
         if self.routed is not None and self.manager.coordination.needs_catch_up:
-            router = self.routed.router
-            await router.coordination.catch_up(self.transaction.interrupts)
-            self.routed.participants.checked_at = router.coordination.fresh_timestamp()
+            router, interrupts = self.routed.router, self.transaction.interrupts
+            timestamp = await router.snapshots.take(tables, interrupts) if tables else 0
+            if not timestamp:
+                await router.coordination.catch_up(interrupts)
+                timestamp = router.coordination.fresh_timestamp()
+            participants = self.routed.participants
+            participants.checked_at = max(participants.checked_at, timestamp)
+
+    def at_home(self, key: bytes) -> RowView | None:
+        """Return a view that reads a routed key's table as a standalone node would, if it may.
+
+        Its reads raise NotLocal if they meet a pending write, or the home is no longer led here.
+        """
+        assert self.routed is not None
+        home = self.routed.home_rows(key)
+        if home is None:
+            return None
+        view = RowView(
+            self.manager, self.transaction, self.timestamp, self.before_command, home.reads
+        )
+        view.group = cast("DataGroup", home)  # It has the methods that reads call.
+        return view
 
     def fresh_timestamp(self) -> int:
         """Return the newest timestamp that this process can read at without waiting."""
@@ -236,14 +265,28 @@ class RowView:
     def read_run(self, first: bytes, last: bytes, count: int) -> list[bytes] | None:
         """Return the values from one key to another, with headers, if there are ``count``.
 
-        Otherwise return None. Also return None if the write buffer, a read set or other groups
+        Otherwise return None. Also return None if the write buffer, a read set or other processes
         would have to be consulted.
         """
-        if self.transaction.writes or self.reads is not None or self.routed is not None:
+        if self.routed is not None:
+            view = self.at_home(first)
+            try:
+                return None if view is None else view.read_run(first, last, count)
+            except NotLocal:
+                return None
+        if self.transaction.writes or self.reads is not None:
             return None
         end = last + b"\0"
         values, _ = self.group.scan_values(first, end, self.timestamp, count, 1 << 30)
         return values if len(values) == count else None
+
+    def read_at_home(self, keys: Sequence[bytes]) -> tuple[list[bytes | None], int] | None:
+        """Like ``read_payloads``, for routed keys of one table; None if that takes a request."""
+        view = self.at_home(keys[0]) if keys else None
+        try:
+            return None if view is None else view.read_payloads(keys)
+        except NotLocal:
+            return None
 
     async def read_at(
         self, keys: list[bytes], vshards: list[int] | None
@@ -251,6 +294,8 @@ class RowView:
         """Like ``read_payloads``, for keys in any group. Routed keys need their vshards."""
         if self.routed is None:
             return self.read_payloads(keys)
+        if (found := self.read_at_home(keys)) is not None:
+            return found
         assert vshards is not None
         return await self.routed.read_keys(list(zip(keys, vshards, strict=True))), 0
 
@@ -261,6 +306,8 @@ class RowView:
         routed = self.routed
         if routed is None:
             return self.read_payloads(list(map(codec.rows.key, keys)))
+        if codec.home and (found := self.read_at_home(list(map(codec.rows.key, keys)))):
+            return found
         return await routed.read_keys([routed.row_place(codec, key) for key in keys]), 0
 
     async def get(self, table: Table, key: Values) -> Row | None:
@@ -320,7 +367,7 @@ class RowView:
 
     async def fetch_newest(self, codec: TableCodec, row: Row) -> Row | None:
         """Read the newest version of a locked row, with its long values."""
-        await self.catch_up()
+        await self.catch_up(codec.table)
         return await self.current().get(codec.table, codec.clustering_of(row))
 
     def row_key(self, codec: TableCodec, clustering: Values) -> bytes:
@@ -344,8 +391,20 @@ class RowView:
         self, ranges: list[tuple[bytes, bytes]], *, reverse: bool = False, limit: int | None = None
     ) -> BufferedScan:
         """Scan ranges of keys, wherever they are; ``limit`` is the size of the first batch."""
-        if self.routed is not None:
-            return RoutedScan(self.routed, ranges, reverse=reverse, limit=limit)
+        if (routed := self.routed) is not None:
+            home = routed.home_rows(ranges[0][0]) if ranges else None
+            if home is None:
+                return RoutedScan(routed, ranges, reverse=reverse, limit=limit)
+            return HomeScan(
+                home,
+                self.transaction,
+                ranges,
+                lambda rest, count: RoutedScan(routed, rest, reverse=reverse, limit=count),
+                before_command=self.before_command,
+                reverse=reverse,
+                limit=limit,
+                give_way=self.manager.give_way,
+            )
         return BufferedScan(
             self.group,
             self.transaction,
@@ -394,10 +453,15 @@ class RowView:
         """Tell whether any version of a table's rows may refer to values outside it."""
         if not codec.may_have_references:
             return False
-        if self.routed is not None or self.transaction.has_chunks:
+        if self.transaction.has_chunks:
             return True
-        prefix = chunks_prefix(codec.table.storage_id)
-        return self.group.has_keys(prefix, prefix + b"\xff" * 32)
+        prefix, group = chunks_prefix(codec.table.storage_id), self.group
+        if self.routed is not None:
+            home = self.routed.home_rows(prefix)
+            if home is None or not home.is_quiet(prefix):
+                return True
+            group = home.group
+        return group.has_keys(prefix, prefix + b"\xff" * 32)
 
     def fetching(
         self, table: Table, rows: Sequence[Row], columns: frozenset[int] | None = None

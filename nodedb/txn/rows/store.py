@@ -6,9 +6,11 @@ over that state, in ``row_reads``, ``row_locks`` and ``row_writes``. This module
 
 from __future__ import annotations
 
+from contextlib import suppress
 from math import inf
 from typing import TYPE_CHECKING, Any
 
+from nodedb.txn.local_groups import NotLocal
 from nodedb.txn.rows import row_locks, row_reads, row_writes
 from nodedb.txn.rows.early_locks import EarlyRowLocks
 from nodedb.txn.rows.row_versions import RowVersions
@@ -126,8 +128,22 @@ class StatementStore(RowView):
     ) -> Coroutine[Any, Any, list[list[Row]]]:
         """For each full or prefix key, return the matching rows."""
         if self.routed is not None:
-            return rows_by_key(self, access, index_id, keys, columns, bytes_max)
+            return self._get_routed(access, index_id, keys, columns, bytes_max)
         return row_reads.get_by_index(self, access, index_id, keys, columns)
+
+    async def _get_routed(
+        self,
+        access: TableAccess,
+        index_id: int,
+        keys: Sequence[Values],
+        columns: frozenset[int] | None,
+        bytes_max: float,
+    ) -> list[list[Row]]:
+        view = self.at_home(self.codec_of(access.table).rows.prefix)
+        if view is not None and (bytes_max == inf or self.lanes is None):
+            with suppress(NotLocal):
+                return await row_reads.get_by_index(view, access, index_id, keys, columns)
+        return await rows_by_key(self, access, index_id, keys, columns, bytes_max)
 
     def first_rows(
         self,

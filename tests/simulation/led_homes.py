@@ -1,0 +1,164 @@
+"""The world of ``tests.simulation.distributed`` with two homes, whose leaders spare the oracle.
+
+Two lists in three are at home and the others are hashed, so transactions mix them. The homes move
+between the groups. A READ COMMITTED statement takes its snapshot without the oracle where it can.
+It must then show exactly what the oracle's newest timestamp would have shown when the statement
+began, or a later one (PROTOCOL rule 110).
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from cluster.metadata.command import Batch, CreateHome, WantVshards
+from cluster.metadata.data import HOMES_VERSION
+from nodedb.txn.participants import Level
+from tests.serializability.list_append import KEYS
+from tests.simulation.distributed import (
+    DistributedMember,
+    DistributedWorld,
+    LivingClients,
+    OwnStatements,
+    OwnTransaction,
+    admit,
+)
+from tests.simulation.keyed_workloads import HOME_LISTS, LIST_HOMES, place_of
+from tests.simulation.moves import KeyedTransaction
+from tests.simulation.transactions import DATA_GROUPS
+from tests.simulation.workloads import LISTS, Lists
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from nodedb.txn.places import Place
+
+CREATE_HOMES = Batch((CreateHome(1, 2), CreateHome(2, 3)))
+
+
+class StoredTable(NamedTuple):
+    home: int
+    storage_id: int
+
+
+def table_of(key: bytes) -> StoredTable:
+    return StoredTable(LIST_HOMES.get(key[:4], 0), int.from_bytes(key[:4], "big"))
+
+
+class HomeTransaction(OwnTransaction):
+    """Takes each READ COMMITTED snapshot only when it knows the table, as a planned statement."""
+
+    def __init__(self, node: Any, level: Level) -> None:
+        super().__init__(node, level)
+        self._transaction.participants.homes.update(LIST_HOMES)
+
+    async def begin_statement(self) -> None:
+        await KeyedTransaction.begin_statement(self)
+
+    async def take_snapshot(self, key: bytes) -> None:
+        transaction, world = self._transaction, self._node.world
+        if not transaction.is_snapshot:
+            given, coordination = world.newest_given, self._manager.coordination
+            is_local = await coordination.catch_up_in(
+                transaction, [table_of(key)], transaction.interrupts
+            )
+            await KeyedTransaction.begin_statement(self)
+            self._read_at = max(given, self._store.timestamp)
+            world.paths["local snapshot"] += is_local
+            world.paths["local snapshot of the past"] += self._store.timestamp < given
+
+    async def read(self, places: Sequence[Place]) -> list[bytes | None]:
+        key = places[0][1]
+        await self.take_snapshot(key)
+        if key[:4] not in LIST_HOMES:
+            return await self._store.routed.read_keys([(k, place_of(k)) for _, k in places])
+        if self._node.world.random.random() < 0.5:
+            items = await super().scan(0, key, key + b"\0", 1)
+            return [items[0][1] if items else None]
+        (payload,), skipped = await self._store.read_at([key], [place_of(key)])
+        return [payload and payload[skipped:]]
+
+    async def scan(
+        self, group_id: int, start: bytes, end: bytes, limit: int, *, is_current: bool = False
+    ) -> list[tuple[bytes, bytes]]:
+        if not is_current:
+            await self.take_snapshot(start)
+        return await super().scan(group_id, start, end, limit, is_current=is_current)
+
+
+class HomeStatements(OwnStatements):
+    async def begin(self, level: Level) -> HomeTransaction:
+        await admit(self._node)
+        return HomeTransaction(self._node, level)
+
+
+class HomeMember(DistributedMember):
+    def start(self) -> None:
+        super().start()
+        self.coordinator = HomeStatements(self)
+
+
+class LeaderRead(Lists):
+    """Reads one list again and again, so that its process hears little from the oracle."""
+
+    level = Level.READ_COMMITTED
+
+    async def work(self, transaction: Any) -> None:
+        key = self.clients.plan.slots[self.chance.randrange(KEYS)]
+        for _ in range(30):
+            self.done.clear()  # At the run's level they need not be one transaction.
+            await transaction.begin_statement()
+            await self.read(transaction, key)
+            await self.node.coordinator.pause(0.01)
+
+
+class HomeClients(LivingClients):
+    """Clients of the members that know the homes."""
+
+    list_prefixes = (*HOME_LISTS, LISTS)
+
+    def __init__(self, world: Any, chance: Any) -> None:
+        super().__init__(world, chance)
+        self.kinds += [Lists, Lists, LeaderRead, LeaderRead, LeaderRead]
+
+    def servers(self) -> list[Any]:
+        return self._members()
+
+    def _members(self) -> list[Any]:
+        return [node for node in super()._members() if node.metadata.cluster.homes]
+
+    def _go_on(self, client: int) -> None:
+        if self._members():
+            super()._go_on(client)
+        elif not self.is_over:
+            self.world.time.later(0.5, lambda: self._go_on(client))
+
+
+class HomeWorld(DistributedWorld):
+    """One run."""
+
+    member_type = HomeMember
+    clients_type = HomeClients
+    name = " WORLD=led-homes"
+
+    def __init__(self, seed: int, size: int = 0) -> None:
+        super().__init__(seed, size)
+        self.cluster_version = HOMES_VERSION
+
+    def _plan(self) -> None:
+        super()._plan()
+        self._create_homes()
+
+    def _create_homes(self) -> None:
+        if not any(
+            node.incarnation and node.metadata.cluster.homes for node in self.nodes.values()
+        ):
+            self._order(CREATE_HOMES)
+            self.time.later(0.3, self._create_homes)
+
+    def move_vshards(self) -> None:
+        if self.random.random() < 0.5:
+            super().move_vshards()
+            return
+        home, group_id = self.random.choice(list(LIST_HOMES.values())), self.random.choice(DATA_GROUPS)
+        self.note(f"operator: home {home} to group {group_id}")
+        self._order(WantVshards(group_id, (home,)))
