@@ -43,8 +43,9 @@ distributed   several groups,   every process,   only at the groups'   one entry
 ============  ================  ===============  ====================  ========================
 
 Under the first two kinds a snapshot is the last applied commit; under the other two it comes from
-the timestamp oracle. Table locks are in the coordinator's lock table, except that distributed
-coordination gets strong ones from a global lock manager. A default cluster is distributed.
+the timestamp oracle, unless a home's leader can do without (``local_snapshots``). Table locks are
+in the coordinator's lock table, except that distributed coordination gets strong ones from a global
+lock manager. A default cluster is distributed.
 ``coordination`` has one class for each kind. The central kind exists for upgrades from older
 releases, and lives in the ``before_v9`` folders.
 

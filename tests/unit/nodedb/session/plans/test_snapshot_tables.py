@@ -36,7 +36,8 @@ CASES = {
     "SELECT * FROM family": "child parent",
     "SELECT * FROM parts": "high low",
     "SELECT * FROM guarded": "child guarded",
-    "SELECT * FROM watched FOR SHARE": "watched",
+    "SELECT * FROM watched": "watched",
+    "SELECT * FROM child FOR SHARE": "child",
     "SELECT * FROM checked": "checked",
     "UPDATE parent SET name = 'b' WHERE id > 3": "parent",
     "DELETE FROM parent": "parent",
@@ -68,7 +69,7 @@ def session():
     user = Sessions().user()
     for text in SCHEMA:
         user.run(text)
-    return user.session
+    return user.session.context
 
 
 @pytest.mark.parametrize("text", CASES)
