@@ -159,6 +159,9 @@ class HomeWorld(DistributedWorld):
         if self.random.random() < 0.5:
             super().move_vshards()
             return
-        home, group_id = self.random.choice(list(LIST_HOMES.values())), self.random.choice(DATA_GROUPS)
+        home, group_id = (
+            self.random.choice(list(LIST_HOMES.values())),
+            self.random.choice(DATA_GROUPS),
+        )
         self.note(f"operator: home {home} to group {group_id}")
         self._order(WantVshards(group_id, (home,)))

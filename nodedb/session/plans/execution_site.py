@@ -285,7 +285,7 @@ def depends_on_process(bound: BoundStatement) -> bool:
         if isinstance(node, CallExpr):
             function = node.function
             if function.call is None and function.name not in _OF_ANY_PROCESS:
-                site = _site_of_function(function.name, function.volatility)
+                site = site_of_function(function.name, function.volatility)
                 if site is not ExecutionSite.HERE or function.name == "setseed":
                     return True
         elif isinstance(node, VirtualScan) or _site_of_node(node) is ExecutionSite.LEADER:
