@@ -166,9 +166,9 @@ def _register(
     if state.recorder is not None and not any(node.arg_names):
         note_bound(state.recorder, node.args, prepared)
     if state.recorder is None:
-        refuse_extreme(aggregate.name, prepared)
+        refuse_extreme(state, aggregate.name, prepared)
         for item in order_by:
-            refuse_as_sort_key(item.expression)
+            refuse_as_sort_key(state, item.expression)
     if aggregate.ordered_set:
         call = _ordered_set(node, aggregate, prepared, result, filter_)
     else:

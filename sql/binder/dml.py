@@ -68,6 +68,7 @@ from sql.binder.system_columns import by_keys, with_row_id
 from sql.binder.targets import bind_targets, note_targets
 from sql.binder.tree import location, walk
 from sql.binder.view_target import Destination, NotWritable, find_destination, stands_for_view
+from sql.binder.xmin_order import note_xmin
 from sql.catalog.descriptor import SUPERUSER_ID
 from sql.errors import DuplicateColumn, FeatureNotSupported, GeneratedAlways, SqlSyntaxError
 from sql.span import NO_SPAN
@@ -505,6 +506,7 @@ def _bind_returning(
         if isinstance(expression, ColumnVar):
             origin = state.origins.get(expression.id, origin)
         columns.append(state.new_column(entry.name, expression.type, expression.typmod, *origin))
+        note_xmin(state, columns[-1], expression)
     return tuple(expressions), tuple(columns)
 
 

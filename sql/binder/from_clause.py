@@ -50,6 +50,7 @@ from sql.binder.policies import guarded_read
 from sql.binder.sampling import bind_sample
 from sql.binder.scope import CteEntry, Item, Scope, check_no_conflict, item_over, renamed_by
 from sql.binder.state import BindState, BoundQuery, RecordShape, var_of
+from sql.binder.xmin_order import note_xmin
 from sql.catalog.catalog import BindableRelation, VirtualTable, relation_oid
 from sql.catalog.descriptor import SYSTEM_COLUMN_NUMBERS, Table, View
 from sql.catalog.hierarchy import Hierarchy, has_members
@@ -372,6 +373,7 @@ def _bind_cte(state: BindState, node: TableRef, cte: CteEntry) -> tuple[LogicalP
         )
         if column.id in state.ctid_columns:
             state.ctid_columns.add(new.id)
+        note_xmin(state, new, var_of(column))
         shape = state.record_shapes.get(column.id)
         if shape is not None:
             state.record_shapes[new.id] = shape

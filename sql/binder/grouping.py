@@ -28,6 +28,7 @@ from sql.binder.tree import (
     transform,
     transform_children,
 )
+from sql.binder.xmin_order import note_xmin
 from sql.errors import GroupingError
 
 if TYPE_CHECKING:
@@ -65,6 +66,7 @@ class Grouping:
         origin = self._state.origins.get(getattr(expression, "id", 0), (0, 0))
         column = self._state.new_column(name, expression.type, expression.typmod, *origin)
         note_ctid(self._state, column, expression)
+        note_xmin(self._state, column, expression)
         if isinstance(expression, ColumnVar):
             shape = self._state.record_shapes.get(expression.id)
             if shape is not None:

@@ -226,7 +226,9 @@ def call_operator(
     call = CallExpr(function, args, result, operator, span=span)
     if state.recorder is not None:
         return call
-    return with_page_bound(state, call) if operator.right is TID else with_checked_bound(call)
+    return (
+        with_page_bound(state, call) if operator.right is TID else with_checked_bound(state, call)
+    )
 
 
 def polymorphic_signature(

@@ -82,6 +82,7 @@ from sql.binder.targets import (
 )
 from sql.binder.tree import expression_key, location, walk
 from sql.binder.windows import bind_windows, group_windows, plan_windows, scope_has, window_keys
+from sql.binder.xmin_order import note_xmin, refuse_as_sort_key
 from sql.errors import (
     FeatureNotSupported,
     GroupingError,
@@ -182,6 +183,8 @@ def bind_select(
     grouped = bool(node.group_by or select.aggregates or having is not None or select.groupings)
     if node.locking:
         check_locking(node, select, grouped=grouped)
+    for each in order if state.recorder is None else ():
+        refuse_as_sort_key(state, entries[each.target].expression)
     if order and not grouped and node.distinct_on is None:
         order_by_keys(state, order, entries)
     if state.recorder is not None and not grouped and node.distinct_on is None:
@@ -312,6 +315,7 @@ class _Projection:
                 entry.name, expression.type, expression.typmod, table_oid, number
             )
             note_ctid(state, column, expression)
+            note_xmin(state, column, expression)
             if has_rows(expression.type):
                 shape = record_shape(state, expression)
                 if shape is not None:
@@ -594,6 +598,8 @@ def _order_and_limit(
                     hint="Add the expression/function to every SELECT, "
                     "or move the UNION into a FROM clause.",
                 )
+            if state.recorder is None:
+                refuse_as_sort_key(state, entries[sort.target].expression)
         items = sort_items(order, [e.expression for e in entries])
         plan = SortPlan(plan, items)
     limit, offset = _bind_limits(state, node, scope)
@@ -639,6 +645,8 @@ def combine(
         column = state.new_column(a.name, common, typmod)
         if not state.ctid_columns.isdisjoint((a.id, b.id)):
             state.ctid_columns.add(column.id)
+        for side in sides:
+            note_xmin(state, column, side)
         is_second = sides[0].type is not common and sides[1].type is common
         compared.append((common, location(sides[is_second])))
         shape = state.record_shapes.get(a.id)

@@ -165,6 +165,7 @@ class BindState:
         "view_owner",
         "view_privileges",
         "volatile",
+        "xmin_columns",
     )
 
     def __init__(
@@ -191,6 +192,8 @@ class BindState:
         self.origins: dict[int, tuple[int, int]] = {}
         self.ctid_columns: set[int] = set()
         """The ids of the columns by which queries pass on a table's ``ctid``."""
+        self.xmin_columns: dict[int, str] = {}
+        """The same for an "xmin" and its "age", with which of the two each column has."""
         self.relations: dict[int, None] = {}
         self.privileges: dict[tuple[int, str], None] = {}
         self.view_privileges: dict[tuple[int, int, str], None] = {}

@@ -8,8 +8,8 @@ Limits and differences: System columns
 
 * Compare ``xmin`` for equality only. It does not grow with time, so it cannot find "rows changed
   since": to sort by it as a number or by ``age(xmin)``, to take the ``min`` or ``max`` of either,
-  or to compare either with a bound other than 0, fails with 0A000. Two versions have the same by a
-  chance of less than one in a million.
+  or to compare either with a bound other than 0, fails with 0A000, also through a view or a
+  sub-query. Two versions have the same by a chance of less than one in a million.
 * ``xmin`` is the writer's number only if that transaction has read or returned the ``xmin`` of one
   of its own rows of the table.
 * ``xmin`` may change without a write, when a table is rewritten or restored or its rows move to
@@ -61,7 +61,6 @@ from sql.binder.operators import EQUALS, make_operator
 from sql.binder.state import note_column, var_of
 from sql.binder.targets import TargetEntry
 from sql.binder.tree import called_function, expression_key, walk
-from sql.binder.xmin_order import refuse_as_sort_key
 from sql.errors import FeatureNotSupported
 from sql.functions import system_columns as calls
 from sql.span import NO_SPAN
@@ -209,10 +208,9 @@ def _table_of(state: BindState, ctid: CallExpr) -> Table:
 
 
 def order_by_keys(state: BindState, order: list[SortEntry], entries: list[TargetEntry]) -> None:
-    """Sort by the key in place of a ``ctid`` that has its order; 0A000 for an ``xmin``."""
+    """Sort by the key in place of a ``ctid`` that has its order."""
     for each in order if state.recorder is None else ():
         ctid = entries[each.target].expression
-        refuse_as_sort_key(ctid)
         if type(ctid) is CallExpr and _is_ctid(ctid) and calls.integer_key(_table_of(state, ctid)):
             key = ctid.args[1]
             listed = [expression_key(entry.expression) for entry in entries]

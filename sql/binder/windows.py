@@ -152,7 +152,7 @@ def _bind_over(
     if node.star:
         prepared = ()
     if state.recorder is None:
-        refuse_extreme(routine.name, prepared)
+        refuse_extreme(state, routine.name, prepared)
     spec = _window_of(node.over, scope)
     call = WindowCall(routine, prepared, result, filter_)
     if scope.clause != "select":
@@ -200,7 +200,7 @@ def _bind_definition(
             expression = resolve_unknown(state, bind(state, key.expression, scope))
             require_ordering(state, expression)
             if state.recorder is None:
-                refuse_as_sort_key(expression)
+                refuse_as_sort_key(state, expression)
             order_by.append(
                 sort_item(expression, descending=key.descending, nulls_first=key.nulls_first)
             )

@@ -10,20 +10,20 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from sql.binder.bound import CallExpr, CastExpr
+from sql.binder.bound import CallExpr, CastExpr, ColumnVar
 from sql.errors import FeatureNotSupported
 from sql.functions import system_columns as calls
 from sql.functions.registry import Function
-from sql.types.catalog import ANY, INT4
+from sql.types.catalog import ANY
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sql.binder.bound import BoundExpr
+    from sql.binder.bound import BoundExpr, OutputColumn
+    from sql.binder.state import BindState
     from sql.types.base import Datum
 
 _ORDERS: Final = frozenset(("<", "<=", ">", ">="))
-_IS_POSITIVE: Final = Function(0, "sign", (INT4,), INT4, lambda age: int(age != 0))
 
 
 def _refusal() -> FeatureNotSupported:
@@ -40,51 +40,62 @@ def _before_all(bound: Datum) -> Datum:
     return bound
 
 
+def _sign(age: Datum) -> Datum:
+    return age if age == 0 else type(age)(1)
+
+
 def _zero(bound: Datum) -> Datum:
     if bound != 0:
         raise _refusal()
     return bound
 
 
-def _is_xmin(expression: BoundExpr) -> bool:
+def _derivation(state: BindState, expression: BoundExpr) -> str:
+    """Return "xmin" for an ``xmin`` under any casts, "age" for the age of one, and otherwise ""."""
     while type(expression) is CastExpr:
         expression = expression.operand
-    return type(expression) is CallExpr and calls.is_hashed_xmin(expression.function)
+    if type(expression) is ColumnVar:
+        return state.xmin_columns.get(expression.id, "")
+    if type(expression) is not CallExpr:
+        return ""
+    if expression.function.name == "age" and _derivation(state, expression.args[0]) == "xmin":
+        return "age"
+    return "xmin" if calls.is_hashed_xmin(expression.function) else ""
 
 
-def _is_number(expression: BoundExpr) -> bool:
-    return expression.type.category == "N" and _is_xmin(expression)
+def _as_number(state: BindState, expression: BoundExpr) -> str:
+    return _derivation(state, expression) if expression.type.category == "N" else ""
 
 
-def _is_age(expression: BoundExpr) -> bool:
-    return (
-        type(expression) is CallExpr
-        and expression.function.name == "age"
-        and _is_xmin(expression.args[0])
-    )
+def note_xmin(state: BindState, column: OutputColumn, source: BoundExpr) -> None:
+    """Note if a query's column passes on an ``xmin`` or its age, so that the checks follow it."""
+    if derivation := _derivation(state, source):
+        state.xmin_columns[column.id] = derivation
 
 
-def refuse_as_sort_key(expression: BoundExpr) -> None:
+def refuse_as_sort_key(state: BindState, expression: BoundExpr) -> None:
     """Raise 0A000 for an ``xmin`` as a number, or its age."""
-    if _is_number(expression) or _is_age(expression):
+    if _as_number(state, expression):
         raise _refusal().at(expression.span)
 
 
-def refuse_extreme(name: str, arguments: Sequence[BoundExpr]) -> None:
+def refuse_extreme(state: BindState, name: str, arguments: Sequence[BoundExpr]) -> None:
     """Raise the same if an aggregate of this name takes their least or greatest."""
     if name in ("min", "max") and arguments:
-        refuse_as_sort_key(arguments[0])
+        refuse_as_sort_key(state, arguments[0])
 
 
-def with_checked_bound(call: CallExpr) -> CallExpr:
+def with_checked_bound(state: BindState, call: CallExpr) -> CallExpr:
     """Return an operator's call, which raises 0A000 if it depends on the order of ``xmin``."""
     if call.operator is None or call.operator.comparison not in _ORDERS:
         return call
     for step in (1, -1):
         column, bound = call.args[::step]
-        if _is_age(column):
-            column, check = CallExpr(_IS_POSITIVE, (column,), INT4), _zero
-        elif _is_number(column):
+        derivation = _as_number(state, column)
+        if derivation == "age":
+            sign = Function(0, "sign", (column.type,), column.type, _sign)
+            column, check = CallExpr(sign, (column,), column.type), _zero
+        elif derivation:
             check = _before_all
         else:
             continue

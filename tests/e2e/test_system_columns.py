@@ -110,6 +110,26 @@ def test_what_depends_on_the_order_of_xmin_is_refused(node: NodeProcess) -> None
         ):
             with pytest.raises(psycopg.errors.FeatureNotSupported, match="xmin"):
                 connection.execute(f"SELECT {value} FROM counter")
+        connection.execute(
+            "CREATE TEMP VIEW stamps AS"
+            " SELECT id, xmin AS raw, xmin::text::bigint AS stamp, age(xmin) AS old FROM counter"
+        )
+        for passed_on in (
+            "SELECT max(stamp) FROM stamps",
+            "SELECT min(old) FROM stamps",
+            "SELECT id FROM stamps WHERE stamp > 1000",
+            "SELECT id FROM stamps WHERE old::bigint < 1000",
+            "SELECT id FROM stamps ORDER BY age(raw)",
+            "SELECT stamp FROM stamps GROUP BY stamp ORDER BY stamp",
+            "SELECT DISTINCT ON (id) id FROM stamps ORDER BY id, stamp DESC",
+            "SELECT max(t::bigint) FROM (SELECT raw::text AS t FROM stamps) s",
+            "WITH s AS (SELECT * FROM stamps) SELECT max(stamp) FROM s",
+            "SELECT max(n) FROM (SELECT 1 AS n UNION SELECT stamp FROM stamps) s",
+            "SELECT stamp FROM stamps UNION SELECT 1 ORDER BY 1",
+        ):
+            with pytest.raises(psycopg.errors.FeatureNotSupported, match="xmin"):
+                connection.execute(passed_on)
+        assert one(connection, "SELECT max(id) FROM stamps WHERE stamp > 0 AND old > 0") == (1,)
         for monitoring in (
             "max(age(datfrozenxid)) FROM pg_database",
             "max(age(relfrozenxid)) FROM pg_class",
