@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from cluster.ids import FIRST_DATA_GROUP, VSHARD_COUNT
+from cluster.ids import FIRST_DATA_GROUP, VSHARD_LIMIT
 from nodedb.kv.fault_points import Place
 from nodedb.kv.group import APPLY_SLICE_ROWS, DataGroup
 from nodedb.kv.keys import HEADER, HEADER_BYTES, index_prefix, vshard_of
@@ -88,7 +88,7 @@ def seen(node: SimulatedNode) -> dict[bytes, bytes]:
 
 
 def check_counters(node: SimulatedNode) -> None:
-    keys, sizes = [0] * VSHARD_COUNT, [0] * VSHARD_COUNT
+    keys, sizes = [0] * VSHARD_LIMIT, [0] * VSHARD_LIMIT
     for key, value in node.group.rows.scan(b"\0", None, 1 << 20):
         if len(value) > HEADER_BYTES:
             vshard = HEADER.unpack_from(value)[1]
