@@ -41,10 +41,10 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .PHONY: help setup runtime run test test-e2e test-cluster test-installed test-upgrade test-long test-share test-all
-.PHONY: lint fmt wheel compiled test-compiled bench bench-cluster bench-scaling sim golden clean
+.PHONY: lint fmt wheel compiled test-compiled bench bench-cluster bench-scaling bench-application sim golden clean
 
 help: ## List the commands
-	@awk -F':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 setup: $(VENV)/.installed ## Create .venv with the nodedb command and the tools of development
 
@@ -143,6 +143,9 @@ bench-cluster: setup ## Three nodes beside PostgreSQL with two standbys, and etc
 
 bench-scaling: setup ## More nodes and processes against fewer, as root; ARGS="--rows select"
 	$(BIN)/python -m bench.scaling --seconds $(SECONDS) $(ARGS)
+
+bench-application: setup ## A shop's CPU on PostgreSQL, one node and clusters; ARGS="load three"
+	$(BIN)/python -m bench.application $(ARGS)
 
 sim: setup ## Simulated clusters; RUNS=100 FROM=1 JOBS=1, or SEED=42; WORLD=transactions
 	$(BIN)/python -m tests.simulation.run --world $(WORLD) $(if $(SEED),--seed $(SEED) -v,--runs $(RUNS) --from $(FROM)) \

@@ -12,7 +12,7 @@ import signal
 import subprocess
 import sys
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -84,6 +84,22 @@ def cpu_seconds(process_id: int) -> float:
     """Return user and system time of a process."""
     fields = Path(f"/proc/{process_id}/stat").read_text().rsplit(")", 1)[1].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def cpu_by_process(servers: Iterable[Server]) -> dict[int, float]:
+    """Return the CPU seconds of the servers' processes and their children, to the nanosecond."""
+    found = {}
+    for server in servers:
+        for process_id in with_workers(server.process_id):
+            with contextlib.suppress(OSError):  # It has just ended.
+                # Linux's clock_getcpuclockid, which Python lacks.
+                found[process_id] = time.clock_gettime(~process_id << 3 | 2)
+    return found
+
+
+def cpu_since(before: Mapping[int, float], servers: Iterable[Server]) -> list[float]:
+    """Return the CPU seconds that each process has used since ``cpu_by_process`` was called."""
+    return [used - before.get(each, 0.0) for each, used in cpu_by_process(servers).items()]
 
 
 def with_workers(process_id: int) -> list[int]:
