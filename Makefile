@@ -11,13 +11,16 @@ ifeq ($(filter node cluster,$(ON)),)
 $(error ON is "$(ON)": it may be node or cluster)
 endif
 
+# DISTRIBUTION=hash (or auto, or home) is for the tables of all tests that choose none themselves.
+DISTRIBUTION ?=
+
 # Test processes side by side, a file in one of them. Most tests wait for processes they have started.
 WORKERS ?= $(if $(filter cluster,$(ON)),2,3)
 
 # Which share `make test-share` runs, of how many. The last line of .ci/run names the one that it chose.
 SHARE   ?= 0/32
 
-TESTING  = $(PYTEST) -n $(WORKERS) --dist loadfile $(if $(filter cluster,$(ON)),--cluster)
+TESTING  = $(PYTEST) -n $(WORKERS) --dist loadfile $(if $(filter cluster,$(ON)),--cluster) $(DISTRIBUTION:%=--distribution=%)
 
 # Passed to `make bench` and `make bench-cluster`: one benchmark's name (empty: all), seconds per run, --full for everything.
 NAME    ?=

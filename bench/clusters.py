@@ -23,6 +23,7 @@ from bench.servers import (
     Server,
     Unavailable,
     end,
+    hash_new_tables,
     postgres,
     postgresql,
     run_unprivileged,
@@ -49,13 +50,14 @@ class System:
 
 @contextlib.contextmanager
 def nodedb_cluster(folder: Path, num_groups: int = 1) -> Iterator[System]:
-    """Run three nodes, insecure on loopback."""
+    """Run three nodes, insecure on loopback, that hash their tables over all groups."""
     folder.mkdir(parents=True)
     with running_cluster(folder, 3, "--num-groups", str(num_groups)) as cluster:
         members = {
             node.port: Server("nodedb", node.port, "nodedb", "nodedb", node.process_id)
             for node in cluster.nodes
         }
+        hash_new_tables(members[cluster.nodes[0].port])
         yield System("nodedb", list(members.values()), lambda: members[cluster.leader().port])
 
 

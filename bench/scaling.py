@@ -49,7 +49,7 @@ from typing import Any, NamedTuple
 import psycopg
 
 from bench.limits import limited, stolen_seconds
-from bench.servers import Server, Unavailable, cpu_seconds, find_program
+from bench.servers import Server, Unavailable, cpu_seconds, find_program, hash_new_tables
 from bench.side_by_side import ROOT, machine, write_report
 from tests.lib.cluster_process import ClusterProcess, wait_for
 from tests.lib.node_process import NodeProcess
@@ -140,6 +140,7 @@ def running(shape: ClusterShape, parent: Path, disk_bytes: int = 0) -> Iterator[
         try:
             if shape.nodes * shape.processes > 1:
                 wait_for(lambda: is_balanced(servers[0], shape), SPREAD_SECONDS, "spread vshards")
+            hash_new_tables(servers[0])
             yield servers
         except Exception:
             print(*(node.log()[-2000:] for node in cluster.nodes), sep="\n", file=sys.stderr)

@@ -156,7 +156,8 @@ def nodedb(
 ) -> Iterator[Server]:
     """Run a node for the length of a block, on the store in ``folder`` or a new one.
 
-    ``program`` may be another clone's. With so many data ``groups`` it is a cluster of one.
+    ``program`` may be another clone's. With so many data ``groups`` it is a cluster of one, which
+    hashes its tables over them.
     """
     folder.mkdir(parents=True, exist_ok=True)
     port, rpc = free_port(), f"127.0.0.1:{free_port() if groups else 0}"
@@ -178,6 +179,8 @@ def nodedb(
     try:
         server = Server(name, port, "nodedb", "nodedb", process.pid)
         _wait_for(server, process, folder / "server.log")
+        if groups:
+            hash_new_tables(server)
         yield server
     finally:
         end(process, signal.SIGTERM)
@@ -214,3 +217,9 @@ def end(process: "subprocess.Popen[bytes]", number: signal.Signals) -> None:
         except subprocess.TimeoutExpired:
             process.kill()
             process.wait()
+
+
+def hash_new_tables(server: Server) -> None:
+    """Have later sessions hash their new tables. Releases without the variable hash all tables."""
+    with server.connect() as connection, contextlib.suppress(psycopg.errors.UndefinedObject):
+        connection.execute(f"ALTER ROLE {server.user} SET nodedb.distribution = hash")

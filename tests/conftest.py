@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.lib import servers, tiers
+from tests.lib import distributions, servers, tiers
 from tests.lib.node_process import PSQL, NodeProcess, SqlServer, fork_nodes
 
 # With Python's own thresholds, and a heap that holds every test, more than a third of the time of
@@ -48,6 +48,11 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--cluster",
         action="store_true",
         help="use a default three-node cluster, and run only the tests that follow this switch",
+    )
+    group.addoption(
+        "--distribution",
+        choices=distributions.NAMES,
+        help="the distribution of new tables, except in tests that choose one",
     )
     group.addoption("--share", type=_share, metavar="NUMBER/COUNT", help="run one share of them")
 
@@ -94,9 +99,13 @@ def serve(pytestconfig: pytest.Config) -> servers.Serve:
     return servers.standalone
 
 
+@pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Item) -> None:
     is_pinned = item.get_closest_marker("one_node") is not None
     _ROTATION.restart(zlib.crc32(item.nodeid.encode()), is_pinned=is_pinned)
+    marker = item.get_closest_marker("distribution")
+    wanted = marker.args[0] if marker else item.config.option.distribution
+    NodeProcess.distributions = distributions.choose(tiers.folder_of(item.path), wanted)
 
 
 @pytest.hookimpl(wrapper=True)

@@ -219,10 +219,14 @@ class MoveVshards(_Strict, frozen=True, tag=27):
 
 
 class CreateHome(_Strict, frozen=True, tag=100):
-    """Give a database or a schema a home in a group, unless it has one."""
+    """Give a database or a schema a home in a group, unless it has one.
+
+    With a ``former_owner_id`` it takes over that owner's home, wherever that is.
+    """
 
     owner_id: int
     group_id: int
+    former_owner_id: int = 0
 
 
 class RemoveMember(_Strict, frozen=True, tag=13):

@@ -368,6 +368,10 @@ class ClusterData:
         """Return the groups that have a vshard of hashed tables or a home."""
         return {each.group_id for each in self.vshards} | {home.group_id for home in self.homes}
 
+    def groups_for_homes(self) -> set[int]:
+        """Return the groups that may get a new home: those with hashed vshards after all moves."""
+        return {self.wanted.get(*placed) for placed in enumerate(self.hashed_groups())}
+
     def home_of(self, owner_id: int) -> int:
         """Return the vshard of a database's or a schema's home, 0 if it has none."""
         homes = enumerate(self.homes, VSHARD_COUNT)

@@ -133,13 +133,23 @@ def move_vshards(data: ClusterData, command: MoveVshards, index: int) -> Outcome
 
 
 def create_home(data: ClusterData, command: CreateHome, index: int) -> Outcome:
-    """Give a database or a schema the next free vshard. If it has a home, nothing changes."""
+    """Give a database or a schema the next free vshard, or another's home, unless it has one."""
     if data.home_of(command.owner_id):
+        return APPLIED
+    if former := command.former_owner_id:
+        if not data.home_of(former):
+            return CommandRefused(f"{former} has no home any more", "conflict")
+        data.homes = tuple(
+            replace(home, owner_id=command.owner_id) if home.owner_id == former else home
+            for home in data.homes
+        )
         return APPLIED
     if command.group_id != FIRST_DATA_GROUP and (
         refused := _check_places(data, command.group_id, ())
     ):
         return refused
+    if command.group_id in set(data.hashed_groups()) - data.groups_for_homes():  # Rule 102.
+        return CommandRefused(f"group {command.group_id} is being emptied", "conflict")
     if VSHARD_COUNT + len(data.homes) >= VSHARD_LIMIT:
         return CommandRefused(f"there are {len(data.homes)} homes already", "limit")
     data.homes = (*data.homes, HomeRecord(command.owner_id, command.group_id))

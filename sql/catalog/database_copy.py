@@ -83,7 +83,9 @@ class DatabaseCopy:
     def _copy(self, old: AnyDescriptor) -> AnyDescriptor:
         constant = old.__dict__.setdefault(_CONSTANT_KEY, set())  # Both die together.
         new = renumbered(old, self._id_of, self._place_of, keeps_entries=True, constant=constant)
-        if isinstance(new, Table | Sequence):
+        if isinstance(new, Sequence):  # It gets the home of its table's copy.
+            return replace(new, version=1, storage_id=new.id, home=0)
+        if isinstance(new, Table):
             return replace(new, version=1, storage_id=new.id)
         if isinstance(new, Schema):
             return replace(new, version=1, id=self._places[old.id])

@@ -147,6 +147,13 @@ class Schema(DatabaseObject, frozen=True, kw_only=True):
 
     NAMES: ClassVar[str] = "schema"
 
+    has_own_home: bool = False
+
+    @property
+    def home_owner_id(self) -> int:
+        """The schema or the database in whose home its new tables are."""
+        return self.id if self.has_own_home else self.database_id
+
 
 class LargeObject(DatabaseObject, frozen=True, kw_only=True):
     """A large object as DDL sees it; ``name`` is its OID. The catalog has only those with comments.
@@ -522,6 +529,11 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     """
     has_fixed_distribution: bool = False
     """A user has chosen its distribution, so the cluster does not hash it when it grows."""
+
+    def stored_in(self, home: int) -> Table:
+        """Return it as a copy with another home. Only the distribution that it had stays fixed."""
+        is_fixed = self.has_fixed_distribution and bool(home) == bool(self.home)
+        return msgspec.structs.replace(self, home=home, has_fixed_distribution=is_fixed)
 
     def publish(self) -> None:
         """Have its row type found by OID, and named as the relation now is."""

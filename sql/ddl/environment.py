@@ -94,10 +94,14 @@ class DdlEnvironment(Protocol):
     def default_distribution(self) -> str:
         """The distribution of a new table that names none: "auto", "home" or "hash"."""
 
+    @property
+    def gives_schemas_homes(self) -> bool:
+        """Tell whether a new schema gets a home of its own."""
+
     async def home_for(self, schema_id: int, *, is_required: bool) -> int:
         """Return the home of a schema's new tables, and create it if there is none yet.
 
-        Below the cluster version of homes that is 0, or if ``is_required`` an error (55000).
+        If there can be none that is 0, or with ``is_required`` an error (54000, 55000).
         """
 
     @property

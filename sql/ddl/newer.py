@@ -40,6 +40,8 @@ PINS_VERSION: Final = 10
 """The one from which stored expressions have pins. Below it they are stored without."""
 STANDARD_DOMAINS_VERSION: Final = 10
 """The one of the domains of information_schema."""
+DISTRIBUTIONS_VERSION: Final = 11
+"""The one from which tables have a distribution, and schemas may have a home."""
 _OLDER_COLLATIONS: Final = (
     "",
     "default",

@@ -97,6 +97,7 @@ async def create_schema(env: DdlEnvironment, statement: CreateSchema, execute: E
             owner=owner,
             database_id=catalog.database_id,
             acl=initial_acl(env, "n", 0),
+            has_own_home=env.gives_schemas_homes,
         )
     )
     # Elements may stand before what they need, so: sequences, tables, and then the rest.

@@ -56,7 +56,7 @@ from sql.ddl.objects import (
     name_exists,
     undefined,
 )
-from sql.ddl.options import DISTRIBUTE_BY, check_options, distribution
+from sql.ddl.options import DISTRIBUTE_BY, DISTRIBUTION, check_options, distribution
 from sql.ddl.partition_by import partitioning_of
 from sql.ddl.partition_keys import inherit_indexes, spread_keys
 from sql.ddl.partition_links import current
@@ -131,8 +131,9 @@ async def build_table(editor: TableEditor, statement: CreateTable) -> None:
 def _check_partitioned(statement: CreateTable) -> None:
     if statement.inherits:
         raise InvalidObjectDefinition("cannot create partitioned table as inheritance child")
+    allowed = DISTRIBUTE_BY, DISTRIBUTION, "oids"
     for option in statement.options:
-        if option.name not in (DISTRIBUTE_BY, "oids") and not option.name.startswith("toast."):
+        if option.name not in allowed and not option.name.startswith("toast."):
             raise InvalidParameterValue(f'unrecognized parameter "{option.name}"')
     if statement.method:
         raise FeatureNotSupported(

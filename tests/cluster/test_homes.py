@@ -7,6 +7,8 @@ import pytest
 
 from tests.lib.cluster_process import query, running_cluster
 
+pytestmark = pytest.mark.distribution("auto")
+
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):

@@ -11,6 +11,8 @@ import pytest
 from tests.cluster.test_relocation import ACCOUNTS, TOTAL, Transfers, make_accounts
 from tests.lib.cluster_process import query, running_cluster, wait_for
 
+pytestmark = pytest.mark.distribution("auto")
+
 SECONDS = 60
 HOMES = "SELECT home, vshard_id, group_id, leaseholder, keys FROM [SHOW RANGES] WHERE home <> ''"
 

@@ -17,6 +17,7 @@ from pathlib import Path
 import psycopg
 
 from nodedb.cli.free_ports import free_port
+from tests.lib.distributions import DistributionChoice
 from tests.lib.forking import ForkedProcess, NodeParents
 
 READY_SECONDS = 60.0
@@ -103,6 +104,8 @@ class NodeProcess(SqlServer):
     """Where there are some, a node without a program or environment of its own is forked."""
     wal_segment_bytes: int | None = None
     """For nodes whose flags name no size; None leaves it to the node, as benchmarks need."""
+    distributions = DistributionChoice()
+    """For nodes whose flags name no distribution. It is set anew for each test."""
 
     def __init__(
         self,
@@ -115,6 +118,7 @@ class NodeProcess(SqlServer):
         super().__init__()
         self.store = store
         self.program = program
+        self._distributions = self.distributions  # A later test may restart the node.
         self.flags = [*flags, *(["--insecure"] if insecure else [])]
         if FORWARDS and "--fault-injection" not in flags:
             self.flags.append("--fault-injection")
@@ -139,6 +143,10 @@ class NodeProcess(SqlServer):
         command = [*self.program, "start", "--store", str(self.store), *addresses]
         if self.wal_segment_bytes is not None and "--wal-segment-bytes" not in self.flags:
             command += ["--wal-segment-bytes", str(self.wal_segment_bytes)]
+        if (
+            "PYTHONPATH" not in self.environment
+        ):  # An earlier release hashes all, and has no choice.
+            command += self._distributions.flags_beside(self.flags)
         return [*command, *self.flags]
 
     def start(self, timeout: float = READY_SECONDS) -> "NodeProcess":

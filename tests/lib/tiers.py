@@ -26,10 +26,15 @@ _TIER_OF_FOLDER = {folder: tier for tier, folders in FOLDERS.items() for folder 
 
 
 @functools.cache
+def folder_of(path: Path) -> str:
+    """Return the folder of ``tests`` that a path is in; "" if there is none."""
+    parts = path.relative_to(TESTS).parts if path.is_relative_to(TESTS) else ()
+    return parts[0] if parts else ""
+
+
 def tier_of_path(path: Path) -> str | None:
     """Return the tier of a file or folder; None for one outside the tiers' folders."""
-    parts = path.relative_to(TESTS).parts if path.is_relative_to(TESTS) else ()
-    return _TIER_OF_FOLDER.get(parts[0]) if parts else None
+    return _TIER_OF_FOLDER.get(folder_of(path))
 
 
 def tier_of(item: pytest.Item) -> str:

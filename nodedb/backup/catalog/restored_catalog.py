@@ -89,8 +89,8 @@ class RestoredCatalog:
         self.roles_in_rows: set[int] = set()
         """Those that large objects name, which the backup's catalog does not tell."""
         self._ids: dict[int, int] = {}
-        self._storages: dict[int, int] = {}
-        """By the tables' ids in the backup: a storage's number may be its table's."""
+        self._loaded: dict[int, Table] = {}
+        """The staging tables, by their ids in the backup."""
         if databases is None:
             _require_empty(target)
             databases = {database.name: database.name for database in saved.all(Database)}
@@ -146,6 +146,10 @@ class RestoredCatalog:
             self.id_of(old.id)  # In this order: a type has a higher id than those it is over.
         return [database, schema, *(self._staged(old, schema.id) for old in saved)]
 
+    def destination(self, schema: Schema) -> Schema:
+        """Return a schema of the backup with the ids that this plan has for the target."""
+        return replace(schema, id=self._ids[schema.id], database_id=self._ids[schema.database_id])
+
     def _staged_objects(self) -> list[AnyDescriptor]:
         """Return the tables, and what their rows are stored and ordered by, or may name."""
         found = contents(self._saved, *self._databases)
@@ -168,7 +172,7 @@ class RestoredCatalog:
                 continue
             self._ids[old.id] = there.id
             if isinstance(there, Table):
-                self._storages[old.id] = there.storage_id
+                self._loaded[old.id] = there
             elif isinstance(there, TypeDescriptor) and isinstance(old, TypeDescriptor):
                 self._ids[old.array_id] = there.array_id
 
@@ -220,9 +224,10 @@ class RestoredCatalog:
             case Database():
                 return self._placed(old, name=self._databases[old.id])
             case Table():
-                return self._placed(old, storage_id=self._storages[old.id])
+                loaded = self._loaded[old.id]
+                return self._placed(old.stored_in(loaded.home), storage_id=loaded.storage_id)
             case Sequence():
-                return self._placed(old, storage_id=self._allocate())
+                return self._placed(old, storage_id=self._allocate(), home=0)
             case _:
                 return self._placed(old)
 

@@ -27,7 +27,7 @@ import msgspec
 from msgspec.msgpack import Ext
 
 from nodedb.derived.index_build.lockers import pause_for
-from nodedb.kv.keys import HEADER_BYTES, index_prefix, prefix_range, storage_prefix
+from nodedb.kv.keys import HEADER_BYTES, storage_prefix
 from nodedb.kv.locks.table import SHARE, SHARE_UPDATE_EXCLUSIVE
 from nodedb.kv.metadata.claims import object_resource
 from nodedb.runtime.clock import sql_timestamp
@@ -43,7 +43,6 @@ from nodedb.txn.table_locks import Taken
 from nodedb.txn.transaction import Transaction
 from sql.catalog.changes import Author, CatalogOverlay
 from sql.catalog.descriptor import (
-    PRIMARY_INDEX_ID,
     ColumnStatistics,
     Database,
     Schema,
@@ -209,9 +208,7 @@ class AutoAnalyze:
         if table.id in self._looked_at:
             return False
         self._looked_at.add(table.id)
-        # Not by its codec: that is compiled, and there may be thousands of empty tables.
-        start, end = prefix_range(index_prefix(table.storage_id, PRIMARY_INDEX_ID))
-        sample = await sample_table(self._node, start, end, 1, self._let_others_run)
+        sample = await sample_table(self._node, table, 1, self._let_others_run)
         return sample.row_count > count
 
     def _uncommitted(self, table: Table) -> int:
@@ -244,10 +241,7 @@ class AutoAnalyze:
         written = written._replace(inserted=written.inserted - self._uncommitted(table))
         began = clock.monotonic()
         codec = codec_of(table)
-        start, end = codec.rows.whole()
-        sample = await sample_table(
-            self._node, start, end, sample_rows(table), self._let_others_run
-        )
+        sample = await sample_table(self._node, table, sample_rows(table), self._let_others_run)
         count, values = sample.row_count, sample.values
         columns: list[ColumnStatistics] = []
         for column in analyzed_columns(table):

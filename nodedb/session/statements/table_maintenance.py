@@ -10,15 +10,17 @@ import msgspec
 from cluster.ids import VSHARD_COUNT
 from cluster.transport.methods import MAINTENANCE
 from nodedb.kv.group import DataGroup
-from nodedb.kv.keys import HEADER
+from nodedb.kv.keys import HEADER, index_prefix, prefix_range
 from nodedb.kv.sampling import Reservoir, sample_range
 from nodedb.runtime.waiter import Interrupts, Waiter
 from nodedb.txn.liveness.calls import started
+from sql.catalog.descriptor import PRIMARY_INDEX_ID
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterable, Sequence
+    from collections.abc import Awaitable, Callable, Sequence
 
     from nodedb.session.context.context import NodeContext
+    from sql.catalog.descriptor import Table
 
 SAMPLE_BYTES_MAX: Final = 32 << 20
 STEP_SECONDS: Final = 0.002
@@ -28,7 +30,7 @@ REST_SECONDS: Final = 0.006
 
 
 class RowSample(NamedTuple):
-    """Stored values that stand for ``estimate`` rows in so many vshards."""
+    """Stored values that stand for ``estimate`` rows in so many of the hashed vshards."""
 
     estimate: float
     vshard_count: int
@@ -61,15 +63,17 @@ _orders: Final[msgspec.msgpack.Decoder[SampleOrder | _VacuumOrder]] = msgspec.ms
 
 async def sample_table(
     node: NodeContext,
-    start: bytes,
-    end: bytes,
+    table: Table,
     rows_max: int,
     let_others_run: Callable[[], Awaitable[None]],
 ) -> RowSample:
     """Sample each group here if it has a vote here, else at its leader."""
     cluster, view = node.metadata.cluster, node.cluster
     places: dict[int, list[int]] = {}
-    for group_id in sorted(cluster.groups_with_vshards()):
+    # Not by its codec: that is compiled, and there may be thousands of empty tables.
+    start, end = prefix_range(index_prefix(table.storage_id, PRIMARY_INDEX_ID))
+    group_ids = [cluster.group_of_vshard(table.home)] if table.home else cluster.hashed_groups()
+    for group_id in sorted(set(group_ids)):
         is_here = not cluster.places_replicas or node.node_id in view.replicas_of_group(group_id)
         place = node.node_id if is_here else view.leader_of_group(group_id)
         places.setdefault(place, []).append(group_id)
@@ -82,7 +86,8 @@ async def sample_table(
             answer = await node.liveness.ask(place, MAINTENANCE, msgspec.msgpack.encode(order))
             if answer is not None:
                 samples.append(msgspec.msgpack.decode(answer, type=RowSample))
-    return samples[0] if len(samples) == 1 else merged(samples, rows_max, random.Random())
+    sample = samples[0] if len(samples) == 1 else merged(samples, rows_max, random.Random())
+    return sample._replace(vshard_count=VSHARD_COUNT) if table.home else sample
 
 
 def merged(samples: Sequence[RowSample], rows_max: int, chance: random.Random) -> RowSample:
@@ -111,7 +116,7 @@ async def _sample_here(
             continue
         assert isinstance(replica.machine, DataGroup)
         # Rows of vshards that come or go may lie there too.
-        is_row = _in_vshards(v for v, owner in enumerate(owners) if owner == group_id)
+        is_row = _in_group(owners, group_id)
         rows = replica.machine.rows
         steps = sample_range(rows, order.start, order.end, reservoir, chance, is_row)
         while True:
@@ -119,15 +124,15 @@ async def _sample_here(
                 next(steps)
             except StopIteration as ended:
                 estimate += ended.value
-                seen += owners.count(group_id)
+                seen += owners[:VSHARD_COUNT].count(group_id)
                 break
             await let_others_run()
     return RowSample(estimate, seen, reservoir.values())
 
 
-def _in_vshards(vshards: Iterable[int]) -> Callable[[bytes], bool]:
-    wanted = frozenset(vshards)
-    if len(wanted) == VSHARD_COUNT:
+def _in_group(owners: Sequence[int], group_id: int) -> Callable[[bytes], bool]:
+    wanted = frozenset(vshard for vshard, owner in enumerate(owners) if owner == group_id)
+    if len(wanted) == len(owners):
         return bool
     return lambda value: HEADER.unpack_from(value)[1] in wanted
 

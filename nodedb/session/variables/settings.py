@@ -290,6 +290,10 @@ class Settings:
         except UndefinedObject:
             return None
 
+    def is_chosen(self, key: str) -> bool:
+        """Tell whether a variable was given a value when the session began, or since."""
+        return key in self._local or key in self._session or key in self.given_at_start
+
     def rows(self) -> list[tuple[str, str, str]]:
         """Return (name, setting, description) of every variable, for SHOW ALL."""
         return [

@@ -28,7 +28,7 @@ from nodedb.storage.long_values import (
     ValueReference,
     chunk_keys,
 )
-from nodedb.storage.row_codec import decode_stored
+from nodedb.storage.row_codec import decode_stored, encode_stored
 from nodedb.txn.local_groups import NotLocal
 from nodedb.txn.rows.long_reads import fetch
 from sql.errors import TriggeredDataChangeViolation
@@ -80,6 +80,17 @@ def references_in(payload: bytes | None) -> dict[int, ValueReference]:
         return {}
     stored = enumerate(decode_stored(payload))
     return {position: ValueReference.read(each) for position, each in stored if type(each) is Ext}
+
+
+def with_references_to(payload: bytes, vshard: int) -> bytes:
+    """Return a stored row whose long values are in another vshard, under the same names."""
+    references = references_in(payload)
+    if not references:
+        return payload
+    stored = list(decode_stored(payload))
+    for position, reference in references.items():
+        stored[position] = reference._replace(vshard=vshard).stored()
+    return encode_stored(tuple(stored))
 
 
 class ChunkWrites:

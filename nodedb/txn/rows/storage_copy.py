@@ -1,7 +1,8 @@
 """Copies a table's keys and values unchanged into a storage id that nothing else uses.
 
-No row is decoded and no user code runs. A key keeps its vshard, which does not depend on the
-storage id. Scans do not return vshards, so they are computed again (``nodedb.txn.table_codec``).
+No user code runs. A key of a hashed table keeps its vshard, which does not depend on the storage
+id. Scans do not return vshards, so they are computed again (``nodedb.txn.table_codec``). The keys
+of a table at home go to the copy's home, and its references to long values then name that one.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 from nodedb.kv.keys import PREFIX, index_prefix, prefix_range, storage_prefix, vshard_of
 from nodedb.storage.key_codec import is_decodable, key_decoder
 from nodedb.storage.long_values import chunk_range
-from nodedb.txn.rows.long_writes import references_in
+from nodedb.txn.rows.long_writes import references_in, with_references_to
 from nodedb.txn.table_codec import codec_of
 from nodedb.txn.token_entries import has_vshard_in_pointer
 
@@ -35,14 +36,16 @@ class StorageCopy:
         store: StatementStore,
         transaction: Transaction,
         table: Table,
-        storage_id: int,
+        copy: Table,
         checkpoint: Callable[[], Awaitable[None]],
     ) -> None:
         self._store = store
         self._transaction = transaction
         self._table = table
         self._codec = codec_of(table)
-        self._prefix = storage_prefix(storage_id)
+        assert bool(table.home) == bool(copy.home), (table, copy)
+        self._prefix = storage_prefix(copy.storage_id)
+        self._home = copy.home
         self._checkpoint = checkpoint
 
     async def run(self) -> list[int]:
@@ -66,7 +69,10 @@ class StorageCopy:
         scan, has_rows = self._store.scan_keys([self._codec.rows.whole()]), False
         while items := await scan.next_batch():
             has_rows = True
-            await self._put(items, self._row_vshard)
+            rows = items
+            if self._home:
+                rows = [(key, with_references_to(payload, self._home)) for key, payload in items]
+            await self._put(rows, self._row_vshard)
             for _, payload in items:
                 for value in references_in(payload).values():
                     self._transaction.has_chunks = True
@@ -86,7 +92,7 @@ class StorageCopy:
         self._transaction.put_all(
             [self._prefix + key[_STORAGE_BYTES:] for key, _ in items],
             [payload for _, payload in items],
-            [vshard_for(key, payload) for key, payload in items],
+            [self._home or vshard_for(key, payload) for key, payload in items],
             are_new=True,
         )
         await self._checkpoint()
@@ -106,11 +112,15 @@ class StorageCopy:
 
     def _tells_vshards(self, index: IndexCodec) -> bool:
         """Tell whether an entry's vshard can be computed from the entry alone."""
+        if self._home:
+            return True
         if index.is_unique and self._may_be_shared(index):
             return all(is_decodable(column.type) for column in index.own_columns)
         return not index.is_deferrable
 
     def _entry_vshards(self, index: IndexCodec) -> Callable[[bytes, bytes], int]:
+        if self._home:
+            return _always(self._home)
         codec = self._codec
 
         def with_row(_key: bytes, payload: bytes) -> int:

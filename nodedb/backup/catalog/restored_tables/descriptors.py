@@ -26,6 +26,7 @@ from sql.catalog.descriptor import (
     Enum,
     EnumLabel,
     Role,
+    Schema,
     Sequence,
     Table,
     View,
@@ -161,6 +162,13 @@ class ChosenDescriptors:
             staged.append(replace(new, name=self.staged_name(number), schema_id=schema.id))
         return [database, schema, *staged]
 
+    def destination(self, schema: Schema) -> Schema:
+        """Return the live schema for one of the backup, or else one with a provisional id."""
+        live = self._matching.found.get(schema.id)
+        if isinstance(live, Schema):
+            return live
+        return replace(schema, id=self._allocate(), database_id=self._place_of(schema.database_id))
+
     def staged_name(self, number: int) -> str:
         """Return what a copy is called: ``copy.backup.restored_rows`` converts rows by it."""
         live = self._matching.found.get(number)
@@ -227,14 +235,14 @@ class ChosenDescriptors:
     def _placed(self, old: AnyDescriptor, staged: AnyDescriptor | None) -> AnyDescriptor:
         changes: dict[str, Any] = {"id": self._ids[old.id], "version": 1}
         if isinstance(old, Table) and isinstance(staged, Table):
-            old = self._with_moved_defaults(old)
+            old = self._with_moved_defaults(old).stored_in(staged.home)
             changes["storage_id"] = staged.storage_id
             was = self._saved.get(old.id)
             if is_plain_table(old) and was is not None and was.name != old.name:
                 names = was.name, old.name
                 old = map_trees(old, lambda node: rename_row(node, *names))
         elif isinstance(old, Sequence):
-            changes["storage_id"] = self._allocate()
+            changes |= {"storage_id": self._allocate(), "home": 0}
         if staged is not None and staged.id == changes["id"]:
             changes["version"] = staged.version
         return replace(renumbered(old, self.id_of, self._place_of), **changes)

@@ -26,7 +26,7 @@ from nodedb.session.statements.ddl import (
     templates,
 )
 from nodedb.session.statements.ddl.foreign_tables import foreign_schema, truncate_foreign
-from nodedb.session.statements.ddl.homes import home_for
+from nodedb.session.statements.ddl.homes import gives_schemas_homes, home_for
 from nodedb.session.statements.ddl.lock_modes import LOCK_MODES
 from nodedb.session.statements.ddl.owners_work import as_owner_if_asked
 from nodedb.session.statements.ddl.truncate_triggers import fire_truncate
@@ -35,7 +35,7 @@ from nodedb.session.variables.variable_values import join_values
 from nodedb.txn import run_records
 from nodedb.txn.sequences import sequence_key
 from nodedb.txn.table_locks import Taken
-from sql.catalog.descriptor import FIRST_USER_ID, Sequence
+from sql.catalog.descriptor import FIRST_USER_ID, Schema, Sequence
 from sql.catalog.large_objects import find_store
 from sql.ddl.relabel import UTC_ZONES
 from sql.errors import ObjectInUse
@@ -137,10 +137,17 @@ class SessionDdlEnvironment:
         """The distribution of a new table that names none."""
         return self._session.settings.get("nodedb.distribution")
 
+    @property
+    def gives_schemas_homes(self) -> bool:
+        """Tell whether a new schema gets a home of its own."""
+        return gives_schemas_homes(self._session, self.overlay.snapshot)
+
     async def home_for(self, schema_id: int, *, is_required: bool) -> int:
-        """Return the home of a schema's new tables; 0 if the cluster has no homes yet."""
-        del schema_id
-        return await home_for(self._session, self._session.database_id, is_required=is_required)
+        """Return the home of a schema's new tables; 0 if there can be none."""
+        planned = self.overlay.snapshot
+        schema = planned.get(schema_id)
+        assert isinstance(schema, Schema), schema_id
+        return await home_for(self._session, planned, schema, is_required=is_required)
 
     @property
     def is_utc(self) -> bool:

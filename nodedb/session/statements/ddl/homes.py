@@ -1,36 +1,113 @@
 """Finds or creates the home of a database or a schema.
 
 A home is created by an entry of the metadata log of its own, not by the transaction that needs it,
-because that transaction may write rows there before it commits. A rollback leaves an empty home.
+because that transaction may write rows there before it commits. A rollback or a DROP therefore
+leaves an empty home, which a later owner takes over. The owner only decides where new tables go: a
+table is found by the home in its own descriptor, so no race between owners can lose a row.
 """
 
 from __future__ import annotations
 
-from collections import Counter
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
-from cluster.ids import FIRST_DATA_GROUP
-from cluster.membership.spreading import groups_with_rows
+from cluster.ids import VSHARD_COUNT, VSHARD_LIMIT
 from cluster.metadata.command import CreateHome
 from cluster.metadata.data import HOMES_VERSION
 from nodedb.session.context.cluster_version import has_version, require_version
-from sql.errors import ObjectNotInPrerequisiteState
+from nodedb.session.statements.admin.rebalancing import least_loaded_group
+from sql.catalog.descriptor import Database, Sequence, Table
+from sql.errors import ProgramLimitExceeded
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from cluster.metadata.data import ClusterData
     from nodedb.session.context.context import SessionContext
+    from sql.catalog.descriptor import Schema
+    from sql.catalog.snapshot import CatalogSnapshot
+
+HOME_VARIABLE: Final = "nodedb.home"
+HOMES_MAX: Final = VSHARD_LIMIT - VSHARD_COUNT
+UNUSED_KEPT: Final = 16
+"""So many unused homes are left alone, the newest: their owners may be about to commit."""
+ATTEMPTS_MAX: Final = 8
+"""A proposal is refused if another one has just taken its home, or begun to empty its group."""
 
 
-async def home_for(session: SessionContext, owner_id: int, *, is_required: bool) -> int:
-    """Return the vshard of a database's or a schema's home; 0 if there cannot be homes yet."""
-    node = session.node
+def gives_schemas_homes(session: SessionContext, planned: CatalogSnapshot) -> bool:
+    """Tell what ``nodedb.home`` says. ALTER DATABASE counts at once, not only for new sessions."""
+    chosen, database = session.settings.get(HOME_VARIABLE), planned.get(session.database_id)
+    if isinstance(database, Database) and not session.settings.is_chosen(HOME_VARIABLE):
+        chosen = dict(database.settings).get(HOME_VARIABLE, chosen)
+    return chosen.lower() == "schema" and has_version(session.node, HOMES_VERSION)
+
+
+async def home_for(
+    session: SessionContext, planned: CatalogSnapshot, schema: Schema, *, is_required: bool
+) -> int:
+    """Return the vshard for a schema's new tables; ``planned`` is the transaction's catalog.
+
+    When no home is left, a schema shares its database's. If there is still none, or the cluster
+    version allows none, the result is 0, or with ``is_required`` an error (54000, 55000).
+    """
     if is_required:
-        require_version(node, HOMES_VERSION, "a table at home")
-    if not has_version(node, HOMES_VERSION):
+        require_version(session.node, HOMES_VERSION, "a table at home")
+    if not has_version(session.node, HOMES_VERSION):
         return 0
-    if not (cluster := node.metadata.cluster).home_of(owner_id):
-        counts = Counter(home.group_id for home in cluster.homes)
-        groups = sorted(groups_with_rows(cluster)) or [FIRST_DATA_GROUP]
-        command = CreateHome(owner_id, min(groups, key=counts.__getitem__))
-        if refusal := node.metadata.refusal(await node.propose_metadata(command)):
-            raise ObjectNotInPrerequisiteState(refusal)
-    return node.metadata.cluster.home_of(owner_id)
+    for owner_id in dict.fromkeys((schema.home_owner_id, schema.database_id)):
+        if home := await _found_or_made(session, planned, owner_id):
+            return home
+    if is_required:
+        raise ProgramLimitExceeded(
+            f"all {HOMES_MAX} homes are in use",
+            hint="Drop a database or a schema that has one, or use distribution = 'hash'.",
+        )
+    return 0
+
+
+async def hand_over(
+    session: SessionContext, planned: CatalogSnapshot, homes: dict[int, int]
+) -> None:
+    """Give owners the homes that were filled for them under provisional ids, by the owners' ids."""
+    for owner_id, home in homes.items():
+        cluster = session.node.metadata.cluster
+        record = cluster.homes[home - VSHARD_COUNT]
+        if not cluster.home_of(owner_id) and planned.get(record.owner_id) is None:
+            await session.node.propose_metadata(CreateHome(owner_id, 0, record.owner_id))
+
+
+async def _found_or_made(session: SessionContext, planned: CatalogSnapshot, owner_id: int) -> int:
+    metadata = session.node.metadata
+    for _ in range(ATTEMPTS_MAX):
+        if metadata.cluster.home_of(owner_id):
+            break
+        group_id = await least_loaded_group(session, metadata.cluster.groups_for_homes())
+        command = home_command(metadata.cluster, (metadata.catalog, planned), owner_id, group_id)
+        if command is None:
+            break
+        await session.node.propose_metadata(command)
+    return metadata.cluster.home_of(owner_id)
+
+
+def home_command(
+    cluster: ClusterData, catalogs: Iterable[CatalogSnapshot], owner_id: int, group_id: int
+) -> CreateHome | None:
+    """Return the command that gives an owner a home, in this group if possible; None if none can.
+
+    A home is unused if none of the catalogs has its owner or anything that is stored in it.
+    """
+    unused = dict(enumerate(cluster.homes, VSHARD_COUNT))
+    is_full = len(unused) >= HOMES_MAX
+    kept = 0 if is_full else UNUSED_KEPT
+    for catalog in catalogs:
+        unused = {n: home for n, home in unused.items() if catalog.get(home.owner_id) is None}
+        if len(unused) > kept:
+            held = {each.home for each in catalog.all(Table)}
+            held.update(each.home for each in catalog.all(Sequence))
+            unused = {n: home for n, home in unused.items() if n not in held}
+    groups = {home.owner_id: cluster.wanted.get(n, home.group_id) for n, home in unused.items()}
+    oldest = sorted(groups)[: max(len(groups) - kept, 0)]
+    fitting = [former for former in oldest if groups[former] == group_id]
+    if former_ids := fitting or (oldest if is_full else []):
+        return CreateHome(owner_id, 0, former_ids[0])
+    return None if is_full else CreateHome(owner_id, group_id)

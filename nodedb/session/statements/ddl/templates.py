@@ -64,7 +64,8 @@ async def copy_database(
     unfilled = []
     for old, new in pairs:
         if isinstance(old, Table) and isinstance(new, Table):
-            table = replace(new, columns=NamedValues(old, copy.ids).columns(new))
+            home = old.home and await env.home_for(new.schema_id, is_required=False)
+            table = replace(new.stored_in(home), columns=NamedValues(old, copy.ids).columns(new))
             if table != new:
                 env.overlay.put(table)
             left = await _copy_rows(session, store, old, table, copy)
@@ -135,8 +136,8 @@ async def _copy_rows(
     transaction = session.block.transaction
     assert transaction is not None
     values = NamedValues(old, copy.ids)
-    if not values.positions:
-        return await StorageCopy(store, transaction, old, new.storage_id, session.checkpoint).run()
+    if not values.positions and bool(old.home) == bool(new.home):
+        return await StorageCopy(store, transaction, old, new, session.checkpoint).run()
     with as_owner_of(session, new):
         access = table_access(session.catalog(), replace(new, indexes=()))
     scan = store.scan_stored(old)

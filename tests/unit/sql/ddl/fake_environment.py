@@ -123,6 +123,11 @@ class FakeEnvironment:
 
     may_commit = False
     is_utc = True
+    gives_schemas_homes = False
+    default_distribution = "auto"
+
+    async def home_for(self, schema_id, *, is_required):
+        return 1024
 
     def build_later(self, pending):
         raise AssertionError(pending)

@@ -35,6 +35,7 @@ from nodedb.session.context.roles import as_owner_of
 from nodedb.session.execution import admission
 from nodedb.session.statements.copy.backup.backup import RESTORE, require_alone
 from nodedb.session.statements.copy.backup.restore_job import shown_as_job
+from nodedb.session.statements.copy.backup.restored_homes import keep_homes, staged_at_home
 from nodedb.session.statements.copy.backup.restored_indexes import build_indexes, unbuilt_lines
 from nodedb.session.statements.copy.backup.restored_names import follow_new_ids
 from nodedb.session.statements.copy.backup.restored_objects import renumber_roles
@@ -113,7 +114,9 @@ class _RequestIn(CopyIn):
             _require_no_pins(session, decode_saved(request.catalog).snapshot)
         match request:
             case BeginRestore():
-                await change_catalog(session, lambda env: _begin(env, request), in_block=True)
+                await change_catalog(
+                    session, lambda env: _begin(session, env, request), in_block=True
+                )
             case TryRestore():
                 _try(session, request)
             case RestoreTables():
@@ -157,7 +160,7 @@ def _try(session: SessionContext, request: TryRestore) -> None:
     RestoredCatalog(decode_saved(request.catalog).snapshot, target, request.databases, int)
 
 
-async def _begin(env: SessionDdlEnvironment, request: BeginRestore) -> str:
+async def _begin(session: SessionContext, env: SessionDdlEnvironment, request: BeginRestore) -> str:
     """Make the staging tables. Errors: those of ``RestoredCatalog``, 55006, 22023."""
     overlay = env.overlay
     if staged_tables(overlay.snapshot, request.name) is None:
@@ -165,7 +168,8 @@ async def _begin(env: SessionDdlEnvironment, request: BeginRestore) -> str:
         plan = RestoredCatalog(
             saved.snapshot, overlay.snapshot, request.databases, overlay.allocate_id
         )
-        for descriptor in plan.staging(request.name):
+        staging = plan.staging(request.name)
+        for descriptor in await staged_at_home(session, saved.snapshot, staging, plan.destination):
             if isinstance(descriptor, Table | View):
                 row_type(descriptor)  # Types may be over it.
             overlay.put(descriptor)
@@ -228,6 +232,7 @@ async def _finish(
             value = values[descriptor.id]
             await env.begin_sequence(descriptor, value.last_value, is_called=value.is_called)
     loaded = list(staged.values())
+    await keep_homes(session, loaded)
     faults = await follow_new_ids(session, env, loaded, plan.new_ids())
     await build_indexes(session, env, loaded)
     _report(session, overlay.snapshot, request, faults)

@@ -43,6 +43,7 @@ from nodedb.backup.catalog.restored_tables.descriptors import ChosenDescriptors
 from nodedb.backup.catalog.restored_tables.links import as_inherited
 from nodedb.backup.catalog.saved import decode_saved
 from nodedb.backup.stream import REPORT_NOTICE, KeyName, TablesReport
+from nodedb.session.statements.copy.backup.restored_homes import keep_homes, staged_at_home
 from nodedb.session.statements.copy.backup.restored_indexes import (
     build_indexes,
     fault_text,
@@ -270,7 +271,9 @@ class _TablesStep:
         await self._warn_of_sequences()
         if is_meant:
             # Other ids: the process remembers what a type's id has meant.
-            self._put(self._descriptors.staging(self._request.name))
+            saved, plan = self._saved.snapshot, self._descriptors
+            staging = plan.staging(self._request.name)
+            self._put(await staged_at_home(self._session, saved, staging, plan.destination))
             env.overlay.statements.append("BEGIN RESTORE")
 
     async def _check(self) -> None:
@@ -308,6 +311,7 @@ class _TablesStep:
             raise not_begun()
         made = self._put_all(staged)
         loaded = [each for each in staged.values() if isinstance(each, Table) and each.id in made]
+        await keep_homes(self._session, loaded)
         self._recall_faults(loaded)
         ids = self._descriptors.new_ids()
         self._report.faults += await follow_new_ids(self._session, env, loaded, ids)

@@ -1,0 +1,58 @@
+"""Gives restored tables the homes of their destination (PROTOCOL rule 101).
+
+A backup has rows without vshards, and the number of a home means nothing in another cluster or
+database. A table that was at home is therefore staged in the home that its schema will have. A
+database or a schema that the restore creates gets its id only at the end, so its home is created
+for a provisional id and handed over then. A table that was hashed stays so, whatever its size.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from nodedb.session.statements.ddl.homes import hand_over, home_for
+from sql.catalog.descriptor import Schema, Table
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+
+    from nodedb.session.context.context import SessionContext
+    from sql.catalog.descriptor import AnyDescriptor
+    from sql.catalog.snapshot import CatalogSnapshot
+
+
+async def staged_at_home(
+    session: SessionContext,
+    saved: CatalogSnapshot,
+    staging: Iterable[AnyDescriptor],
+    destination: Callable[[Schema], Schema],
+) -> list[AnyDescriptor]:
+    """Return staging descriptors with homes; ``destination`` maps the backup's schemas."""
+    planned, placed = session.block.ensure_overlay().snapshot, []
+    homes: dict[int, int] = {}
+    for each in staging:
+        old = saved.table(int(each.name)) if isinstance(each, Table) else None
+        if old is None or not old.home:
+            placed.append(each)
+            continue
+        if old.schema_id not in homes:
+            schema = destination(_schema_of(saved, old))
+            homes[old.schema_id] = await home_for(session, planned, schema, is_required=False)
+        placed.append(replace(each, home=homes[old.schema_id]))
+    return placed
+
+
+async def keep_homes(session: SessionContext, loaded: Iterable[Table]) -> None:
+    """Make the restored databases and schemas the owners of the homes that their tables are in."""
+    planned = session.block.ensure_overlay().snapshot
+    restored = (planned.table(staged.id) for staged in loaded)
+    homes = {_schema_of(planned, t).home_owner_id: t.home for t in restored if t and t.home}
+    await hand_over(session, planned, homes)
+
+
+def _schema_of(catalog: CatalogSnapshot, table: Table) -> Schema:
+    schema = catalog.get(table.schema_id)
+    assert isinstance(schema, Schema), table
+    return schema
