@@ -23,6 +23,8 @@ class Checks(NamedTuple):
     """REPEATABLE READ: a row that has changed since the snapshot is not changed again."""
     validates_reads: bool = True
     """SERIALIZABLE: what was read is still unchanged at the commit timestamp."""
+    leads_snapshot_tables: bool = True
+    """A snapshot without the oracle is taken only by the leader of the statement's tables."""
 
 
 ALL_CHECKS: Final = Checks()

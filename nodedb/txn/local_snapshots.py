@@ -65,7 +65,7 @@ class LocalSnapshots:
         self._routing = routing
         self._local = local
         self.count = 0
-        """How many it has taken."""
+        """How many it has taken of any tables."""
 
     async def take(self, tables: Sequence[StoredTable], interrupts: Interrupts) -> int:
         """Return a timestamp that shows in some tables all that was committed before this call.
@@ -92,7 +92,7 @@ class LocalSnapshots:
         for leader, pending in awaited:
             while not pending.is_numbered and leader.pending.get(pending.transaction_id) is pending:
                 await interrupts.wait(pending.settled())
-        self.count += 1
+        self.count += bool(tables)
         return self._newest.value
 
     def _leader_of(self, home: int) -> GroupLeader | None:

@@ -82,6 +82,8 @@ class Sequences:
         self._running: dict[int, RunningSequence] = {}
         self._replacing: set[int] = set()
         """The storages for which a write of ``replace_here`` is in flight."""
+        self.home_value_count = 0
+        """The values that this process has drawn from the leaders of homes."""
 
     def is_shared(self, sequence: Sequence) -> bool:
         """Tell whether the keeper has to be asked."""

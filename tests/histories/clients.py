@@ -190,9 +190,13 @@ class Client:
     # Attempts
 
     async def block(
-        self, body: Callable[[asyncpg.Connection], Awaitable[_Answer]], *, writes: bool = True
+        self,
+        body: Callable[[asyncpg.Connection], Awaitable[_Answer]],
+        *,
+        writes: bool = True,
+        level: Level | None = None,
     ) -> Attempt[_Answer]:
-        """Run and commit a transaction, once.
+        """Run and commit a transaction, once, at the client's level unless another is given.
 
         ``answer`` is what the body returned, also when COMMIT failed: it was read.
         """
@@ -203,7 +207,7 @@ class Client:
         answer = None
         try:
             async with asyncio.timeout(ANSWER_SECONDS_MAX):
-                await connection.execute("BEGIN")
+                await connection.execute(f"BEGIN ISOLATION LEVEL {level}" if level else "BEGIN")
                 answer = await body(connection)
                 outcome = "unknown"
                 tag = await connection.execute("COMMIT")
@@ -260,6 +264,8 @@ class Client:
             attempt = await self.alone(statement, *arguments, writes=False)
             if attempt.answer is not None:
                 return attempt.answer
+            if attempt.state not in ALWAYS_ALLOWED | self.record.expected:
+                raise AssertionError(self.record.surprises[-1])
             if time.monotonic() > deadline:
                 raise AssertionError(f"not answered after all faults were healed: {statement}")
             await asyncio.sleep(0.05)

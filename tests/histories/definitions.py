@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import random
+import time
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
 import psycopg
 
+from cluster.ids import VSHARD_COUNT
 from tests.histories.clients import ALWAYS_ALLOWED, ANSWER_SECONDS_MAX, LOST
+from tests.histories.effects import BROUGHT_HOME, HASHED
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -50,6 +53,34 @@ def change_definitions(node: NodeProcess, tables: Sequence[str], seed: float) ->
         if (error.sqlstate or LOST) not in _ALLOWED:
             return [f"{error.sqlstate} {error}: {statement}"]
     return []
+
+
+def change_distributions(
+    node: NodeProcess, tables: Sequence[str], seconds: float, counts: Counter[str]
+) -> list[str]:
+    """Give one table after the other its other distribution, until that fails; returns findings."""
+    chance, statement, until = random.Random(seconds), "", time.monotonic() + seconds
+    try:
+        with psycopg.connect(node.dsn(connect_timeout=5), autocommit=True) as connection:
+            connection.execute(f"SET statement_timeout = '{ANSWER_SECONDS_MAX:.0f}s'")
+            while time.monotonic() < until:
+                table = chance.choice(tables)
+                was_at_home = _is_at_home(connection, table)
+                distribution = "hash" if was_at_home else "home"
+                statement = f"ALTER TABLE {table} SET (distribution = '{distribution}')"
+                connection.execute(statement)
+                counts[HASHED if was_at_home else BROUGHT_HOME] += (
+                    _is_at_home(connection, table) != was_at_home
+                )
+    except psycopg.Error as error:
+        if (error.sqlstate or LOST) not in ALWAYS_ALLOWED:
+            return [f"{error.sqlstate} {error}: {statement}"]
+    return []
+
+
+def _is_at_home(connection: psycopg.Connection, table: str) -> bool:
+    text = f"SELECT min(vshard_id) >= {VSHARD_COUNT} FROM [SHOW RANGES FROM TABLE {table}]"
+    return connection.execute(text).fetchall() == [(True,)]
 
 
 def wrong_indexes(node: NodeProcess, tables: Sequence[str]) -> list[str]:

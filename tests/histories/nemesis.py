@@ -1,5 +1,7 @@
 """What strikes a cluster while clients work: one fault after the other, drawn from a seed.
 
+Each kind that is asked for strikes once in a round, and the rounds are shuffled.
+
 * ``kill``: SIGKILL and a restart: the leader of a data group, any node, or all of them at once.
 * ``pause``: SIGSTOP, then SIGCONT.
 * ``partition``: by the fault hook: a node is isolated, hears nobody, is heard by nobody, or a link
@@ -7,8 +9,10 @@
 * ``transfer``: the leader of a data group hands it to another node.
 * ``move``: a third of the vshards goes to one data group, while the next faults strike. Needs
   several groups, and is not among the faults unless it is asked for.
+* ``rehome``: a home goes to another data group; likewise.
 * ``resize``: a data group is split, or the newest one merged into it; likewise.
 * ``ddl``: tables are indexed, altered, locked and copied, while the next faults strike; likewise.
+* ``redistribute``: tables at home are hashed, and hashed ones brought home; likewise.
 
 Of a node with several processes ``kill`` and ``pause`` strike one or all, a cut all.
 
@@ -23,6 +27,7 @@ import os
 import random
 import signal
 import time
+from collections import Counter
 from dataclasses import dataclass, field
 from threading import Event, Thread
 from typing import TYPE_CHECKING, Final, Literal
@@ -30,23 +35,29 @@ from typing import TYPE_CHECKING, Final, Literal
 import psycopg
 
 from cluster.ids import VSHARD_COUNT
-from tests.histories.definitions import change_definitions
+from tests.histories.definitions import change_definitions, change_distributions
+from tests.histories.effects import Effects
 from tests.lib.cluster_process import ClusterProcess, http, query, wait_for
 from tests.lib.machine_process import is_running, pids, stopped
 from tests.lib.node_process import NodeFailed
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Callable, Iterator, Sequence
 
     from tests.lib.node_process import NodeProcess
 
-Kind = Literal["kill", "pause", "partition", "transfer", "move", "resize", "ddl"]
+Kind = Literal[
+    "kill", "pause", "partition", "transfer", "move", "rehome", "resize", "ddl", "redistribute"
+]
 KINDS: Final[tuple[Kind, ...]] = ("kill", "pause", "partition", "transfer")
 Cut = Literal["isolated", "deaf", "dumb", "one link"]
 CUTS: Final[tuple[Cut, ...]] = ("isolated", "deaf", "dumb", "one link")
 HOLD_SECONDS: Final = (0.5, 5.0)
 CALM_SECONDS: Final = (0.5, 2.0)
 READY_SECONDS_MAX: Final = 60.0
+TRANSFER_SECONDS_MAX: Final = 2.0
+OVERTIME_SECONDS_MAX: Final = 150.0
+"""A run goes on for so long after its end while a wanted effect is missing."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,11 +84,13 @@ class Strike:
 
 
 def strikes(kinds: Sequence[Kind], seed: int, nodes: int, groups: int) -> Iterator[Strike]:
-    """Yield strikes for ever; each takes as many draws as any other."""
+    """Yield strikes for ever."""
     chance = random.Random(f"{seed} nemesis")
+    left: list[Kind] = []
     while True:
-        kind = chance.choice(kinds)
-        is_leader = chance.random() < 0.6 or kind in ("transfer", "move", "resize")
+        left = left or chance.sample(kinds, len(kinds))
+        kind = left.pop()
+        is_leader = chance.random() < 0.6 or kind in ("transfer", "move", "rehome", "resize")
         group = chance.randrange(1, groups + 1)
         yield Strike(
             kind,
@@ -107,21 +120,37 @@ class Nemesis:
     findings: list[str] = field(default_factory=list)
     tables: list[str] = field(default_factory=list)
     """Those of the workloads, with their schemas."""
-    _changing: Thread | None = None
+    redistributed: list[str] = field(default_factory=list)
+    """Those whose distribution may change."""
+    effects: Effects | None = None
+    """Set if the run has to show that each fault had its effect."""
+    _changing: dict[Kind, Thread] = field(default_factory=dict)
 
     def run(self, plan: Iterator[Strike], until: float, is_over: Event) -> None:
         """Strike until a monotonic time, or until told; leaves everything healed and ready."""
         self._strike(plan, until, is_over)
-        if self._changing is not None:
-            self._changing.join()
+        for thread in self._changing.values():
+            thread.join()
+        if self.effects is not None and self.effects.missing and not self.findings:
+            self.findings.append(f"never happened: {', '.join(self.effects.missing)}")
+
+    def _is_time_up(self, until: float) -> bool:
+        if self.effects is not None:
+            self.effects.look()
+            until += OVERTIME_SECONDS_MAX if self.effects.missing else 0
+        return time.monotonic() >= until
+
+    def _note(self, strike: Strike) -> None:
+        if self.effects is not None:
+            self.effects.counts[strike.kind] += 1
 
     def _strike(self, plan: Iterator[Strike], until: float, is_over: Event) -> None:
         for strike in plan:
-            if is_over.wait(strike.calm_seconds) or time.monotonic() >= until:
-                return
-            victim = self._victim(strike)
-            self.struck.append((time.monotonic(), strike))
             try:
+                if is_over.wait(strike.calm_seconds) or self._is_time_up(until):
+                    return
+                victim = self._victim(strike)
+                self.struck.append((time.monotonic(), strike))
                 match strike.kind:
                     case "kill":
                         self._kill(strike, victim)
@@ -133,10 +162,14 @@ class Nemesis:
                         self._transfer(strike, victim)
                     case "move":
                         self._move(strike, victim)
+                    case "rehome":
+                        self._rehome(strike, victim)
                     case "resize":
                         self._resize(strike, victim)
                     case "ddl":
                         self._change(strike, victim)
+                    case "redistribute":
+                        self._redistribute(strike, victim)
                 self._wait_until_ready()
             except (NodeFailed, AssertionError, OSError) as error:
                 self.findings.append(f"after {strike}: {error}")
@@ -169,6 +202,7 @@ class Nemesis:
             for pid in self._struck_pids(strike, victim):
                 stack.enter_context(stopped(pid))
             time.sleep(strike.hold_seconds)
+        self._note(strike)
 
     def _addresses(self, place: int) -> list[str]:
         host, port = self.cluster.rpc[place].split(":")
@@ -191,6 +225,7 @@ class Nemesis:
         for node in nodes:
             node.kill()
         wait_for(lambda: not any(map(is_running, children)), READY_SECONDS_MAX, "end of processes")
+        self._note(strike)
         time.sleep(strike.hold_seconds / 4)
         self.cluster.start([self.cluster.nodes.index(node) for node in nodes])
         if len(self.cluster.nodes) - len(nodes) <= len(self.cluster.nodes) // 2:
@@ -212,6 +247,7 @@ class Nemesis:
             peers = [each for other in others for each in self._addresses(other)]
             plant(victim, [{"peer": each, "direction": here} for each in peers], count)
             time.sleep(strike.hold_seconds)
+            self._note(strike)
         finally:
             for node in nodes:
                 plant(node, [], count)
@@ -224,6 +260,14 @@ class Nemesis:
             assert http(victim, "/debug/fault", wanted)[0] == 200
         elif leader := self._leader_of(strike.group):
             assert http(leader[0], f"/debug/fault?process={leader[1]}", wanted)[0] == 200
+        if self.effects is not None:
+            with contextlib.suppress(AssertionError):  # The target may have been behind.
+                wait_for(
+                    lambda: (self._leader_of(strike.group) or (None,))[0] is target,
+                    TRANSFER_SECONDS_MAX,
+                    "new leader",
+                )
+                self._note(strike)
 
     def _move(self, strike: Strike, victim: NodeProcess) -> None:
         first = int(strike.hold_seconds * 1000) % VSHARD_COUNT
@@ -231,6 +275,17 @@ class Nemesis:
         text = f"ALTER CLUSTER MOVE VSHARDS {first}-{last} TO GROUP {strike.group}"
         with contextlib.suppress(psycopg.OperationalError):  # Nobody leads at this moment.
             query(victim, text)
+
+    def _rehome(self, strike: Strike, victim: NodeProcess) -> None:
+        """Move a home that has rows to the strike's group, or to the next if it is there."""
+        text = "SELECT vshard_id, group_id FROM [SHOW RANGES] WHERE home <> '' AND keys > 0"
+        with contextlib.suppress(psycopg.OperationalError):
+            if homes := query(victim, text):
+                home, group_id = homes[int(strike.hold_seconds * 1000) % len(homes)]
+                target = (
+                    group_id % self.founded_count + 1 if group_id == strike.group else strike.group
+                )
+                query(victim, f"ALTER CLUSTER MOVE VSHARDS {home} TO GROUP {target}")
 
     def _resize(self, strike: Strike, victim: NodeProcess) -> None:
         """Merge the last group where there is one more than before, else split one."""
@@ -243,12 +298,21 @@ class Nemesis:
                 query(victim, f"ALTER GROUP {change}")
 
     def _change(self, strike: Strike, victim: NodeProcess) -> None:
-        def change() -> None:
-            self.findings.extend(change_definitions(victim, self.tables, strike.hold_seconds))
+        self._meanwhile(
+            strike, lambda: change_definitions(victim, self.tables, strike.hold_seconds)
+        )
 
-        if self._changing is None or not self._changing.is_alive():
-            self._changing = Thread(target=change)
-            self._changing.start()
+    def _redistribute(self, strike: Strike, victim: NodeProcess) -> None:
+        tables, seconds = self.redistributed, strike.hold_seconds + CALM_SECONDS[1]
+        counts = Counter[str]() if self.effects is None else self.effects.counts
+        self._meanwhile(strike, lambda: change_distributions(victim, tables, seconds, counts))
+
+    def _meanwhile(self, strike: Strike, change: Callable[[], list[str]]) -> None:
+        """Begin a change that returns findings, unless the last one of its kind is still at work."""
+        last = self._changing.get(strike.kind)
+        if last is None or not last.is_alive():
+            self._changing[strike.kind] = Thread(target=lambda: self.findings.extend(change()))
+            self._changing[strike.kind].start()
 
     def _processes_of(self, node: NodeProcess) -> list[dict[str, object]]:
         return http(node, "/health")[1]["processes"] if self.process_count > 1 else []

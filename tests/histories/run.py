@@ -6,6 +6,9 @@ all levels and the others at SERIALIZABLE run side by side on one cluster, or al
 named. All choices of clients and faults come from the seed; what
 overlaps is up to the moment, so a finding may take several runs of its seed to show again.
 
+``--homes`` runs the workloads on homes side by side, over a group for each node, under every fault
+that concerns homes. It also checks that each fault and each path of a home's leader really occurred.
+
 Prints what was done, how long writes stood still, and the findings; with findings it ends with
 status 1 and leaves the history and the nodes' logs in a folder that it names.
 """
@@ -29,11 +32,14 @@ from nodedb.cli.free_ports import free_ports
 from tests.histories.bank import Bank
 from tests.histories.clients import Client, Record
 from tests.histories.definitions import wrong_indexes
+from tests.histories.effects import Effects
 from tests.histories.foreign_key_race import ForeignKeyRace
+from tests.histories.home_lists import HomeLists
 from tests.histories.lists import ListAppend
 from tests.histories.nemesis import KINDS, Kind, Nemesis, Strike, strikes
 from tests.histories.register import Register
 from tests.histories.stalls import describe, stalls
+from tests.histories.tickets import Tickets
 from tests.histories.unique_race import UniqueRace
 from tests.histories.workload import Workload
 from tests.lib.cluster_process import ClusterProcess, query, wait_for
@@ -41,17 +47,20 @@ from tests.lib.machine_process import rpc_addresses
 from tests.serializability.checker import LEVELS, Level
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterable, Iterator
 
 
 WORKLOADS: Final = {
-    workload.name: workload for workload in (ListAppend, Bank, UniqueRace, ForeignKeyRace, Register)
+    workload.name: workload
+    for workload in (ListAppend, Bank, UniqueRace, ForeignKeyRace, Register, HomeLists, Tickets)
 }
 CLIENTS_PER_NODE: Final = 3
 TOGETHER: Final[tuple[tuple[str, Level], ...]] = (
     *((ListAppend.name, level) for level in LEVELS),
-    *((name, "serializable") for name in WORKLOADS if name != ListAppend.name),
+    *((each.name, "serializable") for each in (Bank, UniqueRace, ForeignKeyRace, Register)),
 )
+ON_HOMES: Final = (HomeLists.name, Tickets.name, ForeignKeyRace.name, UniqueRace.name)
+HOME_KINDS: Final[tuple[Kind, ...]] = (*KINDS, "move", "rehome")
 SHOWN: Final = 10
 READY_SECONDS: Final = 60.0
 REPLICA_SECONDS_MAX: Final = 30.0
@@ -75,10 +84,17 @@ class Plan:
     kinds: tuple[Kind, ...] = KINDS
     checks_off: str = ""
     """A canary: a check of ``nodedb.txn.checks`` that the nodes leave out."""
+    is_on_homes: bool = False
+    """It is one of ``plans_on_homes``."""
 
     def command(self) -> str:
         """Return the command that runs it again."""
         canary = f" --checks-off {self.checks_off}" if self.checks_off else ""
+        if self.is_on_homes:
+            return (
+                f"python -m tests.histories.run --homes --seconds {self.seconds:g}"
+                f" --seed {self.seed} --nemesis {','.join(self.kinds) or 'none'}{canary}"
+            )
         return (
             f"python -m tests.histories.run --workload {self.workload} --level '{self.level}'"
             f" --seconds {self.seconds:g} --seed {self.seed} --nodes {self.nodes}"
@@ -86,6 +102,25 @@ class Plan:
             f" --num-groups {self.num_groups} --replication-factor {self.replication_factor}"
             f" --nemesis {','.join(self.kinds) or 'none'}{canary}"
         )
+
+
+def plans_on_homes(
+    seconds: float, seed: int, kinds: tuple[Kind, ...] = HOME_KINDS, checks_off: str = ""
+) -> list[Plan]:
+    """Return the plans of ``--homes``, which run side by side."""
+    return [
+        Plan(
+            workload=name,
+            level="read committed",
+            seconds=seconds,
+            seed=seed,
+            num_groups=0,
+            kinds=kinds,
+            checks_off=checks_off,
+            is_on_homes=True,
+        )
+        for name in ON_HOMES
+    ]
 
 
 @dataclass
@@ -104,6 +139,10 @@ class Report:
     def schema(self) -> str:
         """Where its tables are, apart from those of others that run at the same time."""
         return f"{self.plan.workload} {self.plan.level}".replace("-", "_").replace(" ", "_")
+
+    def qualified(self, tables: Iterable[str]) -> list[str]:
+        """Return some of its tables with their schemas."""
+        return [table if "." in table else f"{self.schema}.{table}" for table in tables]
 
     def __str__(self) -> str:
         plan, record = self.plan, self.record
@@ -137,12 +176,13 @@ def make_cluster(directory: Path, plan: Plan) -> ClusterProcess:
 
 
 def describe_stalls(reports: list[Report]) -> str:
-    """Say how long nobody's write was acknowledged after each strike, at the most."""
+    """Say how long nobody's write was acknowledged after each strike, and what came of them."""
     nemesis = reports[0].nemesis
     struck = [(at, str(strike)) for at, strike in nemesis.struck]
     acknowledged = sorted(at for report in reports for at in report.record.acknowledged_at)
     ended_at = max(report.ended_at for report in reports)
-    return describe(stalls([*acknowledged, ended_at], struck, nemesis.without_majority))
+    described = describe(stalls([*acknowledged, ended_at], struck, nemesis.without_majority))
+    return described if nemesis.effects is None else f"{described}\n{nemesis.effects}"
 
 
 def run(cluster: ClusterProcess, plan: Plan, faults: Iterator[Strike] | None = None) -> Report:
@@ -157,11 +197,13 @@ def run_together(
     first = plans[0]
     ((group_count,),) = query(cluster.nodes[0], "SELECT max(group_id) FROM [SHOW ROUTING]")
     nemesis = Nemesis(cluster, group_count, first.processes)
+    nemesis.effects = Effects(cluster, first.kinds) if first.is_on_homes else None
     reports = []
     for plan in plans:
         workload = WORKLOADS[plan.workload](plan.level, plan.seed)
         reports.append(Report(plan, Record(workload.expected), workload, nemesis))
-        nemesis.tables += [f"{reports[-1].schema}.{table}" for table in workload.tables]
+        nemesis.tables += reports[-1].qualified(workload.tables)
+        nemesis.redistributed += reports[-1].qualified(workload.redistributed or workload.tables)
     if faults is None:
         is_quiet = not first.kinds
         drawn = strikes(first.kinds or KINDS, first.seed, first.nodes, group_count)
@@ -176,8 +218,9 @@ def run_together(
 
 async def _run(cluster: ClusterProcess, reports: list[Report], faults: Iterator[Strike]) -> None:
     first, nemesis = reports[0].plan, reports[0].nemesis
-    count = first.nodes * (CLIENTS_PER_NODE if len(reports) == 1 else 1)
-    readers = [await _prepare(cluster, report, count) for report in reports]
+    per_node = CLIENTS_PER_NODE if len(reports) == 1 else 1
+    counts = [first.nodes * max(per_node, each.workload.clients_per_node_min) for each in reports]
+    readers = [await _prepare(cluster, report, max(counts)) for report in reports]
     until = time.monotonic() + first.seconds
     is_over = threading.Event()
     striking = asyncio.create_task(asyncio.to_thread(nemesis.run, faults, until, is_over))
@@ -193,7 +236,8 @@ async def _run(cluster: ClusterProcess, reports: list[Report], faults: Iterator[
         report.ended_at = time.monotonic()
 
     try:
-        await asyncio.gather(*(work(report, n) for report in reports for n in range(count)))
+        pairs = zip(reports, counts, strict=True)
+        await asyncio.gather(*(work(report, n) for report, count in pairs for n in range(count)))
         await striking
         for report, reader in zip(reports, readers, strict=True):
             if not nemesis.findings:
@@ -213,6 +257,8 @@ async def _prepare(cluster: ClusterProcess, report: Report, number: int) -> Clie
     plan, workload = report.plan, report.workload
     record = Record(workload.expected)
     reader = Client(cluster, record, plan.level, plan.seed, number, report.schema)
+    if plan.is_on_homes:
+        await reader.until_done("SET nodedb.distribution = 'home'")
     await reader.until_done(f"CREATE SCHEMA IF NOT EXISTS {report.schema}")
     for statement in workload.definitions():
         await reader.until_done(statement)
@@ -311,12 +357,17 @@ def main() -> int:
     parser.add_argument(
         "--nemesis",
         type=_kinds,
-        default=KINDS,
-        help="kill,pause,partition,transfer; move,resize,ddl",
+        help="kill,pause,partition,transfer; move,rehome,resize,ddl,redistribute",
     )
     parser.add_argument("--checks-off", default="", help="a canary: see nodedb/txn/checks.py")
     parser.add_argument("--together", action="store_true", help="all at once, on one cluster")
+    parser.add_argument("--homes", action="store_true", help="homes and hashed tables together")
     arguments = parser.parse_args()
+    if arguments.nemesis is None:
+        arguments.nemesis = HOME_KINDS if arguments.homes else KINDS
+    if arguments.homes:
+        wanted = arguments.seconds, arguments.seed, arguments.nemesis, arguments.checks_off
+        return _run_and_print(plans_on_homes(*wanted))
     chosen = [
         (name, level)
         for name in (WORKLOADS if "all" in arguments.workload else arguments.workload)
@@ -339,12 +390,14 @@ def main() -> int:
             TOGETHER if arguments.together and "all" in arguments.workload else chosen
         )
     ]
-    status = 0
-    for side_by_side in [plans] if arguments.together else [[plan] for plan in plans]:
-        reports = run_alone(*side_by_side)
-        print(*reports, describe_stalls(reports), sep="\n", flush=True)
-        status = status or int(any(report.findings for report in reports))
-    return status
+    runs = [plans] if arguments.together else [[plan] for plan in plans]
+    return max(map(_run_and_print, runs))
+
+
+def _run_and_print(side_by_side: list[Plan]) -> int:
+    reports = run_alone(*side_by_side)
+    print(*reports, describe_stalls(reports), sep="\n", flush=True)
+    return int(any(report.findings for report in reports))
 
 
 if __name__ == "__main__":

@@ -8,6 +8,7 @@ from tests.histories.bank import ACCOUNTS, BALANCE, Audit, Transfer, wrong_money
 from tests.histories.foreign_key_race import Event, wrong_families
 from tests.histories.nemesis import KINDS, strikes
 from tests.histories.stalls import stalls
+from tests.histories.tickets import Purchase, wrong_tickets
 from tests.histories.unique_race import Claim, wrong_owners
 
 BALANCES = dict.fromkeys(range(ACCOUNTS), BALANCE)
@@ -104,6 +105,33 @@ def test_foreign_key_race(
     assert all(part in line for line, part in zip(told, found, strict=True)), told
 
 
+def purchase(buyer: int, number: int, outcome: str = "ok", began: float = 0, table="a") -> Purchase:
+    return Purchase(table, number, buyer, outcome, began, began + 1)  # type: ignore[arg-type]
+
+
+@pytest.mark.parametrize(
+    ("purchases", "rows", "found"),
+    [
+        ([purchase(1, 6), purchase(2, 5, began=0.5)], [("a", 6, 1), ("a", 5, 2)], []),
+        ([purchase(1, 0, "unknown"), purchase(2, 0, "unknown")], [("a", 6, 1)], []),
+        ([purchase(1, 6)], [], ["lost"]),
+        ([purchase(1, 6)], [("a", 7, 1)], ["lost"]),
+        ([purchase(1, 7)], [("a", 6, 1), ("a", 7, 1)], ["done twice"]),
+        ([purchase(1, 0, "aborted")], [("a", 6, 1)], ["told failure"]),
+        ([purchase(1, 6, "aborted"), purchase(2, 6)], [("a", 6, 2)], ["6 of a was given twice"]),
+        ([purchase(1, 6, "unknown"), purchase(1, 6, "unknown", 0, "b")], [("a", 6, 1)], ["torn"]),
+        ([], [("a", 6, 1)], ["nobody bought"]),
+        ([purchase(1, 6), purchase(2, 5, began=2)], [("a", 6, 1), ("a", 5, 2)], ["goes back"]),
+    ],
+)
+def test_tickets(
+    purchases: list[Purchase], rows: list[tuple[str, int, int]], found: list[str]
+) -> None:
+    told = wrong_tickets(purchases, rows)
+    assert len(told) == len(found), told
+    assert all(line.startswith(start) for line, start in zip(told, found, strict=True)), told
+
+
 def test_stalls_count_only_while_there_was_a_majority() -> None:
     acknowledged = [0.0, 1.0, 2.0, 6.0, 6.5, 12.0, 12.25]
     struck = [(3.0, "kill"), (7.0, "kill all")]
@@ -115,5 +143,5 @@ def test_a_seed_draws_the_same_faults() -> None:
     first, second = (strikes(KINDS, 7, 3, 3) for _ in range(2))
     drawn = [next(first) for _ in range(200)]
     assert drawn == [next(second) for _ in range(200)]
-    assert {strike.kind for strike in drawn} == set(KINDS)
+    assert {strike.kind for strike in drawn[: len(KINDS)]} == set(KINDS)
     assert {strike.group for strike in drawn} == {0, 1, 2, 3}

@@ -7,12 +7,23 @@ workload and level. ``python -m tests.histories.run`` does the same by hand.
 from __future__ import annotations
 
 import random
+from dataclasses import replace
 from typing import TYPE_CHECKING, get_args
 
 import pytest
 
 from tests.histories.nemesis import Kind, Strike
-from tests.histories.run import READY_SECONDS, WORKLOADS, Plan, keep, make_cluster, run, run_alone
+from tests.histories.run import (
+    READY_SECONDS,
+    WORKLOADS,
+    Plan,
+    describe_stalls,
+    keep,
+    make_cluster,
+    plans_on_homes,
+    run,
+    run_alone,
+)
 from tests.lib.cluster_process import ClusterProcess, wait_for
 from tests.serializability.checker import FORBIDDEN
 
@@ -58,6 +69,27 @@ def test_a_killed_leader(cluster: ClusterProcess, workload: str, tmp_path: Path)
     assert not report.findings, f"{report}\nhistory and logs: {tmp_path}"
     assert len(report.nemesis.struck) == 1
     assert len(report.record.acknowledged_at) > WRITES_MIN
+
+
+@pytest.mark.timeout(400)
+@pytest.mark.parametrize("seconds", [1, pytest.param(LONG_SECONDS, marks=pytest.mark.slow)])
+def test_homes_and_hashed_tables_under_every_fault(seconds: float) -> None:
+    """A run lasts at least until each fault has had its effect, and each path was taken."""
+    reports = run_alone(*plans_on_homes(seconds, random.randrange(1 << 30)))
+    print(*reports, describe_stalls(reports), sep="\n")
+    for report in reports:
+        assert not report.findings, str(report)
+        assert len(report.record.acknowledged_at) > WRITES_MIN
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(400)
+def test_a_cluster_that_takes_local_snapshots_of_any_table_is_caught() -> None:
+    lists, *_ = plans_on_homes(10, 1, ("kill",), checks_off="leads_snapshot_tables")
+    (report,) = run_alone(replace(lists, is_on_homes=False))
+    print(report)
+    names = {finding.partition("\n")[0] for finding in report.findings}
+    assert "G-single-realtime" in names, str(report)
 
 
 @pytest.mark.slow

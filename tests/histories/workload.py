@@ -30,7 +30,11 @@ class Workload(ABC):
     expected: ClassVar[frozenset[str]] = frozenset()
     """SQLSTATEs that it provokes, beside those that any client may see."""
     tables: ClassVar[tuple[str, ...]]
-    """Compared between the replicas at the end."""
+    """Compared between the replicas at the end. Those without a schema are in the run's own."""
+    redistributed: ClassVar[tuple[str, ...] | None] = None
+    """The tables whose distribution the nemesis may change; None for all."""
+    clients_per_node_min: ClassVar[int] = 1
+    """Also beside other workloads."""
 
     def __init__(self, level: Level, seed: int) -> None:
         self.level = level

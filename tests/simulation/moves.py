@@ -38,6 +38,7 @@ from nodedb.txn.local_groups import NotLocal
 from nodedb.txn.manager import TransactionManager
 from nodedb.txn.mvcc_gc import GarbageCollector, Horizon, LeaderVersions
 from nodedb.txn.participants import Level
+from nodedb.txn.rows.routed_scan import RoutedScan
 from nodedb.txn.timestamps import leader_has_changed
 from sql.errors import SerializationFailure
 from tests.lib.raft_checks import Violation
@@ -293,7 +294,7 @@ class KeyedTransaction:
             await self._store.catch_up()
         store = self._store.current() if is_current else self._store
         scan = store.scan_keys([(start, end)], reverse=False, limit=limit)
-        if start.startswith(LISTS):
+        if start.startswith(LISTS) and isinstance(scan, RoutedScan):
             scan.calls.vshards = frozenset((place_of(start),))
         found: list[tuple[bytes, bytes]] = []
         while batch := await scan.next_batch():

@@ -64,7 +64,7 @@ class HomeSequenceCalls:
 
     def attach(self, sequences: Sequences) -> None:
         """Start sending and answering."""
-        sequences.at_homes = self
+        sequences.at_homes, self._sequences = self, sequences
         self._requests.serve_in_groups(DrawAtHome, self._on_draw)
         self._requests.serve_in_groups(SetAtHome, lambda q, epoch: _served(self._set(q, epoch)))
         self._requests.serve_in_groups(ReadAtHome, lambda q, _epoch: _served(self._read(q)))
@@ -95,6 +95,7 @@ class HomeSequenceCalls:
             assert isinstance(answer, DrawnValues)
         if not answer.count:
             raise limit_reached(sequence)
+        self._sequences.home_value_count += answer.count
         return answer.first, answer.count
 
     async def set_value(self, sequence: Sequence, value: int, *, is_called: bool) -> None:

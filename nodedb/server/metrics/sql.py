@@ -57,6 +57,7 @@ def collect_sql(sessions: NodeContext) -> Iterator[Metric]:
         yield CounterMetricFamily(name, help_text, value=value)
     yield from _stale_reads(sessions.stale_reads)
     yield from _forwarding(sessions)
+    yield from _at_homes(sessions)
     yield GaugeMetricFamily(
         "nodedb_timestamp_lead_seconds",
         "How far the newest timestamp is ahead of the wall clock",
@@ -77,6 +78,20 @@ def _forwarding(sessions: NodeContext) -> Iterator[Metric]:
         "nodedb_forwarded_batches_lost",
         "Requests that the leader of a home has refused, or has not answered",
         value=0 if homes is None else homes.lost_count,
+    )
+
+
+def _at_homes(sessions: NodeContext) -> Iterator[Metric]:
+    router = sessions.transactions.router
+    yield CounterMetricFamily(
+        "nodedb_local_snapshots",
+        "Snapshots that this node has taken without the oracle, as the leader of a home",
+        value=0 if router is None else router.snapshots.count,
+    )
+    yield CounterMetricFamily(
+        "nodedb_home_sequence_values",
+        "Values of sequences that statements at this node have drawn from the leaders of homes",
+        value=sessions.sequences.home_value_count,
     )
 
 

@@ -72,6 +72,8 @@ class DistributedCoordination(RoutedCoordination):
         router, participants = self.router, self.participants_of(transaction)
         if router.batches.renew():
             return False
+        if not self._manager.checks.leads_snapshot_tables:
+            tables = ()
         if participants.id and (timestamp := await router.snapshots.take(tables, interrupts)):
             participants.snapshot = timestamp
             return True
