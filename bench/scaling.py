@@ -120,7 +120,9 @@ COMPARISONS = {
 
 
 @contextlib.contextmanager
-def running(shape: ClusterShape, parent: Path, disk_bytes: int = 0) -> Iterator[list[Server]]:
+def running(
+    shape: ClusterShape, parent: Path, disk_bytes: int = 0, *, hashes: bool = True
+) -> Iterator[list[Server]]:
     """Run one cluster of a side from nothing, once every process leads some of its vshards."""
     flags = ["--processes", str(shape.processes), *(DISK_FLAGS if disk_bytes else ())]
     with contextlib.ExitStack() as stack:
@@ -140,7 +142,8 @@ def running(shape: ClusterShape, parent: Path, disk_bytes: int = 0) -> Iterator[
         try:
             if shape.nodes * shape.processes > 1:
                 wait_for(lambda: is_balanced(servers[0], shape), SPREAD_SECONDS, "spread vshards")
-            hash_new_tables(servers[0])
+            if hashes:
+                hash_new_tables(servers[0])
             yield servers
         except Exception:
             print(*(node.log()[-2000:] for node in cluster.nodes), sep="\n", file=sys.stderr)

@@ -66,7 +66,7 @@ def with_shops(
     shape: ClusterShape, databases: list[str], options: argparse.Namespace
 ) -> Iterator[list[Server]]:
     """Run a node or a cluster with a shop in each of the databases."""
-    with running(shape, options.folder) as servers:
+    with running(shape, options.folder, hashes=False) as servers:
         for name in databases:
             shop.create(servers[0], name, options.customers, options.distribution)
         yield servers
@@ -119,13 +119,14 @@ def run_load(name: str, options: argparse.Namespace) -> Iterator[dict[str, Any]]
         with_shops(shape, databases, options) as cluster,
     ):
         before = cost_alone()
-        if options.crowded and database_count > 1:
-            load.crowd(cluster[0], databases)
+        homes = [] if options.distribution == "hash" else databases
+        if options.crowded and len(homes) > 1:
+            load.crowd(cluster[0], homes)
         with clients_of(cluster) as clients:
             watched = load.watch(
                 clients,
                 cluster,
-                databases,
+                homes,
                 rest_seconds=options.rest,
                 patience_seconds=SETTLE_SECONDS,
             )
@@ -172,7 +173,7 @@ def parse_arguments(arguments: list[str] | None) -> argparse.Namespace:
     add("--seconds", type=float, default=4, help="of each run on the standalone node")
     add("--rest", type=float, default=35, help="seconds without a move that end a cluster's run")
     add("--crowded", action="store_true", help="begin with all homes in one group")
-    add("--distribution", choices=("auto", "home", "hash"), default="home", help="of all tables")
+    add("--distribution", choices=("auto", "home", "hash"), help="instead of the default")
     add("--folder", type=Path, default=ROOT / "build", help="where the data lies")
     add("--report", action="store_true", help="write JSON into bench/results")
     options = parser.parse_args(arguments)
@@ -180,8 +181,6 @@ def parse_arguments(arguments: list[str] | None) -> argparse.Namespace:
         parser.error(f"no part is called {min(unknown)}")
     if options.customers < 20 or min(options.count, options.clients, options.rest) <= 0:
         parser.error("--customers must be at least 20, and --count, --clients and --rest above 0")
-    if options.crowded and options.distribution == "hash":
-        parser.error("hashed tables have no homes to crowd")
     return options
 
 

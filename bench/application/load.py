@@ -64,10 +64,10 @@ def median(costs: Sequence[Cost]) -> Cost:
 
 
 def placement(connection: psycopg.Connection, databases: Sequence[str]) -> Placement:
-    """Ask where the databases are. Hashed tables have no home, and are left out."""
+    """Ask where the homes of some databases are."""
     homes = {name: (group, node or 0) for name, group, node, _ in connection.execute(HOMES)}
     leaders = connection.execute(LEADERS).fetchall()
-    return Placement({name: homes[name] for name in databases if name in homes}, leaders)
+    return Placement({name: homes[name] for name in databases}, leaders)
 
 
 def crowd(server: Server, databases: Sequence[str]) -> None:

@@ -74,7 +74,7 @@ def token(number: int) -> str:
     return hashlib.md5(str(number).encode()).hexdigest()
 
 
-def create(server: Server, name: str, customers: int, distribution: str = "") -> None:
+def create(server: Server, name: str, customers: int, distribution: str | None = None) -> None:
     """Create a database with a shop in it. Without a distribution, the server's default applies."""
     with server.connect() as connection:
         connection.execute(f"CREATE DATABASE {name}")
