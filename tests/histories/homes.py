@@ -8,6 +8,7 @@ EAST, WEST = "east", "west"
 """Schemas with a home each."""
 HASHED: Final = ""
 SCHEMAS: Final = (
+    "SET nodedb.home = 'schema'",
     f"CREATE SCHEMA IF NOT EXISTS {EAST}",
     f"CREATE SCHEMA IF NOT EXISTS {WEST}",
 )

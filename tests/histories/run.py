@@ -43,6 +43,7 @@ from tests.histories.tickets import Tickets
 from tests.histories.unique_race import UniqueRace
 from tests.histories.workload import Workload
 from tests.lib.cluster_process import ClusterProcess, query, wait_for
+from tests.lib.distributions import HASHED
 from tests.lib.machine_process import rpc_addresses
 from tests.serializability.checker import LEVELS, Level
 
@@ -161,7 +162,7 @@ class Report:
 
 def make_cluster(directory: Path, plan: Plan) -> ClusterProcess:
     """Return a cluster that is not started yet; its addresses outlive restarts."""
-    flags = ("--fault-injection", "--num-groups", str(plan.num_groups))
+    flags = ("--fault-injection", "--num-groups", str(plan.num_groups), *HASHED)
     copies = ("--replication-factor", str(plan.replication_factor))
     cluster = ClusterProcess(directory, plan.nodes, *flags, *copies)
     if plan.processes > 1:

@@ -168,6 +168,7 @@ class LivingClients(MovingClients):
     """Clients of all members."""
 
     world: DistributedWorld
+    long_reader_share = 0.02
 
     def servers(self) -> list[Any]:
         return self._members() or super().servers()
@@ -187,7 +188,7 @@ class LivingClients(MovingClients):
         if not members:
             super()._go_on(client)
         elif not self.is_over:
-            is_long = self.chance.random() < 0.02
+            is_long = self.chance.random() < self.long_reader_share
             kind = LongReader if is_long else self.chance.choice([*self.kinds, Lockless])
             self._begin(kind(self, client, self.chance.choice(members)))
 

@@ -38,12 +38,22 @@ PLACES = {
 
 
 @contextmanager
-def small_copies() -> Iterator[None]:
+def small_copies(places: dict[bytes, int] = PLACES) -> Iterator[None]:
     """Put the tables into their homes, and copy them in small steps."""
     with ExitStack() as stack:
-        stack.enter_context(patch.dict(keyed_workloads.HOMES, PLACES))
+        stack.enter_context(patch.dict(keyed_workloads.HOMES, places))
         stack.enter_context(patch.object(Copies, "batch_rows", 3))
         stack.enter_context(patch.object(copying_move.CopyingMove, "saved_batches", 1))
+        yield
+
+
+@contextmanager
+def quick_evictions() -> Iterator[None]:
+    """Evict lock holders at the second attempt to fence."""
+    with (
+        patch.object(copying_move, "EVICT_AFTER_SECONDS", 0.2),
+        patch.object(moves, "EVICTION_SECONDS", 0.02),
+    ):
         yield
 
 
@@ -68,11 +78,7 @@ class MovingHomesWorld(RestlessWorld):
         return super()._order(with_homes(command))
 
     def run(self) -> World:
-        with (
-            small_copies(),
-            patch.object(copying_move, "EVICT_AFTER_SECONDS", 0.2),
-            patch.object(moves, "EVICTION_SECONDS", 0.02),
-        ):
+        with small_copies(), quick_evictions():
             return super().run()
 
     def move_vshards(self) -> None:

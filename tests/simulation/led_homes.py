@@ -22,7 +22,14 @@ from tests.simulation.distributed import (
     OwnTransaction,
     admit,
 )
-from tests.simulation.keyed_workloads import HOME_LISTS, LIST_HOMES, place_of
+from tests.simulation.keyed_workloads import (
+    CHILDREN,
+    HOME_LISTS,
+    HOMES,
+    LIST_HOMES,
+    PARENTS,
+    place_of,
+)
 from tests.simulation.moves import KeyedTransaction
 from tests.simulation.transactions import DATA_GROUPS
 from tests.simulation.workloads import LISTS, Lists
@@ -41,7 +48,9 @@ class StoredTable(NamedTuple):
 
 
 def table_of(key: bytes) -> StoredTable:
-    return StoredTable(LIST_HOMES.get(key[:4], 0), int.from_bytes(key[:4], "big"))
+    return StoredTable(
+        LIST_HOMES.get(key[:4]) or HOMES.get(key[:6], 0), int.from_bytes(key[:4], "big")
+    )
 
 
 class HomeTransaction(OwnTransaction):
@@ -50,26 +59,35 @@ class HomeTransaction(OwnTransaction):
     def __init__(self, node: Any, level: Level) -> None:
         super().__init__(node, level)
         self._transaction.participants.homes.update(LIST_HOMES)
+        self._has_snapshot = False
 
     async def begin_statement(self) -> None:
+        self._has_snapshot = False
         await KeyedTransaction.begin_statement(self)
 
     async def take_snapshot(self, key: bytes) -> None:
         transaction, world = self._transaction, self._node.world
-        if not transaction.is_snapshot:
+        if not transaction.is_snapshot and not self._has_snapshot:
+            self._has_snapshot = True
+            # A statement that begins with a parent goes on to its children.
+            tables = [table_of(key), *[table_of(CHILDREN)] * key.startswith(PARENTS)]
             given, coordination = world.newest_given, self._manager.coordination
-            is_local = await coordination.catch_up_in(
-                transaction, [table_of(key)], transaction.interrupts
-            )
+            is_local = await coordination.catch_up_in(transaction, tables, transaction.interrupts)
             await KeyedTransaction.begin_statement(self)
             self._read_at = max(given, self._store.timestamp)
             world.paths["local snapshot"] += is_local
             world.paths["local snapshot of the past"] += self._store.timestamp < given
 
+    async def catch_up_in(self, key: bytes) -> None:
+        snapshots = self._node.router.snapshots
+        before = snapshots.count
+        await self._store.catch_up(table_of(key))
+        self._node.world.paths["local snapshot of a check"] += snapshots.count > before
+
     async def read(self, places: Sequence[Place]) -> list[bytes | None]:
         key = places[0][1]
         await self.take_snapshot(key)
-        if key[:4] not in LIST_HOMES:
+        if not table_of(key).home:
             return await self._store.routed.read_keys([(k, place_of(k)) for _, k in places])
         if self._node.world.random.random() < 0.5:
             items = await super().scan(0, key, key + b"\0", 1)
@@ -86,9 +104,11 @@ class HomeTransaction(OwnTransaction):
 
 
 class HomeStatements(OwnStatements):
+    transaction_type = HomeTransaction
+
     async def begin(self, level: Level) -> HomeTransaction:
         await admit(self._node)
-        return HomeTransaction(self._node, level)
+        return self.transaction_type(self._node, level)
 
 
 class HomeMember(DistributedMember):

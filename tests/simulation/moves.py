@@ -291,7 +291,7 @@ class KeyedTransaction:
         self, _group_id: int, start: bytes, end: bytes, limit: int, *, is_current: bool = False
     ) -> list[tuple[bytes, bytes]]:
         if is_current:
-            await self._store.catch_up()
+            await self.catch_up_in(start)
         store = self._store.current() if is_current else self._store
         scan = store.scan_keys([(start, end)], reverse=False, limit=limit)
         if start.startswith(LISTS) and isinstance(scan, RoutedScan):
@@ -301,6 +301,10 @@ class KeyedTransaction:
             found += batch
         self._node.world.paths["children found"] += is_current and bool(found)
         return found
+
+    async def catch_up_in(self, _key: bytes) -> None:
+        """Take the snapshot of a constraint check on the table of a key."""
+        await self._store.catch_up()
 
     async def lock(
         self, places: Sequence[Place], mode: int = ROW_UPDATE

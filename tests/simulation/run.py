@@ -21,6 +21,7 @@ import traceback
 from functools import partial
 from typing import Final, NamedTuple
 
+from tests.simulation.brief_homes import BriefHomesWorld
 from tests.simulation.distributed import DistributedWorld
 from tests.simulation.home_moves import MovingHomesWorld
 from tests.simulation.last_agent_commits import HastyLastAgentWorld, LastAgentWorld
@@ -45,6 +46,7 @@ WORLDS: Final[dict[str, type[World]]] = {
     "hasty-edits": HastyEditingWorld,
     "lives": DistributedWorld,
     "led-homes": HomeWorld,
+    "brief-homes": BriefHomesWorld,
     "restless": RestlessWorld,
     "moving-homes": MovingHomesWorld,
     "spreading": SpreadingWorld,

@@ -7,46 +7,32 @@ from __future__ import annotations
 
 import contextlib
 from functools import partial
-from types import SimpleNamespace
 
 import pytest
 from msgspec.structs import replace
 
-from nodedb.runtime.waiter import Interrupts, Runner
-from nodedb.server.member.home_sequence_calls import HomeSequenceCalls
-from nodedb.server.member.sequence_calls import SequenceCalls
+from nodedb.runtime.waiter import Runner
 from nodedb.txn.home_sequences import HomeSequences
 from nodedb.txn.sequences import Sequences
 from sql.errors import SqlError
 from tests.lib.small_cluster import Task
 from tests.simulation.calls import raise_bugs
-from tests.simulation.distributed import DistributedMember
+from tests.simulation.home_sequences import KeepingMember, serial_in
 from tests.simulation.keyed_workloads import place_of
 from tests.simulation.scene import X, wait_for
 from tests.simulation.test_copying_moves import MoveScene
-from tests.simulation.test_sequences_and_notifications import COUNTER
 
-SERIAL = replace(COUNTER, storage_id=COUNTER.id, home=place_of(X))
+SERIAL = serial_in(place_of(X))
 SHORT = replace(SERIAL, id=201, storage_id=201, max_value=40)
 WHEEL = replace(SERIAL, id=202, storage_id=202, increment=-3, min_value=-9, max_value=1, cycle=True)
 
 
-class KeepingMember(DistributedMember):
+class DrawingMember(KeepingMember):
+    defined = SERIAL, SHORT, WHEEL
+
     def start(self):
         super().start()
-        sequences = self.sequences = Sequences(self.manager)
-        metadata = SimpleNamespace(catalog={each.id: each for each in (SERIAL, SHORT, WHEEL)})
-        requests = self.groups.calls.requests
-        calls = SequenceCalls(sequences, metadata, self.leadership, self.liveness, requests)
-        calls.attach()
-        self.homes = HomeSequenceCalls(
-            self.router, metadata, requests, calls, self.liveness.has_ended
-        )
-        self.homes.attach(sequences)
         self.repeat("client", 0.05, self._work)
-
-    def draw(self, sequence=SERIAL, wanted=1):
-        return self.homes.draw(sequence, wanted, Interrupts())
 
     def _work(self):
         is_ready = self.manager.coordination.is_distributed and self.liveness.may_serve
@@ -69,7 +55,7 @@ class KeepingMember(DistributedMember):
 class HomeScene(MoveScene):
     """``source`` leads the home at first, and ``leader`` does whenever it is in group 1."""
 
-    member_type = KeepingMember
+    member_type = DrawingMember
     is_busy = False
 
     def draw(self, node, sequence=SERIAL):

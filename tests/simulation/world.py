@@ -59,6 +59,7 @@ class World:
 
     member_type: type[SimulatedMember] = SimulatedMember
     group_ids: tuple[int, ...] = (0, 1)
+    start_seconds = START_SECONDS
     safety_seconds = SAFETY_SECONDS
     name = ""
     """How ``make sim`` is told of this kind of world."""
@@ -108,7 +109,7 @@ class World:
         try:
             for node in self.nodes.values():
                 self.time.later(self.random.uniform(0, 0.5), node.start)
-            self.time.run_until(self.time.now + START_SECONDS, self._check)
+            self.time.run_until(self.time.now + self.start_seconds, self._check)
             self._plan()
             self.time.run_until(self.time.now + self.safety_seconds, self._check)
             self._heal()
