@@ -164,6 +164,15 @@ SETTINGS: Final = (
         "MiB of rows above which a data group is split, if there are several; 0: never.",
     ),
     ClusterSetting(
+        "home_table_size_max",
+        "integer",
+        "1024",
+        0,
+        1 << 30,
+        "MiB of rows and indexes above which a table with the distribution auto is hashed, if there"
+        " are several data groups; 0: never.",
+    ),
+    ClusterSetting(
         "read_only",
         "bool",
         "off",

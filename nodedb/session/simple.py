@@ -78,6 +78,7 @@ class SimpleQueries:
             and self._session.block.state != "failed"
             and self._session.settings.explain_min_duration_ms < 0  # Plans show the values.
             and not self._session.settings.tracks_planning
+            and not self._session.settings.as_of  # Its plan may not suit other sessions.
             and len(text) <= CHARACTERS_MAX
         ):
             normalized = self._normalized(text, will_run=will_run)

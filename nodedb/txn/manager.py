@@ -559,6 +559,7 @@ class TransactionManager:
         self.coordination.restart(transaction)
         self._undo(transaction, UndoMark(0, 0, 0))
         self._forget_reads(transaction)
+        transaction.has_unchecked_reads = False
         transaction.snapshot = 0
 
     # The end
@@ -633,6 +634,8 @@ class TransactionManager:
         """Refuse (40001) a transaction of another epoch, or a request that was already run."""
         if transaction.epoch != self.epoch:
             raise leader_has_changed()
+        if transaction.has_unchecked_reads and transaction.has_rows:
+            raise reads_have_changed()
         if transaction.completion is None:
             return
         name = transaction.completion.name

@@ -135,6 +135,7 @@ class Transaction:
         "has_chunks",
         "has_lost_locks",
         "has_other_effects",
+        "has_unchecked_reads",
         "held",
         "id",
         "interrupts",
@@ -214,6 +215,8 @@ class Transaction:
         self.is_validated = False
         self.has_other_effects = False
         self.has_lost_locks = False
+        self.has_unchecked_reads = False
+        """It is validated, but has read a former storage, where no later write shows."""
         self.has_chunks = False
         """It has written long values outside their rows."""
         self.stamped = _NO_PREFIXES

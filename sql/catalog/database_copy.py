@@ -81,6 +81,8 @@ class DatabaseCopy:
         return self._places.get(old) or self._id_of(old)
 
     def _copy(self, old: AnyDescriptor) -> AnyDescriptor:
+        if isinstance(old, Table) and old.side_storage_ids:
+            old = old.without_side_storages()
         constant = old.__dict__.setdefault(_CONSTANT_KEY, set())  # Both die together.
         new = renumbered(old, self._id_of, self._place_of, keeps_entries=True, constant=constant)
         if isinstance(new, Sequence):  # It gets the home of its table's copy.

@@ -450,6 +450,15 @@ class Partitioning(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
                 yield Need(column.type_oid)
 
 
+class FormerStorage(msgspec.Struct, frozen=True, array_like=True):
+    """Where a table's rows were until a change of distribution copied them to ``successor_id``."""
+
+    storage_id: int
+    home: int
+    distribute_by: tuple[int, ...]
+    successor_id: int
+
+
 class Table(SchemaObject, frozen=True, kw_only=True):
     """A table. ``clustering_key`` are the row positions of the storage key, in order.
 
@@ -529,6 +538,20 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     """
     has_fixed_distribution: bool = False
     """A user has chosen its distribution, so the cluster does not hash it when it grows."""
+    former_storages: tuple[FormerStorage, ...] = ()
+    """Those that older snapshots may still read, the oldest first (ADR 0111)."""
+    next_storage_id: int = 0
+    """The storage that an online change of distribution is filling, or has left unfinished."""
+
+    @property
+    def side_storage_ids(self) -> tuple[int, ...]:
+        """The storages that it keeps besides ``storage_id``."""
+        former = tuple(each.storage_id for each in self.former_storages)
+        return (*former, self.next_storage_id) if self.next_storage_id else former
+
+    def without_side_storages(self) -> Table:
+        """Return it as a copy or a backup has it."""
+        return msgspec.structs.replace(self, former_storages=(), next_storage_id=0)
 
     def stored_in(self, home: int) -> Table:
         """Return it as a copy with another home. Only the distribution that it had stays fixed."""

@@ -69,11 +69,12 @@ from sql.ddl.index_classes import index_options
 from sql.ddl.inheritance import inherited_check, whole_row_error
 from sql.ddl.inheritance_tree import InheritanceTree
 from sql.ddl.objects import find_any, kind_of, require_owner, require_table
-from sql.ddl.options import DISTRIBUTE_BY, WRITER_NODE, check_options
+from sql.ddl.options import DISTRIBUTE_BY, DISTRIBUTION, WRITER_NODE, check_options
 from sql.ddl.parents import set_parent
 from sql.ddl.partition_keys import refuse_altering_derived, spread_keys
 from sql.ddl.places import without_position
 from sql.ddl.policies import with_row_security
+from sql.ddl.redistribution import redistribute, wanted_by
 from sql.ddl.rewrite import columns_in, has_whole_row
 from sql.ddl.triggers import set_firing, set_firing_below
 from sql.ddl.view import alter_view
@@ -182,6 +183,17 @@ async def alter_table(env: DdlEnvironment, statement: AlterTable) -> str:
     found = find_any(env, statement.name)
     if isinstance(found, (View, Sequence)) or (found is not None and kind_of(found) == "index"):
         return await _alter_other(env, statement, tag)
+    if (table := await table_to_alter(env, statement)) is not None:
+        tree = InheritanceTree(env, table, _mode_of(statement), only=statement.only)
+        await _Alteration(tree).run(statement.actions)
+        if wanted := wanted_by(statement.actions):
+            await redistribute(env, tree.root.table, wanted, only=statement.only)
+    return tag
+
+
+async def table_to_alter(env: DdlEnvironment, statement: AlterTable) -> Table | None:
+    """Check and lock the table or materialized view of a statement; None after IF EXISTS."""
+    found = find_any(env, statement.name)
     refused = [a for a in statement.actions if not _suits_materialized(a)]
     if is_materialized(found) and not refused:
         require_owner(env, found)
@@ -195,18 +207,20 @@ async def alter_table(env: DdlEnvironment, statement: AlterTable) -> str:
             action=_action_name(first),
         )
         if allowed is None:
-            return tag
+            return None
         table = allowed
     _require_kind(statement, table)
     for action in statement.actions:
         if not suits_table(table, action):
             raise unsuitable(table, _action_name(action))
-    mode = max(map(_lock_mode, statement.actions), key=_LOCK_MODES.index)
-    await env.lock_table(table.id, mode)
+    await env.lock_table(table.id, _mode_of(statement))
     env.require_unused(table, "ALTER TABLE")
     _refuse_pending_detach(env, table)
-    await _Alteration(InheritanceTree(env, table, mode, only=statement.only)).run(statement.actions)
-    return tag
+    return table
+
+
+def _mode_of(statement: AlterTable) -> str:
+    return max(map(_lock_mode, statement.actions), key=_LOCK_MODES.index)
 
 
 def _refuse_pending_detach(env: DdlEnvironment, table: Table) -> None:
@@ -453,6 +467,7 @@ class _Alteration:
     def _set_options(self, action: SetOptions) -> None:
         options = dict(self.editor.table.options)
         given = dict(check_options("table", action.options))
+        given.pop(DISTRIBUTION, None)  # ``redistribute`` follows, after all other actions.
         if DISTRIBUTE_BY in given and given[DISTRIBUTE_BY] != options.get(DISTRIBUTE_BY):
             raise FeatureNotSupported("distribute_by of an existing table cannot be changed")
         self.editor.change(options=tuple((options | given).items()))

@@ -105,6 +105,23 @@ class DdlEnvironment(Protocol):
         """
 
     @property
+    def has_several_groups(self) -> bool:
+        """Tell whether there is more than one data group."""
+
+    @property
+    def home_table_bytes_max(self) -> int:
+        """The size above which a table has outgrown its home; 0 if none ever does."""
+
+    async def stored_bytes(self, table: Table) -> int:
+        """Return the bytes of a table's committed rows, long values and indexes."""
+
+    async def require_room(self, table: Table, home: int) -> None:
+        """Raise DiskFull (53100) unless a copy of a table fits into a home, or with 0 hashed."""
+
+    def note_succession(self, table: Table) -> None:
+        """Give the commit a timestamp from which on snapshots no longer read a table's storage."""
+
+    @property
     def is_utc(self) -> bool:
         """Tell whether the session's time zone is UTC."""
 

@@ -1,8 +1,8 @@
 """The catalog as a backup keeps it: descriptors in the encoding of catalog changes, and sequences.
 
 Left out are temporary objects and what will go with them, indexes that are not finished (or never
-will be), and a restore that is under way. An index that a restore could not build stays: the next
-one tries again.
+will be), tables' side storages, and a restore that is under way. An index that a restore could not
+build stays: the next one tries again.
 
 Shape: MessagePack of ``[payload of a catalog change, [[sequence id, value, is called], ...]]``, and
 a ``LogBase`` behind that while a log is archived. A format on disk
@@ -67,6 +67,11 @@ class SavedCatalog(NamedTuple):
 
 def kept(snapshot: CatalogSnapshot) -> CatalogSnapshot:
     """Return a catalog without what a backup leaves out."""
+    if plain := [t.without_side_storages() for t in snapshot.all(Table) if t.side_storage_ids]:
+        version = snapshot.schema_version
+        snapshot = snapshot.with_changes(
+            plain, (), schema_version=version, next_id=snapshot.next_id
+        )
     staging = snapshot.database(STAGING_DATABASE)
     left_out = [] if staging is None else [staging.id]
     left_out += [

@@ -37,10 +37,10 @@ def _readable(newest: CatalogSnapshot, seen: CatalogSnapshot) -> CatalogSnapshot
     for table in [changed.get(each.id, each) for each in newest.all(Table)]:
         old = seen.table(table.id)
         if old is not table:
-            known = _public_indexes(old)
+            known = _public_indexes(old, table)
             indexes = tuple(
                 msgspec.structs.replace(index, state="invisible")
-                if index.state == "public" and (table.storage_id, index.index_id) not in known
+                if index.state == "public" and index.index_id not in known
                 else index
                 for index in table.indexes
             )
@@ -53,10 +53,8 @@ def _readable(newest: CatalogSnapshot, seen: CatalogSnapshot) -> CatalogSnapshot
     )
 
 
-def _public_indexes(table: Table | None) -> set[tuple[int, int]]:
-    """Return the places of the entries that could be read."""
-    if table is None:
+def _public_indexes(old: Table | None, table: Table) -> set[int]:
+    """Return the indexes that could be read, and whose entries a table still has."""
+    if old is None or old.storage_id not in (table.storage_id, *table.side_storage_ids):
         return set()
-    return {
-        (table.storage_id, index.index_id) for index in table.indexes if index.state == "public"
-    }
+    return {index.index_id for index in old.indexes if index.state == "public"}

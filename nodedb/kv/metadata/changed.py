@@ -9,14 +9,21 @@ In a cluster with one data group, a transaction's rows get a later timestamp tha
 (``nodedb.txn.catalog_commit``). Its relations *await* the entry that reports that timestamp, and
 count as changed from then.
 
+A change of distribution counts too, but the past stays readable in the table's former storage. Two
+further kinds of entry say so: since when each new storage has had the rows, and since when the
+table has been the same apart from such changes.
+
 This state changes only while an entry of the metadata group is applied. Key: ``relation id:8``;
 value: ``timestamp:8``, both big-endian. An awaiting relation also has the key
-``transaction:8 | relation id:8``.
+``transaction:8 | relation id:8``. The further entries have ``_STORAGE`` or ``_DEFINED`` added to
+their ids.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
+
+from msgspec.structs import replace
 
 from sql.catalog.descriptor import Table, View
 
@@ -33,6 +40,8 @@ AWAITING_VERSION: Final = 10
 """The cluster version from which on every leader says when rows have appeared."""
 _PAGE: Final = 1000
 _ID_BYTES: Final = 8
+_STORAGE: Final = 1 << 32
+_DEFINED: Final = 2 << 32
 
 
 class ChangeTimes:
@@ -52,25 +61,42 @@ class ChangeTimes:
                 else:
                     self._changed_at[relation_id] = int.from_bytes(value, "big")
             start = items[-1][0] + b"\0"
+        successions = (at for number, at in self._changed_at.items() if number & _STORAGE)
+        self.last_succession = max(successions, default=0)
+        """No ``storage_since`` is later."""
 
     def note(
         self, before: CatalogSnapshot, change: CatalogChange, rows_at: int = 0, awaited: int = 0
     ) -> None:
         """Record a change that is about to be applied. It counts from its rows' timestamp."""
         for relation_id in change.deletes:
-            if self._changed_at.pop(relation_id, None) is not None:
-                self._space.delete(_key(relation_id))
+            self._forget(relation_id, _DEFINED + relation_id)
         if not change.timestamp:
             return  # An older release wrote it, without a timestamp.
         timestamp = max(change.timestamp, rows_at)
         for descriptor in change.puts:
             if not isinstance(descriptor, (Table, View)):
                 continue
-            if _is_changed(before.get(descriptor.id), descriptor):
-                self._put(descriptor.id, timestamp)
-                if awaited:
-                    self.awaiting.setdefault(awaited, set()).add(descriptor.id)
-                    self._space.put(_key(awaited) + _key(descriptor.id), _key(timestamp))
+            old, number = before.get(descriptor.id), descriptor.id
+            if not _is_changed(old, descriptor):
+                continue
+            if _is_only_redistributed(old, descriptor):
+                self._put(_DEFINED + number, self.defined_since(number))
+            else:
+                self._forget(_DEFINED + number)
+            self._put(number, timestamp, awaited)
+
+    def note_storages(
+        self, before: CatalogSnapshot, change: CatalogChange, rows_at: int, awaited: int
+    ) -> None:
+        """Record the storages that a change makes successors, at its rows' exact timestamp."""
+        for relation_id in change.deletes:
+            self._forget(*_storage_entries(before.get(relation_id)))
+        for new in change.puts:
+            if isinstance(new, Table) and (old := before.table(new.id)) is not None:
+                self._forget(*(_storage_entries(old) - _storage_entries(new)))
+                if _is_successor(old, new):
+                    self._put(_STORAGE + new.storage_id, rows_at or change.timestamp, awaited)
 
     def note_rows(self, transaction_id: int, timestamp: int) -> None:
         """Record the timestamp at which a transaction's rows became visible."""
@@ -83,9 +109,27 @@ class ChangeTimes:
         """Tell whether ``newest_of`` may still rise for one of these relations."""
         return any(not each.isdisjoint(relation_ids) for each in self.awaiting.values())
 
-    def _put(self, relation_id: int, timestamp: int) -> None:
-        self._changed_at[relation_id] = timestamp
-        self._space.put(_key(relation_id), _key(timestamp))
+    def _put(self, number: int, timestamp: int, awaited: int = 0) -> None:
+        self._changed_at[number] = timestamp
+        self._space.put(_key(number), _key(timestamp))
+        if number & _STORAGE:
+            self.last_succession = max(self.last_succession, timestamp)
+        if awaited:
+            self.awaiting.setdefault(awaited, set()).add(number)
+            self._space.put(_key(awaited) + _key(number), _key(timestamp))
+
+    def _forget(self, *numbers: int) -> None:
+        for number in numbers:
+            if self._changed_at.pop(number, None) is not None:
+                self._space.delete(_key(number))
+
+    def storage_since(self, storage_id: int) -> int:
+        """Return when a storage took the rows over from a former one; 0 if it never did."""
+        return self._changed_at.get(_STORAGE + storage_id, 0)
+
+    def defined_since(self, relation_id: int) -> int:
+        """Return the timestamp of a relation's last change other than of its distribution."""
+        return self._changed_at.get(_DEFINED + relation_id, self._changed_at.get(relation_id, 0))
 
     def newest_of(self, relation_ids: Iterable[int]) -> int:
         """Return the timestamp of the last change to any of these relations, or 0 if unknown."""
@@ -100,6 +144,22 @@ def _is_changed(old: AnyDescriptor | None, new: Table | View) -> bool:
     if not isinstance(old, Table) or _table_shape(old) != _table_shape(new):
         return True
     return not _readable_indexes(new) <= _readable_indexes(old)
+
+
+def _is_successor(old: Table, new: Table) -> bool:
+    return any(each.storage_id == old.storage_id for each in new.former_storages)
+
+
+def _is_only_redistributed(old: AnyDescriptor | None, new: Table | View) -> bool:
+    if not (isinstance(old, Table) and isinstance(new, Table) and _is_successor(old, new)):
+        return False
+    return not _is_changed(old, replace(new, storage_id=old.storage_id))
+
+
+def _storage_entries(table: AnyDescriptor | None) -> set[int]:
+    if not isinstance(table, Table):
+        return set()
+    return {_STORAGE + each for each in (table.storage_id, *table.side_storage_ids)}
 
 
 def _view_shape(view: View) -> object:

@@ -215,6 +215,7 @@ class MetadataState:
         self.changed.note(
             self.catalog, change, 0 if self.cluster.nodes else rows_at, awaited if is_told else 0
         )
+        self.changed.note_storages(self.catalog, change, rows_at, awaited)
         if needed_above(self.cluster) is not None:
             self.past.note(
                 self.change_count, self.catalog, change, rows_at=rows_at, awaited=awaited

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 from cluster.follower_read import ReadRefusal, Strong
 from nodedb.session.execution.as_of import text_of
 from nodedb.session.execution.as_of import wanted as wanted_as_of
+from nodedb.session.execution.older_storages import forget_plans
 from nodedb.session.plans.execution_site import ExecutionSite
 from sql.ast.query import Select, SetOperation, Values
 from sql.errors import InvalidParameterValue
@@ -57,6 +58,7 @@ class StaleBatches:
             return False
         session.seen_timestamp = max(session.seen_timestamp, choice.timestamp)
         session.block.read_at(choice.timestamp)
+        forget_plans(session)
         return True
 
 

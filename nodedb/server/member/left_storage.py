@@ -31,8 +31,9 @@ _Index = tuple[int, int]
 def defined_indexes(metadata: MetadataState) -> set[_Index]:
     """Return every (storage id, index id) under which the catalog's tables may store keys."""
     return {
-        (table.storage_id, index_id)
+        (storage_id, index_id)
         for table in metadata.catalog.all(Table)
+        for storage_id in (table.storage_id, *table.side_storage_ids)
         for index_id in (CHUNKS_INDEX_ID, PRIMARY_INDEX_ID, *(i.index_id for i in table.indexes))
     }
 

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Literal
 
 from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_SHARE
 from nodedb.runtime.errors import LeaderChanged
+from nodedb.session.execution.older_storages import older_storages, with_storages
 from nodedb.session.peers.retry import HERE, budget_seconds
 from nodedb.session.plans.counted_vshard import NO_TABLE
 from nodedb.session.plans.execution_site import ExecutionSite
@@ -84,6 +85,10 @@ async def new_context(
     context = session.make_context(parameters, store.newest() if session.reads_newest else store)
     if plan is not None:
         context.relations = plan.lock_relations
+        if transaction.is_snapshot and plan.is_read_only and (storages := older_storages(session)):
+            # Partitions are planned when they are first read.
+            catalog = session.catalog()
+            context.catalog = catalog.over(with_storages(catalog.all_databases, storages))
         if plan.counted_vshard != NO_TABLE and session.point_vshard < 0:
             session.point_vshard = plan.counted_vshard
     return context
@@ -204,7 +209,7 @@ def check_definitions(session: SessionContext, plan: PreparedPlan) -> None:
     timestamp = session.block.read_timestamp
     changed = session.node.metadata.changed
     for relation_id in plan.bound.relations:
-        if changed.newest_of((relation_id,)) > timestamp:
+        if changed.defined_since(relation_id) > timestamp:
             relation = session.catalog().snapshot.get(relation_id)
             name = "" if relation is None else relation.name
             raise ObjectNotInPrerequisiteState(
@@ -234,8 +239,9 @@ def check_materialized(
         if (
             has_snapshot
             and now is not None
-            and now.storage_id == view.storage_id  # Else our own transaction has refreshed it.
-            and (before is None or before.storage_id != now.storage_id)
+            # Else our own transaction has refreshed it.
+            and view.storage_id in (now.storage_id, *now.side_storage_ids)
+            and (before is None or before.storage_id not in (now.storage_id, *now.side_storage_ids))
         ):
             raise SerializationFailure("could not serialize access due to concurrent update")
 

@@ -20,7 +20,7 @@ from cluster.follower_read import BoundedStaleness
 from cluster.metadata.oracle import LEAD_MS_MAX, WINDOW_MS, pack_timestamp, physical_ms
 from cluster.metadata.oracle_starts import oracle_starts_of
 from cluster.metadata.time_line import time_line_of
-from nodedb.session.execution import admission
+from nodedb.session.execution import admission, older_storages
 from nodedb.session.variables.written_times import read_time
 from nodedb.txn.stale_reads import AsOf
 from sql.ast import utility as u
@@ -109,6 +109,7 @@ async def enter(session: SessionContext, statement: Statement | None) -> None:
     if is_query:
         block.ensure_transaction(session.query_start)
         forbid_writes(session)
+    older_storages.forget_plans(session)
 
 
 def forbid_writes(session: SessionContext) -> None:

@@ -52,6 +52,7 @@ async def enter_statement(session: SessionContext, prepared: PreparedStatement) 
     restart.inject_error(session)
     if as_of.text_of(session, prepared.statement):
         await as_of.enter(session, prepared.statement)
+        plan = preparing.plan(session, prepared)  # A table may have had another storage then.
     session.block.has_snapshot = True
     return plan
 

@@ -16,6 +16,7 @@ from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_NO_KEY_UPDATE
 from nodedb.runtime.waiter import Waiter
 from nodedb.session.context.api import Result
 from nodedb.session.execution import admission
+from nodedb.session.execution.older_storages import older_storages
 from nodedb.txn.counts import FOUND_KEYS, SCANS
 from nodedb.txn.local_groups import NotLocal
 from nodedb.txn.table_codec import TableCodec, codec_of
@@ -64,6 +65,8 @@ def _point_of_partition(
 ) -> PointPlan | None:
     route = plan.plan.route
     assert route is not None
+    if older_storages(session):
+        return None
     try:
         return route.plan_of(route.find(parameters), session.catalog())
     except SqlError:

@@ -17,6 +17,7 @@ from nodedb.derived.index_build import index_visibility
 from nodedb.session.context.api import ResultColumn
 from nodedb.session.context.prepared import PlannedCall, Portal, PreparedStatement
 from nodedb.session.context.statement_tracking import note_planning
+from nodedb.session.execution.older_storages import admit, older_storages, with_storages
 from nodedb.session.execution.result_shape import changed_result_type, has_same_shape, shape_of
 from nodedb.session.plans.plan_cache import TEXT_BYTES_MAX, PlanKey, PreparedPlan, as_dml, is_dml
 from sql.ast import utility as u
@@ -77,11 +78,13 @@ def defining_query(session: SessionContext, query: u.Statement) -> Portal:
 
 
 def _readable_catalog(session: SessionContext) -> SessionCatalog:
-    """Return the catalog to plan with: for an old snapshot, without indexes it cannot read."""
+    """Return the catalog to plan with: for an old snapshot, with its indexes and storages."""
     catalog, transaction = session.catalog(), session.block.transaction
     if transaction is None or not transaction.is_snapshot or not transaction.snapshot:
         return catalog
     readable = index_visibility.readable_catalog(catalog.all_databases, session.block.first_catalog)
+    if storages := older_storages(session):
+        readable = with_storages(readable, storages)
     return catalog if readable is catalog.all_databases else catalog.over(readable)
 
 
@@ -94,6 +97,8 @@ def plan(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan:
         prepared.plan_epoch = settings.search_path_version
         return known
     made, key, snapshot = _plan_anew(session, prepared, key)
+    if key is None:
+        admit(session, made)
     columns = session.result_columns(made)
     if prepared.columns is not None and columns is not None and known is not None:
         if not has_same_shape(prepared.columns, columns):

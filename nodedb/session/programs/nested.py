@@ -12,6 +12,7 @@ from nodedb.session.context.api import ResultColumn
 from nodedb.session.context.prepared import Portal, PreparedStatement
 from nodedb.session.context.statement_tracking import counts_for, note_planning
 from nodedb.session.execution import admission, cursors, preparing
+from nodedb.session.execution.older_storages import older_storages
 from nodedb.session.plans.plan_cache import is_dml
 from nodedb.session.programs.nested_plans import NestedPlan
 from nodedb.session.programs.nested_utility import run_utility
@@ -203,6 +204,8 @@ class NestedStatement:
         transaction = session.block.transaction
         if transaction is not None and transaction.is_snapshot:
             key = key, session.block.first_catalog.schema_version  # Which indexes it can read.
+            if older_storages(session):
+                key = key, transaction.id
         found = self._plans.get(key)
         if found is None:
             self._prepared.plan = self._prepared.columns = None

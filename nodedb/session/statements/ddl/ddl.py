@@ -47,6 +47,7 @@ from sql.ddl.newer import (
     table_feature,
     tool_feature,
 )
+from sql.ddl.redistribution import release_side_storages
 from sql.ddl.row_changes import follow_row_changes
 from sql.ddl.sequence_homes import follow_homes
 from sql.errors import InternalError, SerializationFailure
@@ -129,6 +130,8 @@ async def change_catalog(
             if await follow_row_changes(environment, _in_use(overlay.base, changed)):
                 changed = overlay.changed_since(before)
             if await follow_homes(environment, changed):
+                changed = overlay.changed_since(before)
+            if await release_side_storages(environment, changed, before.puts):
                 changed = overlay.changed_since(before)
             if not has_version(session.node, STANDARD_DOMAINS_VERSION):
                 for _, after in changed:

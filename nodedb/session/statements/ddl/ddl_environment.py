@@ -10,7 +10,7 @@ from __future__ import annotations
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from nodedb.kv.keys import index_prefix, storage_prefix
+from nodedb.kv.keys import index_prefix, storage_prefix, vshard_of_key
 from nodedb.kv.locks.table import ACCESS_EXCLUSIVE, ACCESS_SHARE, SHARE_UPDATE_EXCLUSIVE
 from nodedb.kv.metadata.claims import Claim, object_resource
 from nodedb.session.context.assignment import check_stored
@@ -22,6 +22,7 @@ from nodedb.session.statements.ddl import (
     database_sessions,
     materialized,
     referenced_rows,
+    room,
     schema_rows,
     templates,
 )
@@ -32,6 +33,7 @@ from nodedb.session.statements.ddl.owners_work import as_owner_if_asked
 from nodedb.session.statements.ddl.truncate_triggers import fire_truncate
 from nodedb.session.variables.settings import BY_NAME
 from nodedb.session.variables.variable_values import join_values
+from nodedb.storage.long_values import chunks_prefix
 from nodedb.txn import run_records
 from nodedb.txn.sequences import sequence_key
 from nodedb.txn.table_locks import Taken
@@ -148,6 +150,33 @@ class SessionDdlEnvironment:
         schema = planned.get(schema_id)
         assert isinstance(schema, Schema), schema_id
         return await home_for(self._session, planned, schema, is_required=is_required)
+
+    @property
+    def has_several_groups(self) -> bool:
+        """Tell whether there is more than one data group."""
+        return self._session.node.metadata.cluster.has_several_groups
+
+    @property
+    def home_table_bytes_max(self) -> int:
+        """The size above which a table has outgrown its home; 0 if none ever does."""
+        return room.home_table_bytes_max(self._session.node)
+
+    async def stored_bytes(self, table: Table) -> int:
+        """Return the bytes of a table's committed rows, long values and indexes."""
+        return await room.table_bytes(self._session, table)
+
+    async def require_room(self, table: Table, home: int) -> None:
+        """Raise DiskFull (53100) unless a copy of a table fits into a home, or with 0 hashed."""
+        await room.require_room(self._session, table, home)
+
+    def note_succession(self, table: Table) -> None:
+        """Delete a key that never exists, so that the commit has rows and their timestamp.
+
+        With one data group a snapshot is the last commit of rows, which must not be older.
+        """
+        transaction, key = self._session.block.transaction, chunks_prefix(table.storage_id)
+        assert transaction is not None
+        transaction.put(key, b"", vshard_of_key(key, table.home))
 
     @property
     def is_utc(self) -> bool:

@@ -35,7 +35,7 @@ from nodedb.runtime.waiter import Interrupts
 from nodedb.session.context.api import Result
 from nodedb.session.context.cluster_version import has_version, require_version
 from nodedb.session.context.reports import type_of
-from nodedb.session.execution import admission
+from nodedb.session.execution import admission, older_storages
 from nodedb.txn.exported import ExportedSnapshot, SnapshotCatalog, SnapshotFacts
 from sql.catalog.changes import CatalogChange, decode_change
 from sql.catalog.descriptor import Table
@@ -197,6 +197,7 @@ async def adopt_timestamp(
     block.has_snapshot = True
     block.first_catalog = _unchanged_since(session, timestamp)
     transaction.catalog = catalog or session.node.metadata.catalog
+    older_storages.forget_plans(session)
 
 
 def _unchanged_since(session: SessionContext, timestamp: int) -> CatalogSnapshot:

@@ -1,0 +1,93 @@
+"""Lets a snapshot that is older than a change of distribution read the table's former storage.
+
+The new storage has no versions from before the change, so such a snapshot would find it empty. Its
+statements are therefore planned with a catalog in which the table still has the former storage, and
+those plans are never cached. That storage takes no more writes, so a statement that would write or
+lock there gets 40001 (PROTOCOL rule 126).
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from nodedb.txn.rows.row_view import not_serializable
+from sql.catalog.derived import derived
+from sql.catalog.descriptor import Table
+from sql.errors import SnapshotTooOld
+
+if TYPE_CHECKING:
+    from nodedb.kv.metadata.changed import ChangeTimes
+    from nodedb.session.context.context import SessionContext
+    from nodedb.session.plans.plan_cache import PreparedPlan
+    from sql.catalog.descriptor import FormerStorage
+    from sql.catalog.snapshot import CatalogSnapshot
+
+OlderStorages = tuple[tuple[int, "FormerStorage | None"], ...]
+"""Table ids with the storage that a snapshot reads; None if that has been collected."""
+
+
+def older_storages(session: SessionContext) -> OlderStorages:
+    """Return the tables whose present storage is too new for the session's snapshot."""
+    transaction, changed = session.block.transaction, session.node.metadata.changed
+    timestamp = session.block.read_timestamp
+    if transaction is not None and transaction.is_snapshot:
+        timestamp = transaction.snapshot
+    if not 0 < timestamp < changed.last_succession or session.reads_newest:
+        return ()
+    tables = derived(session.catalog().all_databases, "succeeded", partial(_succeeded, changed))
+    return tuple(
+        (table.id, _storage_at(changed, table, timestamp))
+        for table in tables
+        if changed.storage_since(table.storage_id) > timestamp
+    )
+
+
+def _succeeded(changed: ChangeTimes, catalog: CatalogSnapshot) -> list[Table]:
+    return [table for table in catalog.all(Table) if changed.storage_since(table.storage_id)]
+
+
+def _storage_at(changed: ChangeTimes, table: Table, timestamp: int) -> FormerStorage | None:
+    newest_first = reversed(table.former_storages)
+    return next((s for s in newest_first if changed.storage_since(s.storage_id) <= timestamp), None)
+
+
+def with_storages(catalog: CatalogSnapshot, storages: OlderStorages) -> CatalogSnapshot:
+    """Return a catalog in which some tables have their former storages."""
+
+    def make(_: CatalogSnapshot) -> CatalogSnapshot:
+        tables = [
+            replace(table, storage_id=s.storage_id, home=s.home, distribute_by=s.distribute_by)
+            for table_id, s in storages
+            if s is not None and (table := catalog.table(table_id)) is not None
+        ]
+        version = catalog.schema_version
+        return catalog.with_changes(tables, (), schema_version=version, next_id=catalog.next_id)
+
+    return derived(catalog, ("storages", storages), make)
+
+
+def admit(session: SessionContext, plan: PreparedPlan) -> None:
+    """Refuse a new plan that needs a collected storage (72000), or writes beside one (40001)."""
+    for table_id, storage in older_storages(session):
+        if table_id not in plan.lock_relations and table_id not in plan.checked_relations:
+            continue
+        if not plan.is_read_only:
+            raise not_serializable("update")
+        if storage is None:
+            raise SnapshotTooOld(
+                "snapshot too old",
+                detail="The distribution of a table has been changed since that time.",
+            )
+        if (transaction := session.block.transaction) is not None:
+            transaction.has_unchecked_reads |= transaction.is_validated
+
+
+def forget_plans(session: SessionContext) -> None:
+    """Have prepared statements planned again if the snapshot has just been set to an older one."""
+    if older_storages(session):
+        session.settings.search_path_version += 1  # Fast paths look at this.
+        for prepared in session.prepared.values():
+            prepared.plan_snapshot = None
