@@ -133,7 +133,7 @@ def move_vshards(data: ClusterData, command: MoveVshards, index: int) -> Outcome
 
 
 def create_home(data: ClusterData, command: CreateHome, index: int) -> Outcome:
-    """Give a database or a schema the next free vshard, or another's home, unless it has one."""
+    """Give a database or a schema the next free vshard, or another's home (rule 102)."""
     if data.home_of(command.owner_id):
         return APPLIED
     if former := command.former_owner_id:
@@ -148,7 +148,7 @@ def create_home(data: ClusterData, command: CreateHome, index: int) -> Outcome:
         refused := _check_places(data, command.group_id, ())
     ):
         return refused
-    if command.group_id in set(data.hashed_groups()) - data.groups_for_homes():  # Rule 102.
+    if command.group_id in set(data.hashed_groups()) - data.groups_for_homes():
         return CommandRefused(f"group {command.group_id} is being emptied", "conflict")
     if VSHARD_COUNT + len(data.homes) >= VSHARD_LIMIT:
         return CommandRefused(f"there are {len(data.homes)} homes already", "limit")

@@ -305,6 +305,15 @@ INTERNAL_VIEWS: Final[dict[str, Columns]] = {
         ("node_id", INT8),
     ),
     "outdated_indexes": (("schema_name", TEXT), ("index_name", TEXT), ("reason", TEXT)),
+    "table_distributions": (
+        ("schema_name", TEXT),
+        ("table_name", TEXT),
+        ("distribution", TEXT),
+        ("is_fixed", BOOL),
+        ("home", TEXT),
+        ("vshard_id", INT8),
+        ("group_id", INT8),
+    ),
 }
 """By name; the order gives the OIDs, so new views come last."""
 

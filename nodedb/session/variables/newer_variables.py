@@ -2,14 +2,15 @@
 
 A forwarded session on an earlier release refuses a session if RESET would go back to a value of a
 variable that it has never heard of. So a gateway leaves those out until the cluster's version says
-that all nodes know them. Variables with a dot in their names are nobody's: every release takes
-them.
+that all nodes know them. Variables with a dot in their names are nobody's, and every release takes
+them, except for those that begin with ``nodedb.``.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from cluster.metadata.data import HOMES_VERSION
 from nodedb.session.variables.settings import BY_NAME
 
 if TYPE_CHECKING:
@@ -49,13 +50,20 @@ _NEWER: Final = frozenset(
     wal_retrieve_retry_interval wal_sync_method wal_writer_delay wal_writer_flush_after
     """.split()  # noqa: SIM905  a list of them has a line for each
 )
+_SINCE: Final = {
+    **dict.fromkeys(_NEWER, VARIABLES_VERSION),
+    "nodedb.run_as_owner": 10,
+    **dict.fromkeys(("nodedb.distribution", "nodedb.forwarding", "nodedb.home"), HOMES_VERSION),
+}
+"""The cluster version from which all nodes know a variable."""
 
 
 def known_everywhere(defaults: Mapping[str, str], cluster: ClusterData) -> dict[str, str]:
     """Return the values that any node of the cluster may be told of."""
-    if not cluster.cluster_id or cluster.cluster_version >= VARIABLES_VERSION:
+    if not cluster.cluster_id:
         return dict(defaults)
-    return {name: value for name, value in defaults.items() if name not in _NEWER}
+    version = cluster.cluster_version
+    return {name: value for name, value in defaults.items() if _SINCE.get(name, 0) <= version}
 
 
 def known_here(defaults: Mapping[str, str]) -> dict[str, str]:

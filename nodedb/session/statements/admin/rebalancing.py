@@ -179,8 +179,10 @@ def _vshards_of(node: NodeContext, group_id: int) -> tuple[int, ...]:
     return tuple(vshard for vshard, owner in enumerate(groups) if owner == group_id)
 
 
-async def least_loaded_group(session: SessionContext, group_ids: Collection[int]) -> int:
-    """Return the one of some groups that should get a new home."""
+async def least_loaded_group(
+    session: SessionContext, group_ids: Collection[int], pending: Collection[int]
+) -> int:
+    """Return the group that should get a new home. ``pending`` homes only look unused."""
     node = session.node
     if len(group_ids) == 1 or not node.metadata.cluster.homes:
         return min(group_ids)
@@ -190,7 +192,7 @@ async def least_loaded_group(session: SessionContext, group_ids: Collection[int]
     homes = [
         home._replace(group_id=wanted.get(home.vshard, home.group_id))
         for home in _loads(node, found)[VSHARD_COUNT:]
-        if home.name != UNUSED
+        if home.name != UNUSED or home.vshard in pending
     ]
     roomy = [g for g in group_ids if set(stores.full).isdisjoint(stores.replicas.get(g, ()))]
     return least_loaded(homes, roomy or group_ids)

@@ -19,7 +19,7 @@ from sql.catalog.descriptor import Database, Sequence, Table
 from sql.errors import ProgramLimitExceeded
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Collection, Iterable
 
     from cluster.metadata.data import ClusterData
     from nodedb.session.context.context import SessionContext
@@ -43,10 +43,16 @@ def gives_schemas_homes(session: SessionContext, planned: CatalogSnapshot) -> bo
 
 
 async def home_for(
-    session: SessionContext, planned: CatalogSnapshot, schema: Schema, *, is_required: bool
+    session: SessionContext,
+    planned: CatalogSnapshot,
+    schema: Schema,
+    *,
+    is_required: bool,
+    pending: Collection[int] = (),
 ) -> int:
     """Return the vshard for a schema's new tables; ``planned`` is the transaction's catalog.
 
+    ``pending`` are homes that the transaction is about to use, although it lacks their owners.
     When no home is left, a schema shares its database's. If there is still none, or the cluster
     version allows none, the result is 0, or with ``is_required`` an error (54000, 55000).
     """
@@ -55,7 +61,7 @@ async def home_for(
     if not has_version(session.node, HOMES_VERSION):
         return 0
     for owner_id in dict.fromkeys((schema.home_owner_id, schema.database_id)):
-        if home := await _found_or_made(session, planned, owner_id):
+        if home := await _found_or_made(session, planned, owner_id, pending):
             return home
     if is_required:
         raise ProgramLimitExceeded(
@@ -76,13 +82,19 @@ async def hand_over(
             await session.node.propose_metadata(CreateHome(owner_id, 0, record.owner_id))
 
 
-async def _found_or_made(session: SessionContext, planned: CatalogSnapshot, owner_id: int) -> int:
+async def _found_or_made(
+    session: SessionContext, planned: CatalogSnapshot, owner_id: int, pending: Collection[int]
+) -> int:
     metadata = session.node.metadata
     for _ in range(ATTEMPTS_MAX):
         if metadata.cluster.home_of(owner_id):
             break
-        group_id = await least_loaded_group(session, metadata.cluster.groups_for_homes())
-        command = home_command(metadata.cluster, (metadata.catalog, planned), owner_id, group_id)
+        homes = enumerate(metadata.cluster.homes, VSHARD_COUNT)
+        used = {*pending, *(vshard for vshard, home in homes if planned.get(home.owner_id))}
+        group_id = await least_loaded_group(session, metadata.cluster.groups_for_homes(), used)
+        command = home_command(
+            metadata.cluster, (metadata.catalog, planned), owner_id, group_id, used
+        )
         if command is None:
             break
         await session.node.propose_metadata(command)
@@ -90,14 +102,18 @@ async def _found_or_made(session: SessionContext, planned: CatalogSnapshot, owne
 
 
 def home_command(
-    cluster: ClusterData, catalogs: Iterable[CatalogSnapshot], owner_id: int, group_id: int
+    cluster: ClusterData,
+    catalogs: Iterable[CatalogSnapshot],
+    owner_id: int,
+    group_id: int,
+    used: Collection[int] = (),
 ) -> CreateHome | None:
     """Return the command that gives an owner a home, in this group if possible; None if none can.
 
-    A home is unused if none of the catalogs has its owner or anything that is stored in it.
+    A home is free if it is not ``used``, and no catalog has its owner or anything stored in it.
     """
-    unused = dict(enumerate(cluster.homes, VSHARD_COUNT))
-    is_full = len(unused) >= HOMES_MAX
+    unused = {n: home for n, home in enumerate(cluster.homes, VSHARD_COUNT) if n not in used}
+    is_full = len(cluster.homes) >= HOMES_MAX
     kept = 0 if is_full else UNUSED_KEPT
     for catalog in catalogs:
         unused = {n: home for n, home in unused.items() if catalog.get(home.owner_id) is None}

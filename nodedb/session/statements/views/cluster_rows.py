@@ -22,6 +22,7 @@ from nodedb.session.statements.admin.range_rows import range_rows
 from nodedb.session.statements.admin.rebalancing import moving_rows
 from nodedb.session.statements.views import health_rows, object_rows, past_rows
 from nodedb.session.statements.views.backup_rows import backup_job_rows, backup_rows
+from nodedb.session.statements.views.distribution_rows import distribution_rows
 from nodedb.session.statements.views.routing_key import (
     vshard_of_key,
     vshards_of_database,
@@ -53,6 +54,7 @@ _FOR_EVERYBODY: Final = (
     "schedule_history",
     "collections",
     "outdated_indexes",
+    "table_distributions",
     "lock_waits",
     "statements",
 )
@@ -435,6 +437,7 @@ def kill_connection(session: SessionContext, address: str) -> Result:
 _ROWS: Final[dict[str, Callable[[Any], list[Row]]]] = {
     "collections": object_rows.collection_rows,
     "outdated_indexes": object_rows.outdated_index_rows,
+    "table_distributions": distribution_rows,
     "routing": _routing,
     "schema_version": _schema_version,
     "nodes": _nodes,

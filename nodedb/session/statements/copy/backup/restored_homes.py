@@ -39,7 +39,9 @@ async def staged_at_home(
             continue
         if old.schema_id not in homes:
             schema = destination(_schema_of(saved, old))
-            homes[old.schema_id] = await home_for(session, planned, schema, is_required=False)
+            homes[old.schema_id] = await home_for(
+                session, planned, schema, is_required=False, pending=set(homes.values())
+            )
         placed.append(replace(each, home=homes[old.schema_id]))
     return placed
 

@@ -33,3 +33,9 @@ def test_what_a_newer_release_tells_of_is_left_out() -> None:
         "work_mem": "8MB",
         "my.own": "2",
     }
+
+
+def test_a_release_without_homes_is_not_told_of_their_variables() -> None:
+    defaults = {"nodedb.distribution": "hash", "nodedb.home": "schema"}
+    assert known_everywhere(defaults, cluster(10)) == {}
+    assert known_everywhere(defaults, cluster(11)) == defaults

@@ -244,7 +244,7 @@ OF_OBJECTS: tuple[str, ...] = (
     "lock_waits",
     "statements",
 )
-OF_OBJECTS += ("all_schedules", "all_schedule_runs", "outdated_indexes")
+OF_OBJECTS += ("all_schedules", "all_schedule_runs", "outdated_indexes", "table_distributions")
 CLUSTER_VIEWS = {name: each for name, each in INTERNAL_VIEWS.items() if name not in OF_OBJECTS}
 
 
