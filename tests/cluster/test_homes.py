@@ -124,7 +124,7 @@ def test_new_homes_go_to_different_groups_and_are_shown(cluster):
         assert {row[1] for row in ranges} == {1, 2, 3}
         (route,) = connection.execute("SHOW ROUTING FOR TABLE b.t KEY (1)")
         assert (route[:2], route[-1]) == (ranges[1][:2], "shown.b")
-        plan = [line for (line,) in connection.execute("EXPLAIN TABLE b.t")]
+        plan = [line for (line,) in connection.execute("EXPLAIN VERBOSE TABLE b.t")]
         assert any(line.startswith(f"Home shown.b: vshard={route[0]} ") for line in plan), plan
 
 

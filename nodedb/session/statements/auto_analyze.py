@@ -18,7 +18,6 @@ Source: PostgreSQL docs, "The Autovacuum Daemon"; docs/adr/0044.
 
 from __future__ import annotations
 
-import contextlib
 import logging
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -34,8 +33,12 @@ from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.errors import StorageError
 from nodedb.runtime.fibers import BackgroundRoutines, FiberRunner
 from nodedb.runtime.waiter import Interrupts
-from nodedb.session.context.reports import type_of
-from nodedb.session.statements.table_maintenance import REST_SECONDS, STEP_SECONDS, sample_table
+from nodedb.session.statements.table_maintenance import (
+    REST_SECONDS,
+    STEP_SECONDS,
+    hear_of_writes,
+    sample_table,
+)
 from nodedb.storage.long_values import HasLongValues
 from nodedb.txn.counts import AUTOMATIC_ANALYSES
 from nodedb.txn.table_codec import codec_of
@@ -157,7 +160,7 @@ class AutoAnalyze:
     async def _round(self) -> None:
         """Analyse the tables that need it, and commit what was found."""
         self._step_ends = 0.0
-        await self._hear_of_others()
+        await hear_of_writes(self._node, self._interrupts)
         found: list[_Found] = []
         for table in self._node.metadata.catalog.all(Table):
             if await self._is_due(table) and not self._is_busy(table):
@@ -167,17 +170,6 @@ class AutoAnalyze:
             await self._let_others_run()
         if found:
             await self._commit(found)
-
-    async def _hear_of_others(self) -> None:
-        """Learn what other nodes have written, where they run statements on rows themselves."""
-        node = self._node
-        if node.colleagues is None or not node.metadata.cluster.has_several_groups:
-            return
-        for answer in await node.colleagues.ask("written", self._interrupts):
-            if answer.payload is not None:
-                with contextlib.suppress(msgspec.MsgspecError):
-                    written = msgspec.msgpack.decode(answer.payload, type=type_of("written"))
-                    node.transactions.written.note_others(answer.node_id, written)
 
     # Which tables
 

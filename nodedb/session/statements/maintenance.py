@@ -13,7 +13,7 @@ from nodedb.session.context.progress import in_progress
 from nodedb.session.context.roles import as_owner_of
 from nodedb.session.execution import admission
 from nodedb.session.statements.ddl.ddl import locked_table
-from nodedb.session.statements.table_maintenance import vacuum_everywhere
+from nodedb.session.statements.table_maintenance import hear_of_writes, vacuum_everywhere
 from nodedb.txn.counts import ANALYSES, VACUUMS
 from nodedb.txn.table_locks import Taken
 from sql.ast import utility as u
@@ -215,6 +215,7 @@ def _boolean(option: StorageOption) -> bool:
 async def analyze(session: SessionContext, statement: u.Analyze) -> Result:
     """Gather statistics and store them in the tables' descriptors."""
     chosen = _check_options("ANALYZE", statement.options)
+    await hear_of_writes(session.node, session.interrupts)
     skipping = _Skipping("analyze", bool(chosen.get("skip_locked")), bool(statement.tables))
     for table in _tables(session, statement):
         await _analyze_table(session, table, skipping)
@@ -314,6 +315,7 @@ async def vacuum(
     relid = tables[0].id if len(tables) == 1 else 0
     with in_progress(session, "vacuum", relid=relid, phase="vacuuming heap"):
         await vacuum_everywhere(session.node, session.interrupts, is_full=bool(chosen.get("full")))
+    await hear_of_writes(session.node, session.interrupts)
     skipping = _Skipping("vacuum", bool(chosen.get("skip_locked")), bool(statement.tables))
     mode = ACCESS_EXCLUSIVE if chosen.get("full") else SHARE_UPDATE_EXCLUSIVE
     for table in tables:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import msgspec
@@ -13,6 +14,7 @@ from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import HEADER, index_prefix, prefix_range
 from nodedb.kv.sampling import Reservoir, sample_range
 from nodedb.runtime.waiter import Interrupts, Waiter
+from nodedb.session.context.reports import type_of
 from nodedb.txn.liveness.calls import started
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 
@@ -135,6 +137,17 @@ def _in_group(owners: Sequence[int], group_id: int) -> Callable[[bytes], bool]:
     if len(wanted) == len(owners):
         return bool
     return lambda value: HEADER.unpack_from(value)[1] in wanted
+
+
+async def hear_of_writes(node: NodeContext, interrupts: Interrupts) -> None:
+    """Learn how many rows other processes have written, for this one's forwarded sessions too."""
+    if node.colleagues is None or not node.metadata.cluster.has_several_groups:
+        return
+    for answer in await node.colleagues.ask_quickly("written", interrupts):
+        if answer.payload is not None:
+            with suppress(msgspec.MsgspecError):
+                written = msgspec.msgpack.decode(answer.payload, type=type_of("written"))
+                node.transactions.written.note_others(answer.node_id, written)
 
 
 async def vacuum_everywhere(node: NodeContext, interrupts: Interrupts, *, is_full: bool) -> None:
