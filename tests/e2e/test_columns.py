@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from tests.lib.cluster_process import ClusterProcess, is_balanced, query, wait_for
+from tests.lib.cluster_process import ALL_TO_ONE_GROUP, ClusterProcess, is_balanced, query, wait_for
 from tests.lib.node_process import NodeProcess, running
 
 if TYPE_CHECKING:
@@ -98,8 +98,10 @@ def test_a_node_may_have_no_workers(store: Path) -> None:
 
 
 @pytest.mark.timeout(300)
-def test_totals_hold_while_rows_change_and_vshards_move(tmp_path: Path) -> None:
+@pytest.mark.parametrize("distribution", ["hash", pytest.param("home", marks=pytest.mark.slow)])
+def test_totals_hold_while_rows_change_and_vshards_move(tmp_path: Path, distribution: str) -> None:
     flags = "--replication-factor", "1", "--set", "autovacuum=off"
+    flags += "--set", f"nodedb.distribution={distribution}"
     with closing(ClusterProcess(tmp_path, 3, *ALWAYS, *flags)) as cluster:
         cluster.start()
         wait_for(lambda: is_balanced(cluster.nodes, 1), 60, "a group on each node")
@@ -120,7 +122,7 @@ def test_totals_hold_while_rows_change_and_vshards_move(tmp_path: Path) -> None:
             reader.execute("INSERT INTO account VALUES (0, 0); COMMIT")
         reader.execute("ROLLBACK")
         other.execute("ALTER CLUSTER SET rebalance_interval = 0")
-        (group,) = other.execute("SELECT max(group_id) FROM [SHOW RANGES]").fetchall()[0]
+        last, group = other.execute(ALL_TO_ONE_GROUP).fetchall()[0]
         owners = "SELECT count(DISTINCT group_id) FROM [SHOW RANGES]"
         is_over = False
 
@@ -142,7 +144,7 @@ def test_totals_hold_while_rows_change_and_vshards_move(tmp_path: Path) -> None:
             writing = pool.submit(write)
             try:
                 assert {total(reader) for _ in range(30)} == {(4990, 49_900)}
-                other.execute(f"ALTER CLUSTER MOVE VSHARDS 0-1023 TO GROUP {group}")
+                other.execute(f"ALTER CLUSTER MOVE VSHARDS 0-{last} TO GROUP {group}")
                 wait_for(has_moved, 90, "the move")
             finally:
                 is_over = True

@@ -44,8 +44,12 @@ def properties(connection: psycopg.Connection, statement: str) -> dict[str, str]
     return dict(cursor.fetchall())  # type: ignore[arg-type]
 
 
+def vshard_count(connection: psycopg.Connection) -> int:
+    return 1024 + int(properties(connection, "SHOW CLUSTER")["homes"])
+
+
 def test_show_ranges(connection: psycopg.Connection) -> None:
-    connection.execute("CREATE TABLE t (a int PRIMARY KEY)")
+    connection.execute("CREATE TABLE t (a int PRIMARY KEY) WITH (distribution = 'hash')")
     cursor = connection.execute("SHOW RANGES")
     assert names(cursor)[:7] == [
         "vshard_id",
@@ -58,7 +62,7 @@ def test_show_ranges(connection: psycopg.Connection) -> None:
     ]
     assert types(cursor)[:7] == [20, 20, 20, 25, 701, 701, 20]
     rows = cursor.fetchall()
-    assert [row[0] for row in rows] == list(range(1024))
+    assert [row[0] for row in rows] == list(range(vshard_count(connection)))
     assert {row[1:4] for row in rows} == {(1, 1, "1")}
     before = sum(row[7] for row in rows)
     connection.execute("INSERT INTO t SELECT generate_series(1, 5000)")
@@ -84,11 +88,12 @@ def test_show_routing(connection: psycopg.Connection) -> None:
     assert {row[1:] for row in rows} == {(1, node_id, address)}
 
 
-def test_a_row_is_where_its_key_says(connection: psycopg.Connection) -> None:
+@pytest.mark.parametrize("distribution", ["hash", "home"])
+def test_a_row_is_where_its_key_says(connection: psycopg.Connection, distribution: str) -> None:
     """The vshard that counts one key more is the one that SHOW ROUTING names."""
     connection.execute(
         "CREATE TABLE t (a int, b numeric(20, 3), c char(4), d timestamptz, e bool,"
-        " PRIMARY KEY (a, b, c, d, e))"
+        f" PRIMARY KEY (a, b, c, d, e)) WITH (distribution = '{distribution}')"
     )
     keys = [
         ("-7, 12345678901234567.125, 'ab', '2024-02-29 12:00+00', true"),
@@ -102,7 +107,7 @@ def test_a_row_is_where_its_key_says(connection: psycopg.Connection) -> None:
         ((vshard, group, leader, address, _),) = connection.execute(
             f"SHOW ROUTING FOR TABLE t KEY ({key})"
         ).fetchall()
-        assert [v for v in range(1024) if after[v] != before[v]] == [vshard], key
+        assert [v for v, count in enumerate(after) if count != before[v]] == [vshard], key
         assert (group, leader) == (1, 1)
         assert address
 
@@ -123,7 +128,7 @@ def test_routing_of_a_table_distributed_by_a_prefix(connection: psycopg.Connecti
     before = key_counts(connection)
     connection.execute("INSERT INTO t VALUES (5, 'y')")
     after = key_counts(connection)
-    assert [v for v in range(1024) if after[v] != before[v]] == [by_prefix[0][0]]
+    assert [v for v, count in enumerate(after) if count != before[v]] == [by_prefix[0][0]]
 
 
 @pytest.mark.parametrize(
@@ -231,13 +236,13 @@ def test_show_raft_groups(connection: psycopg.Connection) -> None:
     rows = cursor.fetchall()
     assert [(row[0], row[1], row[2], row[6], row[7]) for row in rows] == [
         (0, "leader", 1, 1, 0),
-        (1, "leader", 1, 1, 1024),
+        (1, "leader", 1, 1, count := vshard_count(connection)),
     ]
     before = rows[1][5]
     connection.execute("INSERT INTO t VALUES (1)")
     group = properties(connection, "SHOW RAFT GROUP 1")
     assert int(group["last_applied"]) > before
-    assert group["vshards"] == "0..1023 (1024 total)"
+    assert group["vshards"] == f"0..{count - 1} ({count} total)"
     assert (group["members"], group["member_count"]) == ("1", "1")
     assert properties(connection, "SHOW RAFT GROUP 0")["vshards"] == "(0 total)"
 
@@ -255,7 +260,7 @@ def test_rows_of_shows_are_filtered_joined_and_aliased(connection: psycopg.Conne
     assert connection.execute(
         "SELECT count(*), min(n.state) FROM [SHOW RANGES] AS r (v)"
         " JOIN [SHOW NODES] n ON n.node_id = r.leaseholder"
-    ).fetchall() == [(1024, "active")]
+    ).fetchall() == [(vshard_count(connection), "active")]
     assert (
         connection.execute(
             "SELECT ranges.vshard_id FROM [SHOW RANGES] LEFT JOIN nodedb_internal.routing USING"

@@ -20,7 +20,7 @@ from pgvector import HalfVector, SparseVector, Vector
 from pgvector.sqlalchemy import VECTOR
 
 from tests.e2e.test_columns import is_running, workers_of
-from tests.lib.cluster_process import ClusterProcess, is_balanced, wait_for
+from tests.lib.cluster_process import ALL_TO_ONE_GROUP, ClusterProcess, is_balanced, wait_for
 from tests.lib.node_process import NodeProcess, running
 from tests.unit.nodedb.derived.vectors import recording
 
@@ -84,8 +84,12 @@ def test_an_index_outlives_its_process_and_its_node(store: Path) -> None:
 
 
 @pytest.mark.timeout(300)
-def test_searches_hold_while_rows_change_and_vshards_move(tmp_path: Path) -> None:
+@pytest.mark.parametrize("distribution", ["hash", pytest.param("home", marks=pytest.mark.slow)])
+def test_searches_hold_while_rows_change_and_vshards_move(
+    tmp_path: Path, distribution: str
+) -> None:
     flags = "--replication-factor", "1", "--set", "autovacuum=off"
+    flags += "--set", f"nodedb.distribution={distribution}"
     with closing(ClusterProcess(tmp_path, 2, *flags)) as cluster:
         cluster.start()
         wait_for(lambda: is_balanced(cluster.nodes, 1), 60, "a group on each node")
@@ -98,7 +102,7 @@ def test_searches_hold_while_rows_change_and_vshards_move(tmp_path: Path) -> Non
             reader.execute("INSERT INTO item VALUES (-1, '[0.1,0.2,0.301]')")
             assert reader.execute(NEAREST).fetchall()[:2] == [(0,), (-1,)]
         other.execute("ALTER CLUSTER SET rebalance_interval = 0")
-        (group,) = other.execute("SELECT max(group_id) FROM [SHOW RANGES]").fetchall()[0]
+        last, group = other.execute(ALL_TO_ONE_GROUP).fetchall()[0]
         owners = "SELECT count(DISTINCT group_id) FROM [SHOW RANGES]"
         is_over = False
 
@@ -121,7 +125,7 @@ def test_searches_hold_while_rows_change_and_vshards_move(tmp_path: Path) -> Non
             try:
                 for _ in range(10):
                     nearest(reader)
-                other.execute(f"ALTER CLUSTER MOVE VSHARDS 0-1023 TO GROUP {group}")
+                other.execute(f"ALTER CLUSTER MOVE VSHARDS 0-{last} TO GROUP {group}")
                 wait_for(has_moved, 90, "the move")
             finally:
                 is_over = True

@@ -25,6 +25,10 @@ RECOVERY_SECONDS = 20.0
 PATIENT = "--election-timeout-ms-min", "2000", "--election-timeout-ms-max", "4000"
 """Flags of nodes that keep their leaders and epochs while other tests take the processors."""
 HELD = "SELECT group_id, role, members FROM [SHOW RAFT GROUPS] WHERE role <> 'none' AND vshards > 0"
+ALL_TO_ONE_GROUP = """
+    SELECT (SELECT max(vshard_id) FROM [SHOW ROUTING]), max(group_id) FROM [SHOW ROUTING]
+    WHERE group_id NOT IN (SELECT group_id FROM [SHOW ROUTING] WHERE home IS NOT NULL)"""
+"""The last vshard, and a group to which all homes and most other vshards would have to move."""
 
 
 class ClusterProcess:
