@@ -350,7 +350,7 @@ class ClusterData:
 
     def group_of_vshard(self, vshard: int) -> int:
         """Return the group that holds a vshard."""
-        assert vshard >= 0, vshard
+        assert 0 <= vshard < VSHARD_COUNT + len(self.homes), vshard
         if vshard >= VSHARD_COUNT:
             return self.homes[vshard - VSHARD_COUNT].group_id
         place = bisect_right(self.vshards, vshard, key=_START)

@@ -70,7 +70,7 @@ class PinVshards(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=76)
     vshards: tuple[int, ...]
 
 
-class SettleCopy(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=160):
+class SettleMovedCopy(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=160):
     """To the old group: answer once all commits up to a timestamp are applied, and so noted.
 
     This and the next three concern only homes, so they are sent from cluster version 11 on.
@@ -148,7 +148,7 @@ MoveRequest = Union[
     FenceCut,
     VshardSizes,
     PinVshards,
-    SettleCopy,
+    SettleMovedCopy,
     SaveProgress,
     ResumeCopy,
     RecallWrites,

@@ -98,7 +98,7 @@ ReadPart = Union[Read, ScanRanges, AggregateRanges]
 
 
 class ReadMany(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=132):
-    """Several reads, all as of this timestamp; since cluster version 11. Answer ``Answers``."""
+    """Several reads, all as of this timestamp; since cluster version 11. Answer ``ManyAnswers``."""
 
     parts: list[ReadPart]
     timestamp: int
@@ -424,7 +424,7 @@ class Refused(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=7):
 PartAnswer = Union[Payloads, RangeItems, Groups, Refused]
 
 
-class Answers(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=131):
+class ManyAnswers(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=131):
     """The answers to the first parts of a ``ReadMany``, at least to one."""
 
     answers: list[PartAnswer]
@@ -475,7 +475,7 @@ Answer = Union[
     Payloads,
     Items,
     RangeItems,
-    Answers,
+    ManyAnswers,
     Groups,
     ChangedKeys,
     Extracted,

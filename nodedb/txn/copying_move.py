@@ -151,7 +151,7 @@ class CopyingMove:
     async def _save_progress(self, bound: bytes) -> None:
         """Bring the copied keys up to a new timestamp, and have the new group log both."""
         as_of = await self._next_timestamp()
-        await self._ask(self._step.source, m.SettleCopy(self._copy_id, self._term, as_of))
+        await self._ask(self._step.source, m.SettleMovedCopy(self._copy_id, self._term, as_of))
         await self._copy_all_noted()
         self._may_have_progress = True
         await self._ask(self._step.target, m.SaveProgress(self._copy_id, bound, as_of))

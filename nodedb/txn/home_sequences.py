@@ -28,7 +28,7 @@ from nodedb.kv import request as r
 from nodedb.kv.leader.state import Refusal
 from nodedb.txn.coordinator import REQUEST_SECONDS
 from nodedb.txn.liveness.calls import in_background
-from nodedb.txn.running_sequence import Gate, RunningSequence
+from nodedb.txn.running_sequence import RunningSequence, ValueGate
 from sql.catalog.descriptor import Sequence
 from sql.errors import SequenceGeneratorLimitExceeded, SqlError, StatementCompletionUnknown
 
@@ -286,7 +286,7 @@ def _is_at_bound(kept: _Kept) -> bool:
 @contextmanager
 def _alone(running: RunningSequence) -> Iterator[None]:
     """Keep other writes of a sequence waiting."""
-    gate = running.reserving = Gate()
+    gate = running.reserving = ValueGate()
     try:
         yield
     finally:

@@ -119,7 +119,7 @@ class LocalGroups:
         return leader.pending.writer_in(request.start, request.end, request.timestamp) is None
 
 
-def _read_many(group: DataGroup, request: r.ReadMany) -> r.Answers:
+def _read_many(group: DataGroup, request: r.ReadMany) -> r.ManyAnswers:
     """Answer as many parts at a closed timestamp as one call should."""
     answers: list[r.PartAnswer] = []
     work = byte_count = 0
@@ -136,4 +136,4 @@ def _read_many(group: DataGroup, request: r.ReadMany) -> r.Answers:
         answers.append(answer)
         if work >= STEP_ROWS or byte_count >= ANSWER_BYTES:
             break
-    return r.Answers(answers)
+    return r.ManyAnswers(answers)

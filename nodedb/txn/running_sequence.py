@@ -47,7 +47,7 @@ class RunningSequence:
 
         A reservation under way then counts for nothing.
         """
-        self.reserving: Gate | None = None
+        self.reserving: ValueGate | None = None
 
     def set(self, last: int, *, is_called: bool) -> None:
         """Set the value, which voids the reservation."""
@@ -96,7 +96,7 @@ def limit_reached(sequence: Sequence) -> SequenceGeneratorLimitExceeded:
     )
 
 
-class Gate(Waiter[None]):
+class ValueGate(Waiter[None]):
     """A waiter that several tasks can follow. They are woken in order."""
 
     __slots__ = ("followers",)

@@ -25,7 +25,7 @@ from nodedb.kv.keys import SEQUENCE_STORAGE_ID, index_prefix, vshard_of
 from nodedb.kv.log_commands import RowWrites, encode_log_command
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.storage.key_codec import prefix_end
-from nodedb.txn.running_sequence import Gate, RunningSequence
+from nodedb.txn.running_sequence import RunningSequence, ValueGate
 from sql.errors import NumericValueOutOfRange, SqlError
 
 if TYPE_CHECKING:
@@ -169,7 +169,7 @@ class Sequences:
             running.pace(manager.replicator.now())
         first, count = running.stretch(sequence, wanted * -(-running.ahead // wanted))
         ahead = RunningSequence(first + (count - 1) * sequence.increment, is_called=True)
-        gate = running.reserving = Gate()
+        gate = running.reserving = ValueGate()
         generation = running.generation
         try:
             await self._write(sequence, ahead)

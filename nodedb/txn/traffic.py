@@ -32,7 +32,7 @@ class Traffic:
         """Count an answer: the rows that are there, and the bytes of them."""
         self.request_count += 1
         self.seconds += seconds
-        if isinstance(request, r.ReadMany) and isinstance(answer, r.Answers):
+        if isinstance(request, r.ReadMany) and isinstance(answer, r.ManyAnswers):
             for part, found in zip(request.parts, answer.answers, strict=False):
                 self._add_rows(part, found)
         else:

@@ -26,7 +26,7 @@ from sql.executor.node import (
     read_all,
 )
 from sql.executor.scan_counts import by_index
-from sql.executor.store import TooManyRows
+from sql.executor.store import OverBudget
 from sql.executor.subqueries_ahead import SubqueriesAhead
 
 if TYPE_CHECKING:
@@ -250,7 +250,7 @@ class StoredRowFinder:
     async def fetch(
         self, keys: list[Row], context: ExecutionContext, meter: RowMeter
     ) -> dict[Row, list[Row]]:
-        """Return the rows of each key that has any. More than ``step`` may raise TooManyRows."""
+        """Return the rows of each key that has any. More than ``step`` may raise OverBudget."""
         wanted = [key for key in dict.fromkeys(keys) if None not in key]
         if self._index_id is None:
             rows = await context.store.get_many(self._access.table, wanted, self._columns)
@@ -338,7 +338,7 @@ class IndexJoinNode(JoinNode):
                         keys = await keys
                     try:
                         found = await self._finder.fetch(keys, context, meter)
-                    except TooManyRows:
+                    except OverBudget:
                         step = step_max = self._step
                         continue
                     batch, step = batch[step:], step_max

@@ -49,7 +49,7 @@ class NotPushedDown(Exception):
     """Storage cannot group the rows after all; nobody else can tell why."""
 
 
-class TooManyRows(Exception):
+class OverBudget(Exception):
     """The rows of some keys take more memory than was allowed for them."""
 
 
@@ -316,7 +316,7 @@ class Store(Protocol):
     ) -> list[list[Row]]:
         """For each full or prefix key, return the matching rows, ``columns`` as ``scan``.
 
-        PRIMARY_INDEX_ID is the clustering key. A store with ``lanes`` raises TooManyRows beyond
+        PRIMARY_INDEX_ID is the clustering key. A store with ``lanes`` raises OverBudget beyond
         ``bytes_max``.
         """
 

@@ -115,13 +115,15 @@ class SpreadRows:
         self.trip_count, self.requests, self._waiting = 0, [], []
         timers, newest, manager = self.node.timers, NewestTimestamp(), self.node.transactions
         coordinator = Coordinator(self._ask, None, newest, timers, timers.monotonic)
-        self.participants: Any = Participants(
-            coordinator, self.timestamp, self.level, LocalGroups(newest)
-        )
+        local = LocalGroups(newest)
+        self.participants: Any = Participants(coordinator, self.timestamp, self.level, local)
         self.participants.traffic = {}
+        routing = Routing(self)
+        local.route_by(routing)
         router: Any = SimpleNamespace(
-            routing=Routing(self),
+            routing=routing,
             running=manager,
+            local=local,
             coordination=SimpleNamespace(participants_of=lambda _: self.participants),
         )
         view = self.transaction, self.timestamp, self.transaction.command

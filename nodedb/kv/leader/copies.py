@@ -78,7 +78,7 @@ class Copies:
             m.ReadNotes: self._read_notes,
             m.BeginCopy: self._begin_copy,
             m.WriteCopy: self._write_copy,
-            m.SettleCopy: self._settle_copy,
+            m.SettleMovedCopy: self._settle_copy,
             m.SaveProgress: self._save_progress,
             m.ResumeCopy: self._resume_copy,
             m.RecallWrites: self._recall_writes,
@@ -171,7 +171,7 @@ class Copies:
                 byte_count += len(key) + len(payload)
         return m.NotedRows(rows, last, has_more=False)
 
-    async def _settle_copy(self, request: m.SettleCopy) -> r.Done:
+    async def _settle_copy(self, request: m.SettleMovedCopy) -> r.Done:
         await self._reads.settle_tables(request.timestamp)
         self.notes_of(request.copy_id, request.term)
         return r.Done()

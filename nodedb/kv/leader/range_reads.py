@@ -84,7 +84,7 @@ class RangeReads:
     async def _read_one(self, request: ScanRanges | AggregateRanges) -> r.Answer:
         return await self._read(request, await self._begin(request.timestamp))
 
-    async def _read_many(self, request: r.ReadMany) -> r.Answers:
+    async def _read_many(self, request: r.ReadMany) -> r.ManyAnswers:
         effort = await self._begin(request.timestamp)
         answers: list[r.PartAnswer] = []
         for part in request.parts:
@@ -93,7 +93,7 @@ class RangeReads:
                 break
             effort.work += _PART_COST
             await effort.go_on()
-        return r.Answers(answers)
+        return r.ManyAnswers(answers)
 
     async def _read(self, request: r.ReadPart, effort: _Effort) -> r.PartAnswer:
         if isinstance(request, ScanRanges):
@@ -113,7 +113,7 @@ class RangeReads:
             group, request.ranges, timestamp, reverse=request.reverse, are_keys=request.are_keys
         )
         pushdown = self._reads.pushdowns.find(request.pushdown) if request.pushdown else None
-        filtering = pushdown and pushdown.filtering(request.values, request.first)
+        filtering = pushdown.filtering(request.values, request.first) if pushdown else None
         found: list[Item] = []
         row_keys: list[bytes] = []
         byte_count = effort.byte_count

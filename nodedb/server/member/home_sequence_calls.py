@@ -134,11 +134,13 @@ class HomeSequenceCalls:
         coordinator, pause = self._coordinator, PAUSE_SECONDS_MIN
         deadline = coordinator.now() + REQUEST_SECONDS
         while isinstance(answer, r.Refused) or not (answer or isinstance(request, SetAtHome)):
-            if answer is not None and answer.reason not in (r.NOT_SERVED, r.MOVED):
-                raise refusal_error(answer)
+            reason = "its leader does not answer"
+            if isinstance(answer, r.Refused):
+                if answer.reason not in (r.NOT_SERVED, r.MOVED):
+                    raise refusal_error(answer)
+                reason = answer.detail
             group_id = self._routing.group_at(home)
             if coordinator.now() > deadline or coordinator.is_silent(group_id):
-                reason = "its leader does not answer" if answer is None else answer.detail
                 raise unreachable(group_id, reason or "it has no leader")
             await coordinator.pause(pause)
             pause = min(2 * pause, PAUSE_SECONDS_MAX)

@@ -86,7 +86,7 @@ class ReadBatch:
         for (group_id, parts), answer in zip(
             asked.items(), await self._send(requests), strict=True
         ):
-            assert isinstance(answer, r.Answers)
+            assert isinstance(answer, r.ManyAnswers)
             for part, found in zip(parts, answer.answers, strict=False):
                 self._noted[group_id].pop(part).answer = found
             if len(answer.answers) < len(parts):  # Do not send the others in vain again and again.

@@ -363,7 +363,7 @@ class RoutedKeys:
                 timestamp,
                 self.transaction.interrupts,
                 wants_xmins=wants_xmins,
-                ask=batch and batch.ask,
+                ask=batch.ask if batch else None,
             )
             if version == routing.version:
                 return dict(zip([key for key, _ in places], payloads, strict=True))

@@ -221,7 +221,7 @@ class RoutedScan(BufferedScan):
         if self.calls.takes_many(prefix):
             is_few = self.calls.key_vshards is not None and limit < FIRST_BATCH_ROWS
             count = FIRST_BATCH_ROWS if is_few else RANGES_MAX
-        taken = []
+        taken: list[tuple[bytes, bytes]] = []
         while left and len(taken) < count and left[-1][0].startswith(prefix):
             start, end = left.pop()
             if start < end:

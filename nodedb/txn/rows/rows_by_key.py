@@ -6,26 +6,27 @@ from typing import TYPE_CHECKING
 
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.executor.node import BATCH_ROWS, row_bytes
-from sql.executor.store import KeySpan, TooManyRows
+from sql.executor.store import KeySpan, OverBudget
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from nodedb.txn.table_codec import Values
+    from nodedb.txn.table_codec import TableCodec, Values
     from sql.executor.store import Cursor, Store, TableAccess
     from sql.types.base import Row
 
 
 async def rows_by_key(
     store: Store,
+    codec: TableCodec,
     access: TableAccess,
     index_id: int,
     keys: Sequence[Values],
     columns: frozenset[int] | None,
     bytes_max: float,
 ) -> list[list[Row]]:
-    """Return the rows of each full or prefix key; none with a NULL. Raises TooManyRows."""
-    table, codec = access.table, store.codec_of(access.table)
+    """Return the rows of each full or prefix key; none with a NULL. Raises OverBudget."""
+    table = access.table
     index = None if index_id == PRIMARY_INDEX_ID else codec.index_by_id[index_id]
     space = codec.rows if index is None else index.entries
     found: dict[bytes, list[Row]] = {space.partial(k): [] for k in keys if None not in k}
@@ -49,7 +50,7 @@ async def rows_by_key(
     while rows := await cursor.next_batch():
         bytes_max -= len(rows) * row_bytes(rows)
         if bytes_max < 0:
-            raise TooManyRows
+            raise OverBudget
         for row in rows:
             key = tuple([row[at] for at in positions]) if make_key is None else make_key(row)
             assert key is not None, "a row that the index has found satisfies its predicate"

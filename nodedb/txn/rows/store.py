@@ -139,11 +139,12 @@ class StatementStore(RowView):
         columns: frozenset[int] | None,
         bytes_max: float,
     ) -> list[list[Row]]:
-        view = self.at_home(self.codec_of(access.table).rows.prefix)
+        codec = self.codec_of(access.table)
+        view = self.at_home(codec.rows.prefix)
         if view is not None and (bytes_max == inf or self.lanes is None):
             with suppress(NotLocal):
                 return await row_reads.get_by_index(view, access, index_id, keys, columns)
-        return await rows_by_key(self, access, index_id, keys, columns, bytes_max)
+        return await rows_by_key(self, codec, access, index_id, keys, columns, bytes_max)
 
     def first_rows(
         self,

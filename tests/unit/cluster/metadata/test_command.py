@@ -18,6 +18,7 @@ from cluster.metadata.command import (
     ChangeSlot,
     ClusterVersionBump,
     Command,
+    CreateHome,
     EndEpoch,
     FinishDecommission,
     ForgetDecisions,
@@ -102,6 +103,7 @@ GOLDEN: list[tuple[Command, str]] = [
     (EndEpoch(9), "02921f09"),
     (CatalogChangeAt(b"x", 1, 2, 3, 4, 5, 6), "02983cc40178010203040506"),
     (AbortChange(7), "02923d07"),
+    (CreateHome(9, 3), "0293640903"),
     (
         ChangeSlot("s", 7, ReplicationSlot("s", 5, "p", True, 9, False, 2, 3, 7, 6)),
         "02945aa173079aa17305a170c309c202030706",
@@ -119,7 +121,7 @@ def test_every_command_has_golden_bytes_and_a_tag_of_its_own() -> None:
     classes = Command.__args__  # type: ignore[attr-defined]
     assert {type(command) for command, _ in GOLDEN} == set(classes)
     tags = [cls.__struct_config__.tag for cls in classes]
-    assert sorted(tags) == [*range(1, 18), *range(22, 32), 60, 61, 90], "18 to 21 are retired"
+    assert sorted(tags) == [*range(1, 18), *range(22, 32), 60, 61, 90, 100], "18 to 21 are retired"
 
 
 def test_commands_written_by_version_1_are_still_decoded() -> None:
