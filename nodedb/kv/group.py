@@ -24,6 +24,7 @@ take space, but no descriptor leads to them.
 
 import struct
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import filterfalse
 from operator import itemgetter
 from typing import TYPE_CHECKING, Final, cast
 
@@ -46,6 +47,7 @@ from nodedb.kv.keys import (
     without_unused_homes,
 )
 from nodedb.kv.log_commands import (
+    ApplyChunk,
     ClearStorage,
     CollectGarbage,
     CommitSteps,
@@ -285,6 +287,7 @@ class DataGroup:
                 Intent()
                 | OneGroupCommit()
                 | Outcome()
+                | ApplyChunk()
                 | ForgetOutcomes()
                 | Fenced()
                 | VshardFence()
@@ -494,11 +497,13 @@ class DataGroup:
         is removed when it is at or below the watermark itself and has no history left.
 
         Dropped storage is removed first, ``limit`` keys per call. Where rounds are counted, it is
-        left alone for one full round, because other nodes may still be reading it.
+        left alone for one full round, because other nodes may still be reading it. It also stays
+        while a long transaction may write to it (PROTOCOL rule 136).
         """
         newest = self.collection_round - 1
         due = (p for p in self.clearing if newest < 0 or self._dropped_in.get(p, 0) < newest)
-        if removed := clear_some(due, self._clear_some, limit):
+        unwritten = filterfalse(self.records.has_spans_under, due)
+        if removed := clear_some(unwritten, self._clear_some, limit):
             return position, sum(removed)
         following, count = collect_replaced(
             self.rows, self.history, self.watermark, position, limit

@@ -186,6 +186,23 @@ class LongIntent(Intent, frozen=True, gc=False, array_like=True, tag=13):
     spans: tuple[tuple[bytes, bytes], ...] = ()
 
 
+class StagedIntent(LongIntent, frozen=True, gc=False, array_like=True, tag=170):
+    """A long intent whose commit writes no rows: an ``ApplyChunk`` follows for each chunk.
+
+    This and the next are written from cluster version 11 on (PROTOCOL rule 133).
+    """
+
+
+class ApplyChunk(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=171):
+    """Write the rows of a committed ``StagedIntent``'s next chunk; the last one ends the intent.
+
+    With any other ``number`` it changes nothing.
+    """
+
+    transaction_id: int
+    number: int
+
+
 class VshardFence(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=14):
     """Only the moving transaction may write these vshards (PROTOCOL rule 76).
 
@@ -256,7 +273,16 @@ class KeepChanges(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=90
 
 MoveCommand = Union[CutoverFence, CopyBegun, CopiedRows, SweptRows, CopyAdvanced, CopyResumed]
 TransactionCommand = Union[
-    Intent, LongIntent, OneGroupCommit, Outcome, CommitSteps, ForgetOutcomes, Fenced, VshardFence
+    Intent,
+    LongIntent,
+    StagedIntent,
+    ApplyChunk,
+    OneGroupCommit,
+    Outcome,
+    CommitSteps,
+    ForgetOutcomes,
+    Fenced,
+    VshardFence,
 ]
 LogCommand = Union[
     RowWrites,

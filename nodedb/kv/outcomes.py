@@ -1,6 +1,6 @@
 """The transaction records of a data group: the durable state of two-phase commit.
 
-Three things are kept beside the rows, in the group's state, so that a Raft snapshot carries them
+Four things are kept beside the rows, in the group's state, so that a Raft snapshot carries them
 and a new leader finds them (PROTOCOL rule 64):
 
 * **intents**: what prepared transactions are about to write here, and what they have read;
@@ -8,6 +8,8 @@ and a new leader finds them (PROTOCOL rule 64):
   participant has confirmed them. A decision to abort a transaction that was never prepared here is
   an *abort record*. It keeps a delayed request from committing what was reported as aborted (rules
   18 to 20);
+* the **progress** of long transactions that have committed, and whose chunks are being applied by
+  one entry each. Such a transaction keeps its intent until the last chunk (rules 133, 134);
 * the **floor**: requests to prepare or commit that left their coordinator before it are refused,
   because the abort record that would have refused them may be forgotten.
 
@@ -23,6 +25,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import msgspec
 
 from nodedb.kv.log_commands import (
+    ApplyChunk,
     CommitSteps,
     DecidingCommit,
     Fenced,
@@ -31,6 +34,7 @@ from nodedb.kv.log_commands import (
     LongIntent,
     OneGroupCommit,
     Outcome,
+    StagedIntent,
     VshardFence,
     decode_log_command,
     encode_log_command,
@@ -46,6 +50,7 @@ if TYPE_CHECKING:
 
 _INTENT: Final = b"intent/"
 _DECISION: Final = b"decision/"
+_APPLYING: Final = b"applying/"
 _FLOOR: Final = b"outcome-floor"
 _FENCE: Final = b"coordinator-fence"
 _USED: Final = b"outcomes-used"
@@ -61,6 +66,13 @@ class Decision(NamedTuple):
     aborted_at: int
     was_prepared: bool = False
     """Whether it ended an intent here, as opposed to an unknown or forgotten transaction."""
+
+
+class Applying(NamedTuple):
+    """A ``StagedIntent`` that has committed, and how many of its chunks are applied."""
+
+    commit_timestamp: int
+    chunk_count: int
 
 
 def _key(prefix: bytes, transaction_id: int) -> bytes:
@@ -86,6 +98,8 @@ class TransactionRecords:
         self._apply_writes = apply_writes
         self.intents: dict[int, Intent] = {}
         self.decisions: dict[int, Decision] = {}
+        self.applying: dict[int, Applying] = {}
+        """Those of the intents that have committed."""
         self._saved_intents: dict[int, Intent] = {}
         self._saved_decisions: dict[int, Decision] = {}
         """The records that are in the engine. Most begin and end between two engine commits."""
@@ -117,6 +131,12 @@ class TransactionRecords:
             )
             for key, payload in scan(_DECISION, _DECISION + b"\xff" * 9, 1 << 20)
         }
+        self.applying = {
+            int.from_bytes(key[len(_APPLYING) :], "big"): msgspec.msgpack.decode(
+                payload, type=Applying
+            )
+            for key, payload in scan(_APPLYING, _APPLYING + b"\xff" * 9, 1 << 20)
+        }
         self._saved_intents, self._saved_decisions = self.intents.copy(), self.decisions.copy()
         saved = self._meta.get(_FLOOR)
         self.floor = 0 if saved is None else int.from_bytes(saved, "big")
@@ -147,6 +167,8 @@ class TransactionRecords:
 
     def outcome(self, transaction_id: int) -> int | None:
         """Return a transaction's commit timestamp, 0 if it was aborted, None if unknown."""
+        if transaction_id in self.applying:
+            return self.applying[transaction_id].commit_timestamp
         decision = self.decisions.get(transaction_id)
         if decision is not None:
             # A late status request may have left an abort record for a commit that was forgotten.
@@ -161,6 +183,15 @@ class TransactionRecords:
         """Tell whether a decision that is still known ended an intent of this group."""
         decision = self.decisions.get(transaction_id)
         return decision is not None and decision.was_prepared
+
+    def has_spans_under(self, prefix: bytes) -> bool:
+        """Tell whether a long intent may still write keys that have a prefix."""
+        return any(
+            start.startswith(prefix)
+            for intent in self.intents.values()
+            if isinstance(intent, LongIntent)
+            for start, _ in intent.spans
+        )
 
     def note_refused(self, transaction_id: int) -> None:
         """Remember, in memory, that nothing may be prepared for a transaction any more."""
@@ -186,6 +217,8 @@ class TransactionRecords:
                 pass  # An entry that drops them has come between; its leader refuses the prepare.
             case Intent() | OneGroupCommit() | Outcome():
                 return self._apply_steps((value,))
+            case ApplyChunk():
+                return self._apply_chunk(value.transaction_id, value.number)
             case ForgetOutcomes():
                 self._forget(value)
             case VshardFence():
@@ -206,7 +239,7 @@ class TransactionRecords:
         slices = None
         for step in steps:
             assert slices is None, "a long step shares its entry"
-            if step.transaction_id in self.decisions:
+            if step.transaction_id in self.decisions or step.transaction_id in self.applying:
                 continue  # The first outcome counts, even an abort record (rules 18, 22).
             if isinstance(step, OneGroupCommit):
                 slices = self._apply_writes(step.commit_timestamp, step.writes)
@@ -239,6 +272,9 @@ class TransactionRecords:
             return None  # Decided already, and forgotten since.
         # A commit at or below the bound was applied earlier: this intent is a late duplicate.
         if intent is not None and timestamp > intent.bound:
+            if isinstance(intent, StagedIntent):
+                self._begin_applying(outcome)
+                return None
             slices = (
                 self._apply_slices(timestamp, self._chunks.take(transaction_id))
                 if isinstance(intent, LongIntent)
@@ -249,19 +285,52 @@ class TransactionRecords:
         self._settle(outcome)
         return None
 
+    def _begin_applying(self, outcome: Outcome) -> None:
+        """Record the commit of a ``StagedIntent``, whose rows later entries will write."""
+        # This raises the group's last timestamp, above which a new journal begins (rule 135).
+        self._apply_writes(outcome.commit_timestamp, [])
+        self._note_progress(outcome.transaction_id, Applying(outcome.commit_timestamp, 0))
+        self._note_outcome(outcome, was_prepared=True)
+
+    def _apply_chunk(self, transaction_id: int, number: int) -> Iterator[int]:
+        progress, chunks = self.applying.get(transaction_id), self._chunks
+        if progress is None or progress.chunk_count != number:
+            return
+        timestamp = progress.commit_timestamp
+        yield from self._apply_slices(timestamp, iter([chunks.slice_at(transaction_id, number)]))
+        if number + 1 < chunks.counts[transaction_id]:
+            chunks.empty(transaction_id, number)
+            self._note_progress(transaction_id, Applying(timestamp, number + 1))
+        else:
+            del self.applying[transaction_id]
+            self._meta.delete(_key(_APPLYING, transaction_id))
+            self._end_intent(transaction_id, timestamp)
+            self._remember(transaction_id, timestamp)
+
+    def _note_progress(self, transaction_id: int, progress: Applying) -> None:
+        self.applying[transaction_id] = progress
+        self._meta.put(_key(_APPLYING, transaction_id), msgspec.msgpack.encode(progress))
+
     def _settle_after(self, slices: Iterator[int], outcome: Outcome) -> Iterator[int]:
         yield from slices
         self._settle(outcome)
 
     def _settle(self, outcome: Outcome) -> None:
         """Note how a transaction has ended; its rows are there."""
-        transaction_id = outcome.transaction_id
-        was_prepared = self.intents.pop(transaction_id, None) is not None
+        was_prepared = outcome.transaction_id in self.intents
         if was_prepared:
-            if self.vshard_fences.standing:
-                self.vshard_fences.end(transaction_id, outcome.commit_timestamp)
-            if transaction_id in self._chunks.counts:
-                self._chunks.forget(transaction_id)
+            self._end_intent(outcome.transaction_id, outcome.commit_timestamp)
+        self._note_outcome(outcome, was_prepared=was_prepared)
+
+    def _end_intent(self, transaction_id: int, timestamp: int) -> None:
+        del self.intents[transaction_id]
+        if self.vshard_fences.standing:
+            self.vshard_fences.end(transaction_id, timestamp)
+        if transaction_id in self._chunks.counts:
+            self._chunks.forget(transaction_id)
+
+    def _note_outcome(self, outcome: Outcome, *, was_prepared: bool) -> None:
+        transaction_id = outcome.transaction_id
         if outcome.is_decision:
             decision = Decision(
                 outcome.commit_timestamp, outcome.groups, outcome.aborted_at, was_prepared

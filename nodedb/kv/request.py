@@ -193,6 +193,15 @@ class Prepare(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=7):
     """This and ``renewed`` mean the same as in ``Commit``."""
 
 
+class PrepareStaged(Prepare, frozen=True, gc=False, array_like=True, tag=170):
+    """Prepare a long transaction whose chunks are to be applied one by one after its commit.
+
+    ``spans`` contain only its writes, and ``locked`` its locks. From cluster version 11 on.
+    """
+
+    locked: tuple[Range, ...] = ()
+
+
 class Stage(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=19):
     """Keep some of a long transaction's writes aside, for its ``Prepare``; answer ``Locked``.
 
@@ -217,7 +226,7 @@ class Decide(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=8):
 
 
 class Finish(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=9):
-    """To the other participants: apply this decision. The answer is ``Ended``."""
+    """To a participant: apply this decision. The answer is ``Ended``, once the rows are there."""
 
     transaction_id: int
     commit_timestamp: int
@@ -323,6 +332,7 @@ Request = Union[
     Commit,
     Stage,
     Prepare,
+    PrepareStaged,
     Decide,
     Finish,
     Status,

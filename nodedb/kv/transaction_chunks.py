@@ -81,7 +81,11 @@ class TransactionChunks:
         """
         for number in range(self.counts[transaction_id]):
             yield [] if number < applied_count else self.slice_at(transaction_id, number)
-            self._meta.put(_slice_key(transaction_id, number), _NO_ROWS)
+            self.empty(transaction_id, number)
+
+    def empty(self, transaction_id: int, number: int) -> None:
+        """Free the rows of a slice that has been applied."""
+        self._meta.put(_slice_key(transaction_id, number), _NO_ROWS)
 
     def forget(self, transaction_id: int) -> None:
         """Drop a transaction's rows, if there are any: they are in effect, or never will be."""

@@ -25,6 +25,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from cluster.metadata.data import HOMES_VERSION
 from nodedb.kv import request as r
 from nodedb.kv.keys import vshard_of
 from nodedb.kv.locks.table import ROW_MODES
@@ -153,6 +154,8 @@ class Participants:
     """Under distributed coordination, the timestamp at which constraints are checked (rule 81)."""
     is_long = False
     """It has written, or locked, too much for one step of a leader."""
+    applies_by_chunks = False
+    """If it is long, each of its chunks gets a log entry of its own after the commit (rule 133)."""
     commit_seconds = COMMIT_SECONDS
     trace: TraceSpan | None = None
     """The span that its requests belong to, if the statement is traced."""
@@ -186,7 +189,7 @@ class Participants:
         self.sorted_writes: dict[int, list[Write]] = {}
         """The sorted writes of a long transaction. ``writes`` then has only their groups."""
         self.check_cancel: Callable[[], None] = _go_on
-        """Called before each chunk is staged. It raises to cancel the commit."""
+        """Called during a long commit until its decision. It raises to cancel the commit."""
         self.reads: dict[int, ReadSet] = {}
         self._local = local
         self.terms: dict[int, int] = {}
@@ -591,6 +594,7 @@ class Participants:
         Raises 53400 if there are more than the cluster version allows.
         """
         self.writes, self.sorted_writes = {}, {}
+        self.applies_by_chunks = cluster_version >= HOMES_VERSION
         parts, byte_count = self.writes, 0
         for count, (group_id, write) in enumerate(writes, 1):
             parts.setdefault(group_id, {})[write[1]] = write
@@ -615,14 +619,18 @@ class Participants:
         may_stage = cluster_version >= STAGING_VERSION and not self.is_gateway
         return may_stage and write_count > self.coordinator.long_keys
 
-    async def take_long(self, chunks: Iterable[Iterable[tuple[int, Write]]]) -> None:
+    async def take_long(
+        self, chunks: Iterable[Iterable[tuple[int, Write]]], cluster_version: int
+    ) -> None:
         """Do the same for writes that are staged, and come in the order of their keys."""
+        self.applies_by_chunks = cluster_version >= HOMES_VERSION
         found: defaultdict[int, list[Write]] = defaultdict(list)
         self.sorted_writes = found
         for chunk in chunks:
             for group_id, write in chunk:
                 found[group_id].append(write)
             await self.coordinator.pause(0.0)
+            self.check_cancel()
         self.writes = {group_id: {} for group_id in found}
         self.is_long = True
 

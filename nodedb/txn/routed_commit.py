@@ -224,7 +224,6 @@ async def _commit_by_requests(
         router.running.check_epoch(transaction)
         if participants is not None:
             participants.declare_locks(transaction.epoch)
-            participants.check_cancel = transaction.check_cancel
         if catalog_change is not None and catalog_change() is not None:
             writers = participants if transaction.writes else None
             index = await router.coordination.decide_ddl(transaction, writers, catalog_change)
@@ -262,6 +261,7 @@ async def _hand_over_writes(router: Router, transaction: Transaction) -> None:
         router.relocation,
         transaction.writes,
     )
+    participants.check_cancel = transaction.check_cancel
     if transaction.is_gateway and transaction.moves:
         raise leader_has_changed()  # Only the coordinator tells waiters of new keys.
     if transaction.moves and router.coordination.locks_rows_at_leaders:
@@ -272,12 +272,15 @@ async def _hand_over_writes(router: Router, transaction: Transaction) -> None:
         len(writes), routing.cluster_version
     ):
         await participants.take_long(
-            zip(
-                routing.group_of_each(keys, vshards),
-                zip(vshards, keys, payloads, strict=True),
-                strict=True,
-            )
-            for keys, payloads, vshards in writes.in_order(takes_out=False)
+            (
+                zip(
+                    routing.group_of_each(keys, vshards),
+                    zip(vshards, keys, payloads, strict=True),
+                    strict=True,
+                )
+                for keys, payloads, vshards in writes.in_order(takes_out=False)
+            ),
+            routing.cluster_version,
         )
         return
     await participants.take_writes(

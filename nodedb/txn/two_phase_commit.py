@@ -8,8 +8,9 @@ forgets the decision when all have confirmed it.
 
 Central coordination commits this way whenever there are several participants. Distributed
 coordination does so only for long transactions (see ``nodedb.txn.last_agent_commit``). A long
-transaction first stages its writes in chunks, and is prepared even in a single group (rule 78). DDL
-and vshard moves use only the first phase, because the metadata group logs their decision.
+transaction first stages its writes in chunks, and is prepared even in a single group (rule 78). It
+can be cancelled until the decision, after which the leaders apply its chunks (rule 133). DDL and
+vshard moves use only the first phase, because the metadata group logs their decision.
 
 If the coordinator is lost at any point, the participants ask the primary for the outcome
 (docs/design/commit.md). Requests are repeated until they are answered or ``COMMIT_SECONDS`` have
@@ -19,9 +20,9 @@ passed; an unanswered decision ends in 40003.
 from __future__ import annotations
 
 from itertools import chain, islice
-from typing import TYPE_CHECKING, Any, Final, Protocol
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
-from msgspec.structs import replace
+from msgspec.structs import astuple, replace
 
 from nodedb.kv import request as r
 from nodedb.kv.keys import widen_spans
@@ -34,6 +35,7 @@ from nodedb.txn.refusals import conflict, outcome_unknown, refusal_error
 from nodedb.txn.sliced_sort import RUN_KEYS, in_sorted_chunks
 from sql.errors import (
     CannotConnectNow,
+    QueryCanceled,
     SerializationFailure,
     SqlError,
     StatementCompletionUnknown,
@@ -53,6 +55,13 @@ CHUNK_SECONDS: Final = 1.0
 """How much longer a commit may take for each chunk."""
 
 
+class GroupSpans(NamedTuple):
+    """The first and the last key that a long transaction writes, or locks, in each index."""
+
+    written: dict[bytes, Range]
+    locked: dict[bytes, Range]
+
+
 class PreparingTransaction(Protocol):
     """What this commit needs of ``nodedb.txn.participants.Participants``."""
 
@@ -60,6 +69,7 @@ class PreparingTransaction(Protocol):
     epoch: int
     snapshot: int
     is_long: bool
+    applies_by_chunks: bool
     commit_seconds: float
     coordinator: Coordinator
     asked: set[int]
@@ -115,26 +125,22 @@ class TwoPhaseCommit:
             raise conflict()
         return outcome
 
-    async def _stage_all(self) -> dict[int, tuple[Range, ...]]:
+    async def _stage_all(self) -> dict[int, GroupSpans]:
         """Send a long transaction's writes ahead; returns the spans of each group that has some."""
         coordinator = self._coordinator
-        spans: dict[int, dict[bytes, Range]] = {
-            group_id: {} for group_id in self._participants.writes
-        }
+        spans = {group_id: GroupSpans({}, {}) for group_id in self._participants.writes}
         places = chain.from_iterable(
             zip(list(table.values()), list(table), strict=True)
             for table in tables_in(self._participants.places)
         )
         while locked := keys_by_group(islice(places, coordinator.chunk_keys_max)):
             for group_id, keys in locked.items():
-                widen_spans(spans.setdefault(group_id, {}), keys)
+                widen_spans(spans.setdefault(group_id, GroupSpans({}, {})).locked, keys)
             await coordinator.pause(0.0)
-        await gather([self._stage(group_id, found) for group_id, found in spans.items()])
+            self._participants.check_cancel()
+        await gather([self._stage(group_id, found.written) for group_id, found in spans.items()])
         await coordinator.refresh()
-        return {
-            group_id: tuple((first, last + b"\0") for first, last in found.values())
-            for group_id, found in spans.items()
-        }
+        return spans
 
     async def _stage(self, group_id: int, spans: dict[bytes, Range]) -> None:
         participants = self._participants
@@ -172,7 +178,7 @@ class TwoPhaseCommit:
     async def prepare_all(self, groups: list[int], primary: int) -> int:
         """Prepare in all groups; returns a commit timestamp, taken when all have (rule 19).
 
-        Raises 40001 or 57P03, and then the transaction will not commit anywhere.
+        Raises 40001, 57P03 or 57014, and then the transaction will not commit anywhere.
         """
         participants = self._participants
         coordinator = self._coordinator
@@ -188,7 +194,6 @@ class TwoPhaseCommit:
                 participants.snapshot,
                 primary,
                 *participants.share_of(group_id),
-                spans=spans.get(group_id, ()),
                 renewed=issued
                 if participants.epoch and group_id not in participants.lock_leases
                 else 0,
@@ -196,7 +201,7 @@ class TwoPhaseCommit:
             for group_id in groups
         ]
         asked = [
-            _or_error(self._prepare_in(group_id, request))
+            _or_error(self._prepare_in(group_id, self._with_spans(request, spans.get(group_id))))
             for group_id, request in zip(groups, requests, strict=True)
         ]
         answers = await gather(asked)
@@ -207,7 +212,25 @@ class TwoPhaseCommit:
                 raise refusal
             raise refusal_error(refusal) if isinstance(refusal, r.Refused) else conflict()
         bounds = [answer.bound for answer in answers if isinstance(answer, r.Prepared)]
-        return await self._commit_timestamp(groups, max(bounds))
+        timestamp = await self._commit_timestamp(groups, max(bounds))
+        if participants.is_long:
+            try:
+                participants.check_cancel()
+            except QueryCanceled:
+                self._abort_in(groups)
+                raise
+        return timestamp
+
+    def _with_spans(self, request: r.Prepare, spans: GroupSpans | None) -> r.Prepare:
+        """Add the spans to the prepare of a group that has chunks."""
+        if spans is None:
+            return request
+        written, locked = (
+            tuple((first, last + b"\0") for first, last in each.values()) for each in spans
+        )
+        if self._participants.applies_by_chunks:
+            return replace(r.PrepareStaged(*astuple(request)), spans=written, locked=locked)
+        return replace(request, spans=tuple(dict.fromkeys(written + locked)))
 
     async def _prepare_in(self, group_id: int, request: r.Prepare) -> tuple[r.Answer, bool]:
         """Prepare in one group. A change of leader does no harm if there are no locks there."""
@@ -251,7 +274,9 @@ class TwoPhaseCommit:
         """Tell the others what was decided; the primary may forget it once all know."""
         participants = self._participants
         ask = self._coordinator.until_served
-        others = [group_id for group_id in groups if group_id != primary]
+        # The decision has applied the primary's rows, unless each chunk takes an entry.
+        is_applying = participants.is_long and participants.applies_by_chunks
+        others = [group_id for group_id in groups if group_id != primary or is_applying]
         answers = await gather(
             [
                 ask(group_id, r.Finish(participants.id, outcome), participants.commit_seconds)

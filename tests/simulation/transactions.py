@@ -100,7 +100,9 @@ class WatchedGroup(DataGroup):
         if not isinstance(value, (RowWrites, OneGroupCommit, Outcome)) or not value.transaction_id:
             return super().apply(value, index)
         transaction_id, timestamp = value.transaction_id, value.commit_timestamp
-        is_decided = transaction_id in self.records.decisions
+        is_decided = (
+            transaction_id in self.records.decisions or transaction_id in self.records.applying
+        )
         if not isinstance(value, Outcome):
             writes = value.writes
         else:

@@ -11,6 +11,7 @@ replica leads. It consists of parts that each own their state. A part uses only 
 * ``validation``: the checks before a commit or a prepare.
 * ``commit_batcher``: the commits that need not wait, which share timestamps and log entries.
 * ``commits``: all other one-group commits, and two-phase commit.
+* ``chunk_applier``: applies a committed long transaction, one chunk in each log entry.
 * ``recovery``: ends the transactions whose coordinator has gone silent.
 * ``copies`` and ``moves``: the copy of a vshard's rows, and the fence for its cutover.
 * ``lock_grants``: the queues for row locks under distributed coordination.

@@ -69,6 +69,7 @@ class Commits:
         self.handlers: Handlers = {
             r.Commit: self._commit,
             r.Prepare: self._prepare,
+            r.PrepareStaged: self._prepare,
             r.Decide: self._decide,
             r.Finish: self.finish,
             r.Status: self._status,
@@ -296,7 +297,9 @@ class Commits:
         ) is not None and not pending.is_prepared:
             await self._state.settled(pending)  # It is being prepared at this moment.
         term = self._state.term
-        if transaction_id in self._records.intents:
+        if transaction_id in self._records.applying:
+            pass  # This group is the primary, or was told before.
+        elif transaction_id in self._records.intents:
             told = Outcome(transaction_id, timestamp, is_decision=False)
             if not await self._state.propose_settled(told, term):
                 return r.Ended(r.UNKNOWN)
@@ -304,7 +307,17 @@ class Commits:
             # A prepare that is still on its way must find that it is too late.
             self._records.note_refused(transaction_id)
         self._state.end(transaction_id, term)
+        await self._until_applied(transaction_id)
         return r.Ended(timestamp)
+
+    async def _until_applied(self, transaction_id: int) -> None:
+        """Wait for a long transaction's last chunk. A refusal tells the sender to keep asking."""
+        deadline = self._now() + WAIT_SECONDS_MAX
+        while transaction_id in self._records.applying:
+            self._state.serve()
+            pending = self._pending.get(transaction_id)
+            assert pending is not None, "an intent without pending writes"
+            await self._state.wait_for(pending, deadline)
 
     async def _status(self, request: r.Status) -> r.Ended:
         transaction_id = request.transaction_id

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from nodedb.kv import request as r
 from nodedb.kv.leader.admission import SenderAdmission
+from nodedb.kv.leader.chunk_applier import ChunkApplier
 from nodedb.kv.leader.commit_batcher import CommitBatcher
 from nodedb.kv.leader.commits import Commits
 from nodedb.kv.leader.copies import Copies
@@ -63,7 +64,8 @@ class GroupLeader:
         batcher = self.batcher_type(state, validator)
         commits = self.commits_type(state, validator, batcher)
         recovery = self._recovery = Recovery(state, commits)
-        state.on_overdue = recovery.repair
+        self._chunk_applier = ChunkApplier(state)
+        state.on_overdue, state.on_committed = recovery.repair, self._chunk_applier.start
         self._copies = Copies(state, self.reads)
         self._moves = VshardMoves(state, commits, self._copies)
         self.lock_grants = LockGrants(state, self._moves, recovery)
@@ -128,6 +130,7 @@ class GroupLeader:
             return
         if not self.state.began:
             self.state.date_later()
+        self._chunk_applier.tick()
         self._recovery.tick()
         self._copies.drop_leftovers()
         self._moves.drop_leftovers()

@@ -92,6 +92,8 @@ class LeaderState:
         """Called when a term begins, before any waiting request resumes."""
         self.on_overdue: Callable[[int], None] = lambda _: None
         """Starts to resolve a prepared transaction without its coordinator (rule 24)."""
+        self.on_committed: Callable[[int], None] = lambda _: None
+        """Starts to apply the chunks of a long transaction that has committed."""
 
     @property
     def locks(self) -> LockTable:
@@ -263,11 +265,18 @@ class LeaderState:
             raise Refusal(r.NOT_SERVED, detail=refusal.answer.detail) from refusal
 
     def end(self, transaction_id: int, term: int) -> None:
-        """Release a transaction's pending writes and its locks, if the term is still this one."""
-        if self.term == term:
-            self.pending.remove(transaction_id)
-            if self.holders.get(transaction_id) is not None:  # An optimistic write has none.
-                self.free(transaction_id)
+        """Release a transaction's pending writes and its locks, if the term is still this one.
+
+        A committed transaction keeps them until its last chunk is applied (rule 133).
+        """
+        if self.term != term:
+            return
+        if transaction_id in self.records.applying:
+            self.on_committed(transaction_id)
+            return
+        self.pending.remove(transaction_id)
+        if self.holders.get(transaction_id) is not None:  # An optimistic write has none.
+            self.free(transaction_id)
 
     def free(self, transaction_id: int) -> None:
         """Release a transaction's locks, unless its commit is under way."""

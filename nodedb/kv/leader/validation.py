@@ -23,6 +23,7 @@ from nodedb.kv.log_commands import (
     CutoverFence,
     Intent,
     LongIntent,
+    StagedIntent,
 )
 from nodedb.kv.recent_writes import Range, ReadSet
 from nodedb.kv.vshard_fences import TABLE_KEYS, written_vshards
@@ -81,11 +82,9 @@ class Validator:
             read_locks = ReadSet.of(request.reads, request.ranges)
         if self._pending.holding and self.relying_on(request, keys) is not None:
             raise Refusal(r.CONFLICT)
-        spans = (
-            ReadSet.of((), request.spans)
-            if isinstance(request, r.Prepare) and request.spans
-            else None
-        )
+        spans = None
+        if isinstance(request, r.Prepare) and (request.spans or type(request) is r.PrepareStaged):
+            spans = ReadSet.of((), request.spans)
         pending = Pending(transaction_id, self._newest.value, keys, read_locks, self._now(), spans)
         self._pending.add(pending)
         return pending
@@ -177,15 +176,19 @@ class Validator:
 
     def intent(self, request: r.Prepare, pending: Pending) -> Intent:
         """Return the log record of a prepare, with the locks that its writes do not imply."""
-        if request.spans:
-            return LongIntent(
+        kind, spans = LongIntent, request.spans
+        if isinstance(request, r.PrepareStaged):
+            # This leader has the locks themselves. The next one has only the spans (rule 137).
+            kind, spans = StagedIntent, tuple(dict.fromkeys(spans + request.locked))
+        if spans:
+            return kind(
                 request.transaction_id,
                 pending.bound,
                 request.primary,
                 [],
                 request.reads,
                 request.ranges,
-                spans=request.spans,
+                spans=spans,
             )
         holder = self._state.holders.get(request.transaction_id)
         modes = {} if holder is None else holder.all_modes()

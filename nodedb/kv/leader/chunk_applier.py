@@ -1,0 +1,52 @@
+"""Applies a committed long transaction by one log entry for each chunk (ADR 0113).
+
+The outcome of a ``StagedIntent`` writes no rows. The leader then proposes an ``ApplyChunk`` for
+each chunk, the next one only when the last is applied, so other commits enter the log in between.
+The transaction keeps its pending writes and its locks until the last chunk, and no reader sees a
+part of it (PROTOCOL rule 133).
+
+The progress is in the group's state, so a new leader goes on without the coordinator (rule 134).
+"""
+
+from __future__ import annotations
+
+from nodedb.kv.leader.state import LeaderState, Refusal
+from nodedb.kv.log_commands import ApplyChunk
+from nodedb.runtime.waiter import Runner
+
+
+class ChunkApplier:
+    """Proposes the ``ApplyChunk`` entries of one group."""
+
+    def __init__(self, state: LeaderState) -> None:
+        self._state = state
+        self._records = state.records
+        self._running: set[int] = set()
+
+    def tick(self) -> None:
+        """Go on with what an earlier leader has begun, or a refused entry has interrupted."""
+        for transaction_id in list(self._records.applying):
+            self.start(transaction_id)
+
+    def start(self, transaction_id: int) -> None:
+        """Apply a committed transaction's chunks in the background, unless that is under way."""
+        if transaction_id in self._running:
+            return
+        self._running.add(transaction_id)
+
+        def ended(error: BaseException | None) -> None:
+            self._running.discard(transaction_id)
+            if error is not None and not isinstance(error, Refusal):
+                raise error
+
+        Runner(self._apply_all(transaction_id, self._state.term), ended).step()
+
+    async def _apply_all(self, transaction_id: int, term: int) -> None:
+        state = self._state
+        while (progress := self._records.applying.get(transaction_id)) is not None:
+            if state.term != term or not state.is_leading:
+                return
+            if (pending := state.pending.get(transaction_id)) is not None:
+                pending.since = state.now()  # Those who wait for its rows must not give up.
+            await state.propose(ApplyChunk(transaction_id, progress.chunk_count), term)
+        state.end(transaction_id, term)
