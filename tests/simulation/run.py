@@ -31,6 +31,7 @@ from tests.simulation.moves import MovingWorld, StandaloneWorld
 from tests.simulation.placement import PlacementWorld
 from tests.simulation.read_modify_write import EditingWorld, HastyEditingWorld
 from tests.simulation.spreading import SpreadingWorld
+from tests.simulation.staged_commits import HastyStagedWorld, StagedWorld
 from tests.simulation.transactions import HastyWorld, TransactionWorld
 from tests.simulation.world import World
 
@@ -39,6 +40,8 @@ WORLDS: Final[dict[str, type[World]]] = {
     "groups": World,
     "transactions": TransactionWorld,
     "hasty": HastyWorld,
+    "staged": StagedWorld,
+    "hasty-staged": HastyStagedWorld,
     "placement": PlacementWorld,
     "short": LastAgentWorld,
     "hasty-short": HastyLastAgentWorld,
