@@ -39,6 +39,9 @@ STRAY_SHARE: Final = 0.15
 """Of a client's steps: on any tables."""
 FILTERS: Final = ("k = ANY (${})", "tag = ANY (${})", "k + 0 = ANY (${})")
 """By the primary key, by an index that appends leave alone, and by a scan."""
+PADDED: Final = TABLES[1].name
+PADDING_ROWS: Final = 200
+"""Of a kilobyte each, with negative keys. Only a table of some size is redistributed online."""
 
 
 class HomeLists(Workload):
@@ -65,7 +68,8 @@ class HomeLists(Workload):
         for table in TABLES:
             made += table.definitions("k int PRIMARY KEY, tag int NOT NULL, v text NOT NULL")
             made.append(f"CREATE INDEX ON {table.name} (tag)")
-        return made
+        padding = f"SELECT -n, -n, repeat('x', 1000) FROM generate_series(1, {PADDING_ROWS}) n"
+        return [*made, f"INSERT INTO {PADDED} {padding}"]
 
     async def step(self, client: Client) -> None:
         """Read or append, by a statement or in a block."""
@@ -165,6 +169,8 @@ class HomeLists(Workload):
 
     async def finish(self, client: Client) -> None:
         """Read every list once more."""
+        ((count,),) = await client.until_done(f"SELECT count(*) FROM {PADDED} WHERE k < 0")
+        assert count == PADDING_ROWS, f"{PADDED} has {count} rows of padding"
         keys = sorted(self._tried)
         for at in range(0, len(keys), SLOTS):
             some, began = keys[at : at + SLOTS], time.perf_counter()

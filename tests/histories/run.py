@@ -43,7 +43,7 @@ from tests.histories.tickets import Tickets
 from tests.histories.unique_race import UniqueRace
 from tests.histories.workload import Workload
 from tests.lib.cluster_process import ClusterProcess, query, wait_for
-from tests.lib.distributions import HASHED
+from tests.lib.distributions import DistributionChoice
 from tests.lib.machine_process import rpc_addresses
 from tests.serializability.checker import LEVELS, Level
 
@@ -61,7 +61,7 @@ TOGETHER: Final[tuple[tuple[str, Level], ...]] = (
     *((each.name, "serializable") for each in (Bank, UniqueRace, ForeignKeyRace, Register)),
 )
 ON_HOMES: Final = (HomeLists.name, Tickets.name, ForeignKeyRace.name, UniqueRace.name)
-HOME_KINDS: Final[tuple[Kind, ...]] = (*KINDS, "move", "rehome")
+HOME_KINDS: Final[tuple[Kind, ...]] = (*KINDS, "move", "rehome", "redistribute")
 SHOWN: Final = 10
 READY_SECONDS: Final = 60.0
 REPLICA_SECONDS_MAX: Final = 30.0
@@ -162,7 +162,8 @@ class Report:
 
 def make_cluster(directory: Path, plan: Plan) -> ClusterProcess:
     """Return a cluster that is not started yet; its addresses outlive restarts."""
-    flags = ("--fault-injection", "--num-groups", str(plan.num_groups), *HASHED)
+    flags = ("--fault-injection", "--num-groups", str(plan.num_groups))
+    flags += DistributionChoice("hash", "hash").flags_beside(flags)
     copies = ("--replication-factor", str(plan.replication_factor))
     cluster = ClusterProcess(directory, plan.nodes, *flags, *copies)
     if plan.processes > 1:

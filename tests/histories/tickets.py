@@ -65,7 +65,11 @@ class Tickets(Workload):
 
     def definitions(self) -> list[str]:
         """Return the statements that make the tables anew."""
-        columns = "number bigserial, buyer int, PRIMARY KEY (number, buyer)"
+        # With their padding the tables soon are large enough to be redistributed online.
+        columns = (
+            "number bigserial, buyer int, padding text DEFAULT repeat('x', 500),"
+            " PRIMARY KEY (number, buyer)"
+        )
         return [*SCHEMAS, *(text for table in TABLES for text in table.definitions(columns))]
 
     async def step(self, client: Client) -> None:
