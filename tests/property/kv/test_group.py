@@ -13,7 +13,7 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
 
-from cluster.ids import VSHARD_COUNT
+from cluster.ids import VSHARD_COUNT, VSHARD_LIMIT
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import HEADER_BYTES, index_prefix, vshard_of
 from nodedb.kv.log_commands import (
@@ -215,7 +215,7 @@ class GroupMachine(RuleBasedStateMachine):
 
     @invariant()
     def counters_match_a_recount(self) -> None:
-        keys, sizes = [0] * VSHARD_COUNT, [0] * VSHARD_COUNT
+        keys, sizes = [0] * VSHARD_LIMIT, [0] * VSHARD_LIMIT
         for key, value in self.group.rows.scan(*WHOLE, 1000):
             if len(value) > HEADER_BYTES:
                 vshard = crc32(key[6:]) % VSHARD_COUNT
