@@ -56,6 +56,8 @@ _FENCE: Final = b"coordinator-fence"
 _USED: Final = b"outcomes-used"
 RECENT_MAX: Final = 100_000
 """How many outcomes of finished transactions are remembered."""
+STEP_WRITES: Final = 512
+"""How many writes of a chunk are applied in one event-loop iteration."""
 
 
 class Decision(NamedTuple):
@@ -296,8 +298,9 @@ class TransactionRecords:
         progress, chunks = self.applying.get(transaction_id), self._chunks
         if progress is None or progress.chunk_count != number:
             return
-        timestamp = progress.commit_timestamp
-        yield from self._apply_slices(timestamp, iter([chunks.slice_at(transaction_id, number)]))
+        timestamp, writes = progress.commit_timestamp, chunks.slice_at(transaction_id, number)
+        steps = (writes[at : at + STEP_WRITES] for at in range(0, len(writes), STEP_WRITES))
+        yield from self._apply_slices(timestamp, steps)
         if number + 1 < chunks.counts[transaction_id]:
             chunks.empty(transaction_id, number)
             self._note_progress(transaction_id, Applying(timestamp, number + 1))

@@ -5,14 +5,23 @@ each chunk, the next one only when the last is applied, so other commits enter t
 The transaction keeps its pending writes and its locks until the last chunk, and no reader sees a
 part of it (PROTOCOL rule 133).
 
+A short commit over several groups needs several entries in a row, and each could meet a chunk.
+While others commit in the group, the leader therefore pauses for as long as the last chunk took.
+
 The progress is in the group's state, so a new leader goes on without the coordinator (rule 134).
 """
 
 from __future__ import annotations
 
+from typing import Final
+
 from nodedb.kv.leader.state import LeaderState, Refusal
 from nodedb.kv.log_commands import ApplyChunk
 from nodedb.runtime.waiter import Runner
+
+SHARED_SECONDS: Final = 1.0
+"""How long the chunks keep pausing after another entry has come between two of them."""
+PAUSE_SECONDS_MAX: Final = 0.2
 
 
 class ChunkApplier:
@@ -43,10 +52,17 @@ class ChunkApplier:
 
     async def _apply_all(self, transaction_id: int, term: int) -> None:
         state = self._state
+        index, shared_until = state.replica.applied_index, 0.0
         while (progress := self._records.applying.get(transaction_id)) is not None:
             if state.term != term or not state.is_leading:
                 return
+            began = state.now()
             if (pending := state.pending.get(transaction_id)) is not None:
-                pending.since = state.now()  # Those who wait for its rows must not give up.
+                pending.since = began  # Those who wait for its rows must not give up.
             await state.propose(ApplyChunk(transaction_id, progress.chunk_count), term)
+            if state.replica.applied_index > index + 1:
+                shared_until = began + SHARED_SECONDS
+            index = state.replica.applied_index
+            if began < shared_until and transaction_id in self._records.applying:
+                await state.pause(min(state.now() - began, PAUSE_SECONDS_MAX))
         state.end(transaction_id, term)
