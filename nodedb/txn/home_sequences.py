@@ -2,7 +2,7 @@
 
 The leader keeps the running value in memory, so its own sessions draw without a message. The stored
 value stays in the first data group, like that of every sequence. The leader reserves values by
-raising the stored one, and does so in the background once half of a reservation is used up.
+raising the stored one, and does so in the background before a reservation is used up.
 
 A *tenure* is the time in which one process leads the home's group in one Raft term, and no vshard
 leaves that group. Two rules keep the values unique and in order (PROTOCOL rules 118, 119):
@@ -20,7 +20,6 @@ with 67 and not with 6. Before a planned hand-over A would have stored 5, and B 
 
 from __future__ import annotations
 
-from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol
 
@@ -28,12 +27,12 @@ from nodedb.kv import request as r
 from nodedb.kv.leader.state import Refusal
 from nodedb.txn.coordinator import REQUEST_SECONDS
 from nodedb.txn.liveness.calls import in_background
-from nodedb.txn.running_sequence import RunningSequence, ValueGate
+from nodedb.txn.running_sequence import PREALLOCATED_MAX, RunningSequence
 from sql.catalog.descriptor import Sequence
 from sql.errors import SequenceGeneratorLimitExceeded, SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable
 
     from nodedb.kv.leader.state import LeaderState
     from nodedb.txn.router import Router
@@ -88,11 +87,11 @@ class HomeSequences:
         if kept is None or self._has_ended(epoch) or not self._is_current(kept):
             return None
         running = kept.running
-        if running.remaining < wanted and not (running.remaining and _is_at_bound(kept)):
+        if not running.can_give(sequence, wanted):
             return None
         drawn = running.take(sequence, wanted)
-        if 2 * running.remaining < running.ahead and running.reserving is None:
-            in_background(self._reserve_ahead(kept))
+        if running.needs_more(wanted):
+            in_background(self._reserve_ahead(kept, wanted))
         return drawn
 
     async def draw(self, sequence: Sequence, wanted: int, epoch: int) -> tuple[int, int]:
@@ -120,7 +119,7 @@ class HomeSequences:
             await kept.running.reserving.follow()
         if self._has_ended(epoch):
             raise Refusal(r.FENCED)
-        with _alone(kept.running):
+        with kept.running.writing():
             kept.running.remaining = 0
             while not await self._write(kept, tenure, value, is_called=is_called):
                 try:
@@ -183,10 +182,10 @@ class HomeSequences:
 
     # Writes
 
-    async def _reserve_ahead(self, kept: _Kept) -> None:
+    async def _reserve_ahead(self, kept: _Kept, wanted: int) -> None:
         assert kept.tenure is not None
-        if not self._is_handing_over(kept) and not _is_at_bound(kept):
-            await self._reserve(kept, kept.tenure, 0)
+        if not self._is_handing_over(kept) and not kept.running.is_at_bound(kept.sequence):
+            await self._reserve(kept, kept.tenure, min(wanted - 1, PREALLOCATED_MAX))
 
     async def _reserve(self, kept: _Kept, tenure: Tenure, wanted: int) -> None:
         """Try once to reserve ``wanted`` values and some more. Others may draw meanwhile."""
@@ -200,7 +199,7 @@ class HomeSequences:
             if kept.tenure == tenure:
                 raise
             last, count = running.last, 0  # Only a write tells whether it is still at its end.
-        with _alone(running):
+        with running.writing():
             if await self._write(kept, tenure, last, is_called=True):
                 running.remaining += count - before
 
@@ -233,7 +232,7 @@ class HomeSequences:
         while running.reserving is not None:
             await running.reserving.follow()
         if running.remaining:
-            with _alone(running):
+            with running.writing():
                 running.remaining = 0
                 await self._write(kept, None, running.last, is_called=running.is_called)
 
@@ -275,20 +274,3 @@ def setval_unknown() -> StatementCompletionUnknown:
         "could not determine whether the sequence was set",
         detail="The leader of its home was lost before it answered.",
     )
-
-
-def _is_at_bound(kept: _Kept) -> bool:
-    """Tell whether the reservation ends at a bound. Raises 2200H if no value is left at all."""
-    running = kept.running
-    return running.stretch(kept.sequence, running.remaining + 1)[1] <= running.remaining
-
-
-@contextmanager
-def _alone(running: RunningSequence) -> Iterator[None]:
-    """Keep other writes of a sequence waiting."""
-    gate = running.reserving = ValueGate()
-    try:
-        yield
-    finally:
-        running.reserving = None
-        gate.set_result(None)

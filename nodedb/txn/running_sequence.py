@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
 from nodedb.runtime.waiter import Waiter
 from sql.errors import SequenceGeneratorLimitExceeded
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from sql.catalog.descriptor import Sequence
 
 PREALLOCATED: Final = 32
@@ -54,6 +57,19 @@ class RunningSequence:
         self.last, self.is_called, self.remaining = last, is_called, 0
         self.generation += 1
 
+    @contextmanager
+    def writing(self) -> Iterator[None]:
+        """Keep other writes of the stored value waiting for the length of a block."""
+        gate = self.reserving = ValueGate()
+        try:
+            yield
+        except GeneratorExit:
+            gate.followers.clear()  # The process ends, and their coroutines are being closed too.
+            raise
+        finally:
+            self.reserving = None
+            gate.set_result(None)
+
     def pace(self, now: float) -> None:
         """Choose the length of the reservation that begins now."""
         is_busy, self.reserved_at = now < self.reserved_at + BUSY_SECONDS, now
@@ -75,6 +91,19 @@ class RunningSequence:
         first = self.following(sequence)
         bound = sequence.max_value if sequence.increment > 0 else sequence.min_value
         return first, max(min(wanted, (bound - first) // sequence.increment + 1), 1)
+
+    def is_at_bound(self, sequence: Sequence) -> bool:
+        """Tell whether the reservation ends at a bound. Raises 2200H if no value is left at all."""
+        return self.stretch(sequence, self.remaining + 1)[1] <= self.remaining
+
+    def can_give(self, sequence: Sequence, wanted: int) -> bool:
+        """Tell whether a draw needs no further reservation, or would get no more from one."""
+        return self.remaining >= wanted or (self.remaining > 0 and self.is_at_bound(sequence))
+
+    def needs_more(self, wanted: int) -> bool:
+        """Tell whether to reserve now, so that another draw of this size need not wait."""
+        enough = max(self.ahead / 2, min(wanted, PREALLOCATED_MAX))
+        return self.remaining < enough and self.reserving is None
 
     def take(self, sequence: Sequence, wanted: int) -> tuple[int, int]:
         """Hand out reserved values; return the first of them and their number."""

@@ -11,7 +11,8 @@ forgotten without a trace.
 
 Under distributed coordination one process, its *keeper*, hands out a committed sequence's values.
 That is the leader of the sequence's home if it has one (``nodedb.txn.home_sequences``), and
-otherwise the metadata leader. The metadata leader writes the stored values of both kinds.
+otherwise the metadata leader. A keeper reserves values in the background, before they are needed.
+The metadata leader writes the stored values of both kinds.
 """
 
 from __future__ import annotations
@@ -25,7 +26,8 @@ from nodedb.kv.keys import SEQUENCE_STORAGE_ID, index_prefix, vshard_of
 from nodedb.kv.log_commands import RowWrites, encode_log_command
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.storage.key_codec import prefix_end
-from nodedb.txn.running_sequence import RunningSequence, ValueGate
+from nodedb.txn.liveness.calls import in_background
+from nodedb.txn.running_sequence import PREALLOCATED_MAX, RunningSequence
 from sql.errors import NumericValueOutOfRange, SqlError
 
 if TYPE_CHECKING:
@@ -134,14 +136,27 @@ class Sequences:
         running = self._running.get(sequence.storage_id or sequence.id)
         if running is None or running.remaining < wanted:
             return None
-        return running.take(sequence, wanted)
+        return self._take(sequence, running, wanted)
 
     async def draw_here(self, sequence: Sequence, wanted: int) -> tuple[int, int]:
         """Return the first of the values given, and how many they are. 2200H at the end."""
         await self._load(sequence)
         running = self._find(sequence)
         await self._ensure_reserved(sequence, running, wanted)
-        return running.take(sequence, wanted)
+        return self._take(sequence, running, wanted)
+
+    def _take(self, sequence: Sequence, running: RunningSequence, wanted: int) -> tuple[int, int]:
+        """Hand values out, and reserve the next ones in the background."""
+        drawn = running.take(sequence, wanted)
+        if running.needs_more(wanted) and not running.is_private:
+            in_background(self._reserve_ahead(sequence, running, wanted))
+        return drawn
+
+    async def _reserve_ahead(
+        self, sequence: Sequence, running: RunningSequence, wanted: int
+    ) -> None:
+        if not running.is_at_bound(sequence):
+            await self._reserve(sequence, running, min(wanted, PREALLOCATED_MAX))
 
     async def _ensure_reserved(
         self, sequence: Sequence, running: RunningSequence, wanted: int
@@ -152,7 +167,7 @@ class Sequences:
         while not running.is_private:
             if running.is_forgotten:
                 raise LeaderChanged  # What was read anew since may give the same values.
-            if running.remaining > 0:
+            if running.can_give(sequence, wanted):
                 return
             if running.reserving is not None:
                 await running.reserving.follow()
@@ -167,17 +182,14 @@ class Sequences:
                 raise LeaderChanged
             # The entry goes to every process, and every session that draws waits for it.
             running.pace(manager.replicator.now())
-        first, count = running.stretch(sequence, wanted * -(-running.ahead // wanted))
+        before, count = running.remaining, wanted * -(-running.ahead // wanted)
+        first, count = running.stretch(sequence, before + count)
         ahead = RunningSequence(first + (count - 1) * sequence.increment, is_called=True)
-        gate = running.reserving = ValueGate()
         generation = running.generation
-        try:
+        with running.writing():
             await self._write(sequence, ahead)
             if running.generation == generation:
-                running.remaining = count
-        finally:
-            running.reserving = None
-            gate.set_result(None)
+                running.remaining += count - before
 
     async def set_value(self, sequence: Sequence, value: int, *, is_called: bool) -> None:
         """Set the value. Raises NumericValueOutOfRange (22003) outside the sequence's bounds."""
@@ -313,12 +325,16 @@ class Sequences:
         The next leader then goes on without a gap. A session that draws before that makes a new
         reservation.
         """
-        reserved = [pair for pair in sorted(self._running.items()) if pair[1].remaining]
+        reserved = [
+            (storage_id, running)
+            for storage_id, running in sorted(self._running.items())
+            if running.remaining or running.reserving is not None
+        ]
         if not self._manager.leader_term:
             return False
         with suppress(SqlError):  # Without a timestamp or disk space, values are skipped.
             for storage_id, running in reserved:
-                running.remaining = 0
+                running.set(running.last, is_called=running.is_called)
                 self._propose(storage_id, running.last, is_called=running.is_called)
         return bool(reserved)
 

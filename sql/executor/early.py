@@ -12,6 +12,8 @@ from sql.errors import SqlError
 from sql.executor.node import BATCH_ROWS, Batches, RunningNode, row_bytes
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from sql.catalog.descriptor import Table
     from sql.executor.store import EarlyLocks
     from sql.functions.context import ExecutionContext
@@ -58,8 +60,11 @@ class Windows:
         return slice(at, at + size) if size > 1 else None
 
 
-async def gathered(operator: RunningNode) -> Batches:
-    """Join small batches, because each costs a round of requests. An error keeps its place."""
+async def gathered(operator: RunningNode, on_last: Callable[[], None]) -> Batches:
+    """Join small batches, because each costs a round of requests. An error keeps its place.
+
+    ``on_last`` is called before the last batch is yielded.
+    """
     rows: list[Row] = []
     byte_count = 0
     try:
@@ -71,6 +76,8 @@ async def gathered(operator: RunningNode) -> Batches:
                 if rows and error.sqlstate.startswith(("21", "22", "23")):
                     yield rows
                 raise
+            if not batch:
+                on_last()
             if rows and (
                 not batch or len(rows) + len(batch) > BATCH_ROWS or byte_count > GATHERED_BYTES_MAX
             ):

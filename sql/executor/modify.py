@@ -11,6 +11,7 @@ reading and locking is taken in its newest version, and the condition is evaluat
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
+from functools import partial
 from operator import attrgetter
 from typing import TYPE_CHECKING, ClassVar, Final
 
@@ -41,6 +42,7 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 AFFECTED: Final = "executor.affected_rows"
+_LAST_BATCH: Final = "executor.last_batch"
 _has_changed: Final = attrgetter("changed")
 
 
@@ -112,7 +114,7 @@ class ModifyNode(PlanNode):
             operator = RunningNode(_one_by_one(operator))
         early = context.store.early_locks if self.may_lock_early else None
         if early is not None and not self.has_one_batch and early.is_remote(self.target.table):
-            operator = RunningNode(gathered(operator))
+            operator = RunningNode(gathered(operator, partial(self._note_last_batch, context)))
         try:
             while rows := await operator.next_batch():
                 done = await self.apply(rows, context, changes)
@@ -135,6 +137,10 @@ class ModifyNode(PlanNode):
             meter.release()
             if early is not None:
                 early.release()
+                context.cache.pop((_LAST_BATCH, self), None)
+
+    def _note_last_batch(self, context: ExecutionContext) -> None:
+        context.cache[_LAST_BATCH, self] = True
 
     async def accepted(
         self, rows: Sequence[Row], context: ExecutionContext
@@ -287,8 +293,9 @@ class InsertNode(ModifyNode):
         if self._conflict is not None:
             return await self._insert_each(rows, self._conflict, context, changes)
         rows, fault = await self.accepted(rows, context)
-        is_last = self.has_one_batch and fault is None and AFTER not in context.cache
-        if is_last and type(changes) is StatementChanges and changes.work.outgoing:
+        is_last = self.has_one_batch or (_LAST_BATCH, self) in context.cache
+        is_plain = fault is None and AFTER not in context.cache
+        if is_last and is_plain and type(changes) is StatementChanges and changes.work.outgoing:
             await self._lock_with_parents(rows, changes, context)
         await target.insert(rows, context)
         if fault is not None:

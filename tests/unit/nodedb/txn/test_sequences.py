@@ -43,6 +43,26 @@ def test_many_may_wait_for_one_reservation() -> None:
     assert sorted(task.result() for task in tasks) == list(range(1, 3 * PREALLOCATED + 1))
 
 
+@pytest.mark.parametrize("wanted", [1, 20, 1000])
+def test_a_keeper_reserves_for_the_next_draw_of_the_same_size(wanted: int) -> None:
+    node = SimulatedNode()
+    assert node.finish(node.sequences.draw_here(sequence(), wanted)) == (1, wanted)
+    for number in range(1, 100):
+        node.timers.run()
+        assert node.sequences.draw_reserved(sequence(), wanted) == (1 + number * wanted, wanted)
+    assert draw(node.restarted(), sequence(), 1)[0] > 100 * wanted
+
+
+def test_a_reservation_in_flight_does_not_count_after_the_exact_value_is_written() -> None:
+    node = SimulatedNode()
+    node.finish(node.sequences.draw_here(sequence(), 1))
+    assert node.sequences.draw_reserved(sequence(), PREALLOCATED - 1) == (2, PREALLOCATED - 1)
+    assert node.sequences.write_back()
+    node.timers.run()
+    assert node.sequences.stored(sequence())[1:] == (PREALLOCATED, True)
+    assert node.sequences.draw_reserved(sequence(), 1) is None
+
+
 def test_a_crash_never_repeats_a_value_and_a_clean_stop_skips_none() -> None:
     node = SimulatedNode()
     drawn = draw(node, sequence(), 5)
