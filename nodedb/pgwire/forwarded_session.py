@@ -190,6 +190,7 @@ class ForwardedSession:
         if header.block is not None:
             block.adopt(header.block.started_at, has_snapshot=header.block.has_snapshot)
         session.timeouts.waited_ms = header.elapsed_ms
+        session.interrupts.round_trips = 1
         block.catalog_index = 0
         self.session.request.trace_context = header.trace
         self._lasting_count = block.lasting_count
@@ -564,7 +565,8 @@ class ForwardedConnection(Connection):
             super()._go_on()
             return
         assert self._unfinished is not None
-        (_, _, self._input, _), self._unfinished = self._unfinished, None
+        (fast_path, _, self._input, _), self._unfinished = self._unfinished, None
+        fast_path.note_round_trips()  # Those of the commit.
         self._forwarded.context.is_running = False
         try:
             self._forwarded.finish_commit()

@@ -147,12 +147,16 @@ class Interrupts:
     One per session. ``interrupt`` is called by cancel requests, timeouts and termination; the
     running statement then raises the error at its next checkpoint, or at once if it waits through
     ``wait``. Waiting for a commit does not go through here: its outcome must be learned.
+
+    Since all that waits for a statement is given this object, it also counts the round trips.
     """
 
-    __slots__ = ("_waiter", "pending")
+    __slots__ = ("_waiter", "pending", "round_trips")
 
     def __init__(self) -> None:
         self.pending: BaseException | None = None
+        self.round_trips = 0
+        """How often the statement has waited for other processes (``nodedb.txn.distances``)."""
         self._waiter: Waiter[Any] | None = None
 
     def interrupt(self, error: BaseException) -> None:

@@ -149,6 +149,8 @@ class Request:
                     bucket, node.load.add(session.point_vshard, bucket, node_of(session.process_id))
                 )
             entry.add(seconds * 1000, session.row_count)
+            entry.round_trips += session.interrupts.round_trips
+        session.interrupts.round_trips = 0
         if session.settings.logs_statements:
             text = self.statistics_text if session.in_multi_statement else ""
             self.log.note_duration(seconds * 1000, text or session.query_text)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 from cluster.ids import METADATA_GROUP
 from nodedb.kv import request as r
 from nodedb.runtime.waiter import Runner, Waiter
+from nodedb.txn.distances import LeaderDistances
 from nodedb.txn.refusals import outcome_unknown, unreachable
 from sql.errors import CannotConnectNow
 
@@ -63,6 +64,7 @@ class Coordinator:
         """When ``newest`` was last known to be a timestamp of the present."""
         self.is_silent: Callable[[int], bool] = lambda _: False
         """Tells whether a group's leader has been silent for longer than any request waits."""
+        self.distances = LeaderDistances()
         self._confirmed: dict[int, list[int]] = {}
 
     def _send_by_asking(self, group_id: int, request: r.Request, on_answer: OnAnswer) -> None:

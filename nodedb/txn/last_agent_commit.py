@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from nodedb.kv.recent_writes import Range, ReadSet
     from nodedb.kv.request import OnAnswer
     from nodedb.runtime.tracing import TraceSpan
+    from nodedb.runtime.waiter import Interrupts
 
 RENEWALS_MAX: Final = 10
 
@@ -117,6 +118,12 @@ class LastAgentCommit(Waiter[int]):
             send(group_id, request, partial(self._on_prepare, group_id, request))
             if self.done:
                 break
+
+    def counted_in(self, interrupts: Interrupts | None) -> LastAgentCommit:
+        """Add the round trips that it takes to those of a statement, and return it."""
+        if interrupts is not None:
+            interrupts.round_trips += self._leaders.distances.to_commit(self._primary, self._others)
+        return self
 
     def _reads_in(self, group_id: int) -> tuple[tuple[bytes, ...], tuple[Range, ...]]:
         reads = self._transaction.reads.get(group_id)

@@ -167,6 +167,8 @@ class Participants:
     """A table's prefix, and two timestamps between which none of its rows has left its key."""
     early: EarlyState | None = None
     """Locks that its leaders have granted, but that count in ``modes`` only once claimed."""
+    interrupts: Interrupts | None = None
+    """Counts its statements' round trips, under distributed coordination."""
     _unlocked: Waiter[None] | None = None
 
     def __init__(
@@ -241,15 +243,25 @@ class Participants:
         self, group_id: int, request: r.Request, seconds: float
     ) -> tuple[r.Answer, bool]:
         """Do as ``Coordinator.until_served``, in a span of its own if the transaction is traced."""
-        asking = self.coordinator.until_served(group_id, request, seconds)
-        if self.trace is None:
-            return await asking
-        span = self.trace.child(type(request).__name__, {"nodedb.group": group_id})
+        trips = self._trips_after(group_id)
+        span = self.trace and self.trace.child(type(request).__name__, {"nodedb.group": group_id})
         try:
-            return await asking
+            return await self.coordinator.until_served(group_id, request, seconds)
         finally:
+            self._note_trips(trips)
             if span is not None:
                 span.end()
+
+    def _trips_after(self, group_id: int) -> int:
+        """Return the statement's round trips once a group has answered; 0 if it is led here."""
+        if self.interrupts is None or not self.coordinator.distances.to_leader(group_id):
+            return 0
+        return self.interrupts.round_trips + 1
+
+    def _note_trips(self, trips: int) -> None:
+        """Count an answer, unless that of a request which left together with it has come."""
+        if self.interrupts is not None and self.interrupts.round_trips == trips - 1:
+            self.interrupts.round_trips = trips
 
     async def ask_each(self, requests: Sequence[tuple[int, r.Request]]) -> list[r.Answer]:
         """Ask several groups at once, and return their refusals as answers."""
@@ -266,8 +278,8 @@ class Participants:
     def send(self, group_id: int, request: r.Request) -> Waiter[r.Answer | None]:
         """Ask a group once, without a coroutine; None: no answer has come."""
         call: Waiter[r.Answer | None] = Waiter()
-        coordinator, traffic = self.coordinator, self.traffic
-        if traffic is None and self.trace is None:
+        coordinator, traffic, trips = self.coordinator, self.traffic, self._trips_after(group_id)
+        if not trips and traffic is None and self.trace is None:
             coordinator.send(group_id, request, call.set_result)
             return call
         asked_at = coordinator.now()
@@ -275,6 +287,7 @@ class Participants:
         span = self.trace and self.trace.child(name, {"nodedb.group": group_id})
 
         def answered(answer: r.Answer | None) -> None:
+            self._note_trips(trips)
             if span is not None:
                 span.end()
             if traffic is not None and answer is not None:
@@ -663,7 +676,8 @@ class Participants:
             await self.coordinator.refresh()
             if self.epoch and not self.is_long:
                 writes = {group_id: list(each.values()) for group_id, each in self.writes.items()}
-                return await LastAgentCommit(self.coordinator, self, writes)
+                commit = LastAgentCommit(self.coordinator, self, writes)
+                return await commit.counted_in(self.interrupts)
             if len(groups) == 1 and not self.is_long:
                 return await self._commit_in_one_group(groups[0])
             return await self.two_phase_commit(self).commit(groups, check_epoch)

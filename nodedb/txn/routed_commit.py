@@ -127,7 +127,7 @@ def _begin_short_commit(router: Router, transaction: Transaction) -> Waiter[int]
         or coordinator.now() - coordinator.fresh_at > FRESH_SECONDS
     ):
         return None
-    return LastAgentCommit(coordinator, participants, writes)
+    return LastAgentCommit(coordinator, participants, writes).counted_in(transaction.interrupts)
 
 
 def _begin_optimistic_commit(
@@ -142,7 +142,8 @@ def _begin_optimistic_commit(
         writes[group_id].append((vshard, key, payload))
         if key in keys.payloads:
             preconditions[group_id].append((key, keys.payloads[key]))
-    return LastAgentCommit(router.coordinator, keys, writes, preconditions, keys.modifications)
+    commit = LastAgentCommit(router.coordinator, keys, writes, preconditions, keys.modifications)
+    return commit.counted_in(transaction.interrupts)
 
 
 def _commit_at_local_leaders(
@@ -164,6 +165,7 @@ def _commit_at_local_leaders(
         command = RowWrites(timestamp, participants.id, rows)
         entries.append((group_id, encode_log_command(command), command))
     waiters = running.replicator.propose_together(entries)
+    transaction.interrupts.round_trips += router.coordinator.distances.to_log(entries[0][0])
     for leader, _, keys in admitted:
         if keys:
             leader.local.add_pending(participants.id, keys, timestamp)

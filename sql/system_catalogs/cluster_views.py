@@ -219,6 +219,7 @@ INTERNAL_VIEWS: Final[dict[str, Columns]] = {
         ("max_ms", FLOAT8),
         ("nodes", INT8),
         ("p99_ms", FLOAT8),
+        ("mean_round_trips", FLOAT8),
     ),
     "node_history": (
         ("node_id", INT8),

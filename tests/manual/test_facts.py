@@ -119,7 +119,8 @@ def test_each_figure_has_its_benchmark() -> None:
     for row in figures:
         command = re.match(r"`(?:python -m ([\w.]+)|pytest -m slow -s ([\w/]+)\.py)", row[-1])
         assert command, row
-        assert f"{(command[1] or command[2]).replace('.', '/')}.py" in programs, row
+        path = (command[1] or command[2]).replace(".", "/")
+        assert f"{path}.py" in programs or f"{path}/__main__.py" in programs, row
 
 
 def test_the_operators_statements_are_understood(tmp_path_factory: pytest.TempPathFactory) -> None:

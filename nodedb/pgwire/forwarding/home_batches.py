@@ -1,7 +1,8 @@
 """Surveys a whole batch before it runs: which home it is about, and whether it may be forwarded.
 
-Only plain batches leave the client's process: queries and DML, perhaps after a BEGIN. They are
-planned here through the plan cache, so a statement that recurs costs a few lookups.
+Only plain batches leave the client's process: queries and DML, also under EXPLAIN ANALYZE, perhaps
+after a BEGIN. They are planned here through the plan cache, so a statement that recurs costs a few
+lookups.
 """
 
 from __future__ import annotations
@@ -12,9 +13,9 @@ from nodedb.pgwire import message as m
 from nodedb.pgwire.errors import ConnectionLost, FatalError, log_unless_expected
 from nodedb.session.context.prepared import PreparedStatement, declared_type
 from nodedb.session.execution import as_of, preparing
-from nodedb.session.plans.execution_site import ExecutionSite
+from nodedb.session.plans.execution_site import ExecutionSite, is_analyzed
 from nodedb.session.plans.plan_cache import is_dml
-from sql.ast.utility import Begin, CommitStatement
+from sql.ast.utility import Begin, CommitStatement, Explain
 from sql.errors import QueryCanceled, SqlError
 from sql.functions.long_calls import suspendable
 
@@ -72,6 +73,10 @@ class Survey:
             is_read_only = session.settings.is_read_only or modes.read_only or modes.as_of
             self.may_move &= len(self.statements) == 1 and not is_read_only
             return
+        if isinstance(statement, Explain) and is_analyzed(statement):
+            # It has to run where its statement would, or it would show other requests.
+            statement = statement.statement
+            prepared = prepared.carrying(statement)
         if statement is None or not is_dml(statement) or as_of.text_of(session, statement):
             self.may_move = False
             return

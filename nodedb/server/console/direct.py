@@ -27,7 +27,7 @@ TEXT_LENGTH_MAX: Final = 2000
 MARK: Final = "/* nodedb console */"
 """Begins each statement of the console, so that it can leave its own out of what it shows."""
 _STATEMENT_COLUMNS: Final = (
-    "queryid calls rows mean_ms p99_ms max_ms total_ms usename datname query"
+    "queryid calls rows mean_ms p99_ms max_ms total_ms mean_round_trips usename datname query"
 )
 
 
@@ -51,8 +51,8 @@ async def statements(longest_ms: float, session: Session) -> StatementAnswer:
     making = heaviest_text_rows(session.context, ROWS_MAX, longest_ms=longest_ms, without=MARK)
     rows: list[Sequence[Any]] = []
     for row in await loop_result(making):
-        number, database, role, text, calls, count, total, mean, _, longest, _, p99 = row
-        figures = calls, count, mean, p99, longest, total
+        number, database, role, text, calls, count, total, mean, _, longest, _, p99, trips = row
+        figures = calls, count, mean, p99, longest, total, trips
         name = None if number is None else str(number)
         rows.append((name, *figures, role, database, text[:TEXT_LENGTH_MAX]))
     notices = [notice.message for notice in session.take_notices()]

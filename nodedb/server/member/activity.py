@@ -214,6 +214,12 @@ async def _report_databases(node: SessionManager, arguments: tuple[int, ...]) ->
     return found if arguments else [each[:-2] for each in found]
 
 
+async def _report_texts(node: SessionManager, arguments: tuple[int, ...]) -> object:
+    """Report on statements. An older node sends no argument and gets one field fewer."""
+    found = await report_texts(node)
+    return found if arguments else [each[:-1] for each in found]
+
+
 async def _report_sessions(node: SessionManager, _arguments: tuple[int, ...]) -> object:
     count = min(len(node.sessions) + len(node.forwarded_sessions), SESSIONS_MAX)
     return await report_sessions(node, TEXTS_BYTES_MAX // max(count, 1))
@@ -241,7 +247,7 @@ _REPORTS: Final[dict[Subject, Callable[[SessionManager, tuple[int, ...]], Awaita
     "waits": lambda node, _: report_waits(node),
     "settings": lambda node, _: report_settings(node),
     "backups": report_backups,
-    "texts": lambda node, _: report_texts(node),
+    "texts": _report_texts,
     "replication": lambda node, _: report_replication(node),
     "replication's reset": reset_decoded_here,
 }

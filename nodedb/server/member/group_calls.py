@@ -20,6 +20,7 @@ from nodedb.kv.leader.exchange import ANSWER_SECONDS, Exchange
 from nodedb.kv.leader.group_requests import NO_REPLICA, GroupRequests, begin_answer
 from nodedb.kv.leader.silent_peers import SilentPeers
 from nodedb.server.member.replica_reads import READS, ReplicaReads
+from nodedb.txn.distances import LeaderDistances
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
@@ -84,6 +85,12 @@ class GroupCalls:
         assert router is not None
         self._routing = router.routing
         router.coordinator.is_silent = lambda group: self._silent.is_silent(self._leader_of(group))
+        configuration_of = self._member.directory.configuration_of
+        router.coordinator.distances = LeaderDistances(
+            self._replicator.node_id,
+            self._leader_of,
+            lambda group_id: len(configuration_of(group_id).voters),
+        )
         self._transport.own_duplex = partial(self.requests.make_exchange, router.coordinator.newest)
         self._transport.on_call(DATA_GROUP, self._on_request)
         self.requests.serve(

@@ -89,6 +89,9 @@ class HomeSequenceCalls:
         """Draw up to ``wanted`` values, and return the first of them and their number."""
         request = DrawAtHome(sequence.id, sequence.storage_id, wanted)
         reply = self._send(sequence.home, request)
+        if not reply.done:
+            group_id = self._routing.group_at(sequence.home)
+            interrupts.round_trips += self._coordinator.distances.to_leader(group_id)
         answer = reply.value if reply.done else await interrupts.wait(reply)
         if not isinstance(answer, DrawnValues):
             answer = await interruptible(self._repeat(sequence.home, request, answer), interrupts)

@@ -104,6 +104,7 @@ class SequenceCalls:
         reply: Waiter[r.Answer | None] = Waiter()
         request = DrawValues(sequence.id, sequence.storage_id, wanted)
         self._requests.send(METADATA_GROUP, request, reply.set_result)
+        interrupts.round_trips += not self._leadership.leader_term
         answer = reply.value if reply.done else await interrupts.wait(reply)
         if isinstance(answer, DrawnValues):
             return answer.first, answer.count

@@ -191,6 +191,9 @@ class FastPath(Protocol):
     def is_outdated(self) -> bool:
         """Tell whether it goes on declining what one that is made anew would run."""
 
+    def note_round_trips(self) -> None:
+        """Count the round trips of a commit that has followed the last run."""
+
 
 class FrontEndSession(Protocol):
     """One connection's session after authentication."""

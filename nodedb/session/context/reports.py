@@ -233,6 +233,8 @@ class CountedText(NamedTuple):
     times: StatementTimes
     rows: int
     p99_ms: float | None
+    round_trips: int | None = None
+    """Those of all calls. Only distributed coordination counts them, and no earlier release."""
 
 
 class PeerAnswer(NamedTuple):

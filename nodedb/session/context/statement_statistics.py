@@ -53,6 +53,7 @@ class StatementCounts:
         "planning",
         "query_id",
         "recent",
+        "round_trips",
         "rows",
         "sum_of_squares",
         "times",
@@ -66,6 +67,7 @@ class StatementCounts:
         self.planning: StatementCounts | None = None
         self.calls = 0
         self.rows = 0
+        self.round_trips = 0
         self.total_ms = 0.0
         self.min_ms = float("inf")
         self.max_ms = 0.0

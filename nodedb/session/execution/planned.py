@@ -30,6 +30,7 @@ async def run(session: SessionContext, portal: Portal) -> Result:
                 result = await point.run(session, plan, portal.parameters)
             except TakesLong:
                 result = None  # Operators may be suspended amid an expression.
+                plan.has_waiting_calls = plan.bound.runs_routines
             if result is not None:
                 portal.finished = True
                 portal.position = len(result.rows) + 1

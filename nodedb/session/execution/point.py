@@ -135,8 +135,9 @@ async def _fetch(session: Session, codec: TableCodec, key: Row) -> Row | None:
         routing, encoded = manager.router.routing, codec.rows.key(key)
         version, vshard = routing.version, codec.vshard(encoded, key)
         asked: Waiter[r.Answer | None] = Waiter()
-        send = manager.router.coordinator.send
-        send(routing.group_at(vshard), r.Get(encoded, vshard), asked.set_result)
+        coordinator, group_id = manager.router.coordinator, routing.group_at(vshard)
+        session.interrupts.round_trips += coordinator.distances.to_leader(group_id)
+        coordinator.send(group_id, r.Get(encoded, vshard), asked.set_result)
         answer = await session.interrupts.wait(asked)
         is_sure = version == routing.version and session.leadership.may_serve
         if isinstance(answer, r.Payloads) and is_sure:
@@ -174,6 +175,8 @@ async def _get(
             payload = manager.read_row(transaction, codec, encoded, key)
             row = None if payload is None else codec.decode(payload)
         except NotLocal:
+            if plan.has_waiting_calls:
+                return None
             transaction = session.block.ensure_transaction(session.query_start)
             if not locks.try_acquire(transaction, table_id, ACCESS_SHARE):
                 return None

@@ -46,6 +46,7 @@ class FastStatement(OwnMethods):
         "_format",
         "_formats",
         "_found",
+        "_interrupts",
         "_latency",
         "_load",
         "_locks_rows_at_leaders",
@@ -95,6 +96,7 @@ class FastStatement(OwnMethods):
         self._formats: Sequence[int] | None = None
         self._format = session.settings.format
         """The settings with which ``_decode`` was made, for parameters in ``_formats``."""
+        self._interrupts = session.interrupts
         self._latency = session.node.latency
         self._load = session.node.load
         self._entry = counts_for(session, prepared.text)
@@ -201,6 +203,8 @@ class FastStatement(OwnMethods):
         self._times.active_seconds += seconds
         if entry.is_dropped:
             entry = self._entry = counts_for(self.session, self._prepared.text)
+        if self._interrupts.round_trips:
+            self.note_round_trips()
         if latency.count + 1 < self._load.next_count:
             latency.count += 1
             latency.recent.append(seconds)
@@ -215,6 +219,11 @@ class FastStatement(OwnMethods):
             entry.fold()
         if len(latency.recent) > 8 * _RECENT_MAX:
             latency.fold()
+
+    def note_round_trips(self) -> None:
+        """Add the round trips that have not been recorded yet to the statement's statistics."""
+        self._entry.round_trips += self._interrupts.round_trips
+        self._interrupts.round_trips = 0
 
     def _vshard(self) -> int:
         """Return the vshard of the last run's row, or -1 if it had none."""

@@ -92,8 +92,9 @@ class OptimisticWrite:
             return self.begin_commit(write, NEVER_HELD, context)
         router, vshard = self.router, write.codec.vshard(encoded, key)
         reading = self.reading = Waiter()
-        request = r.Get(encoded, vshard)
-        router.coordinator.send(router.routing.group_at(vshard), request, reading.set_result)
+        group_id = router.routing.group_at(vshard)
+        write.session.interrupts.round_trips += router.coordinator.distances.to_leader(group_id)
+        router.coordinator.send(group_id, r.Get(encoded, vshard), reading.set_result)
         if reading.done:
             return self.finish(write, None)
         write.session.interrupts.watch(reading)

@@ -90,7 +90,10 @@ class RoutedRead(FastRead):
         group = router.local.showing(group_id, (encoded,))
         if group is not None:
             return self._show(group.newest(encoded), context)
+        if self.plan is not None and self.plan.has_waiting_calls:
+            return None
         self._routing_version = self.node.metadata.cluster.routing_version
+        session.interrupts.round_trips += router.coordinator.distances.to_leader(group_id)
         answer = self._answer = Waiter()
         router.coordinator.send(group_id, r.Get(encoded, vshard), answer.set_result)
         if answer.done:

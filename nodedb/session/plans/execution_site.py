@@ -363,10 +363,14 @@ def _site_of_explain(
     if not isinstance(statement.statement, _QUERIES):
         return ExecutionSite.EFFECTS
     site = place_query(statement.statement)
-    is_run = any(option.name.lower() == "analyze" for option in statement.options)
-    if site is ExecutionSite.HERE or is_run:
+    if site is ExecutionSite.HERE or is_analyzed(statement):
         return site
     return ExecutionSite.LEADER
+
+
+def is_analyzed(statement: u.Explain) -> bool:
+    """Tell whether an EXPLAIN may run its statement."""
+    return any(option.name.lower() == "analyze" for option in statement.options)
 
 
 def is_recordable(statement: Statement | None) -> bool:

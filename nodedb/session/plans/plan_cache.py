@@ -112,6 +112,7 @@ class PreparedPlan:
         "checked_relations",
         "columns",
         "counted_vshard",
+        "has_waiting_calls",
         "is_point_read",
         "is_read_only",
         "is_writing",
@@ -146,6 +147,8 @@ class PreparedPlan:
         self.is_point_read = (
             self.is_read_only and plan.point is not None and plan.point.kind == "get"
         )
+        self.has_waiting_calls = False
+        """Its point plan has given up in a routine, so fetching a remote row for it is in vain."""
         modifying = isinstance(bound.plan, WithPlan) and any(
             definition.modifies for definition in bound.plan.definitions
         )

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, TypeVar
 
-from cluster.ids import FIRST_DATA_GROUP
+from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from nodedb.kv import request as r
 from nodedb.kv.keys import REQUEST_STORAGE_ID, index_prefix, prefix_range
 from nodedb.kv.locks.table import ACCESS_SHARE
@@ -60,6 +60,7 @@ class DistributedCoordination(RoutedCoordination):
         router = self.router
         if router.batches.renew():
             return
+        interrupts.round_trips += router.coordinator.distances.to_leader(METADATA_GROUP)
         try:
             await interrupts.wait(router.batches.allocate().join())
         except r.Unanswered:
@@ -150,6 +151,7 @@ class DistributedCoordination(RoutedCoordination):
             participants = transaction.participants = Participants(
                 router.coordinator, router.batches.take_name(), _READ_COMMITTED, router.local
             )
+            participants.interrupts = transaction.interrupts
         elif not (participants.id and participants.epoch):
             participants.id = router.batches.take_name()  # It has done nothing yet.
         participants.epoch = transaction.epoch

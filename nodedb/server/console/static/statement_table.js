@@ -24,6 +24,7 @@ const columns = [
   time("max_ms", "Longest"),
   time("total_ms", "Together"),
   { name: "rows", label: "Rows", isNumber: true },
+  { name: "mean_round_trips", label: "Round trips", isNumber: true },
   pairColumn("usename", "datname", "User"),
   { name: "plan", label: "Plan", isFixed: true, text: (row) => (row.queryid && hasPlan.test(row.query) ? row.queryid : ""), node: planButton },
 ];

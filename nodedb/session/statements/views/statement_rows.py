@@ -100,8 +100,10 @@ def _columns(times: StatementTimes) -> Row:
 async def report_texts(node: NodeContext) -> list[CountedText]:
     """Return what a node has counted of clients' statements, by shape or by text."""
     found = []
+    counts_trips = node.transactions.coordination.is_distributed
     for (user_id, database_id, text), entry in node.statement_statistics.called():
-        figures = entry.query_id, _times(entry), entry.rows, entry.percentile_ms()
+        trips = entry.round_trips if counts_trips else None
+        figures = entry.query_id, _times(entry), entry.rows, entry.percentile_ms(), trips
         found.append(CountedText(user_id, database_id, text, *figures))
         if not len(found) % _SLICE_STATEMENTS:
             await let_others_run(node)
@@ -138,7 +140,8 @@ async def heaviest_text_rows(
 async def _counted_texts(session: SessionContext) -> Iterable[_Parts]:
     machine_of = session.node.metadata.cluster.machine_of
     counted: dict[tuple[int, int, int | str], _Parts] = {}
-    for report, answer in await quick_reports(session, "texts", report_texts):
+    # The argument asks for the last field, which nodes of earlier releases could not read.
+    for report, answer in await quick_reports(session, "texts", report_texts, (1,)):
         machine_id = machine_of(answer.node_id)
         for each in report or ():
             key = each.user_id, each.database_id, each.query_id or each.text
@@ -169,11 +172,18 @@ async def _text_rows(session: SessionContext, counted: Iterable[_Parts]) -> list
                 times.max_ms,
                 len({machine_id for machine_id, _ in parts}),
                 max((each.p99_ms for _, each in parts if each.p99_ms is not None), default=None),
+                _mean_round_trips(parts),
             )
         )
         if not len(rows) % _SLICE_STATEMENTS:
             await session.time_slice.checkpoint()
     return rows
+
+
+def _mean_round_trips(parts: _Parts) -> float | None:
+    """Return the round trips of a call, as far as the processes have counted them."""
+    calls = sum(each.times.calls for _, each in parts if each.round_trips is not None)
+    return sum(each.round_trips or 0 for _, each in parts) / calls if calls else None
 
 
 async def report_history(node: NodeContext) -> StatementsHistory:
