@@ -79,8 +79,8 @@ def change_distributions(
 
 
 def _is_at_home(connection: psycopg.Connection, table: str) -> bool:
-    text = f"SELECT min(vshard_id) >= {VSHARD_COUNT} FROM [SHOW RANGES FROM TABLE {table}]"
-    return connection.execute(text).fetchall() == [(True,)]
+    ranges = connection.execute(f"SHOW RANGES FROM TABLE {table}").fetchall()
+    return bool(ranges[0][0] >= VSHARD_COUNT)
 
 
 def wrong_indexes(node: NodeProcess, tables: Sequence[str]) -> list[str]:

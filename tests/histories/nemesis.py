@@ -147,7 +147,7 @@ class Nemesis:
     def _strike(self, plan: Iterator[Strike], until: float, is_over: Event) -> None:
         for strike in plan:
             try:
-                if is_over.wait(strike.calm_seconds) or self._is_time_up(until):
+                if is_over.wait(strike.calm_seconds) or self.findings or self._is_time_up(until):
                     return
                 victim = self._victim(strike)
                 self.struck.append((time.monotonic(), strike))

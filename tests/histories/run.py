@@ -214,7 +214,10 @@ def run_together(
     if "ddl" in first.kinds and not nemesis.findings:
         nemesis.findings += wrong_indexes(cluster.nodes[0], nemesis.tables)
     for report in reports:
-        report.findings += report.record.surprises + nemesis.findings + report.workload.findings()
+        # After a finding of the nemesis, the workloads have not read their final state.
+        report.findings += report.record.surprises + (
+            nemesis.findings or report.workload.findings()
+        )
     return reports
 
 
@@ -231,7 +234,7 @@ async def _run(cluster: ClusterProcess, reports: list[Report], faults: Iterator[
         plan = report.plan
         client = Client(cluster, report.record, plan.level, plan.seed, number, report.schema)
         try:
-            while time.monotonic() < until or not striking.done():
+            while (time.monotonic() < until and not nemesis.findings) or not striking.done():
                 await report.workload.step(client)
         finally:
             client.close()
