@@ -271,7 +271,9 @@ def test_rows_of_shows_are_filtered_joined_and_aliased(connection: psycopg.Conne
     connection.execute(
         "CREATE VIEW by_group AS SELECT group_id, count(*) FROM [SHOW RANGES] GROUP BY 1"
     )
-    assert connection.execute("SELECT * FROM by_group").fetchall() == [(1, 1024)]
+    assert connection.execute("SELECT * FROM by_group").fetchall() == [
+        (1, vshard_count(connection))
+    ]
     ((definition,),) = connection.execute("SELECT pg_get_viewdef('by_group'::regclass)").fetchall()
     assert "nodedb_internal.ranges" in definition
     assert connection.execute(
