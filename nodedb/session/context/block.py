@@ -14,6 +14,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, Literal, Protocol
 
 from nodedb.derived.feed.replaced import write_replacements
+from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.session.context.advisory_locks import SessionLockOwner
 from nodedb.session.context.block_marks import CallbackMark, SavepointMark
@@ -323,7 +324,9 @@ class TransactionBlock:
     def adopt(self, started_at: int, *, has_snapshot: bool) -> None:
         """Go on with an untouched block of another node; its modes are variables, already set."""
         assert self.state == "idle", self.state
-        self.ensure_transaction(started_at)
+        transaction = self.ensure_transaction(started_at)
+        # It is as old as its BEGIN, for the choice of a deadlock's victim.
+        transaction.began -= max(sql_timestamp(self._manager.clock.wall_us()) - started_at, 0) / 1e6
         self.state = "open"
         self.times.begin_block()
         self.has_snapshot = has_snapshot
