@@ -12,8 +12,9 @@ are quiet again. The columns:
 * ``held ms``: the most CPU time that one node's event loop spent during any of those waits. Other
   programs on the machine change that figure less than they change the waits.
 
-The step ``cancel`` cancels the COMMIT of an UPDATE soon after it has begun, and ``s`` counts from
-the cancel request. A line is marked if somebody waits above ``WAIT_SECONDS_MAX`` beside a COMMIT.
+The step ``cancel`` cancels the COMMIT of an UPDATE while its chunks are being logged, and ``s``
+counts from the cancel request. A line is marked if somebody waits above ``WAIT_SECONDS_MAX``
+beside a COMMIT.
 
 Usage: ``python -m bench.large_commit [--rows 500000] [--shape home hash] [--step insert update]``
 """
@@ -40,7 +41,8 @@ from tests.lib.cluster_process import running_cluster
 WAIT_SECONDS_MAX: Final = 0.5
 PAUSE_SECONDS: Final = 0.05
 """Between two statements of a reader or a writer."""
-CANCEL_SECONDS_PER_ROW: Final = 1e-6
+CANCEL_SHARE: Final = 0.25
+"""The cancel request comes after this share of the time that the first COMMIT took."""
 QUIET_SECONDS: Final = 0.3
 QUIET_SHARE: Final = 0.3
 """A node whose loop is busy for less than this share of the time has finished the commit."""
@@ -160,7 +162,7 @@ def cancel_commit(connection: psycopg.Connection, after_seconds: float) -> tuple
     return outcome, max(seconds, 0.0)
 
 
-def run_step(nodes: list[Server], step: str, rows: int) -> Iterator[Phase]:
+def run_step(nodes: list[Server], step: str, rows: int, cancel_seconds: float) -> Iterator[Phase]:
     """Run one statement and its COMMIT."""
     with nodes[0].connect() as connection:
         began = time.monotonic()
@@ -169,7 +171,7 @@ def run_step(nodes: list[Server], step: str, rows: int) -> Iterator[Phase]:
         middle = time.monotonic()
         yield Phase(f"{step}: statement", began, middle, middle - began)
         if step == "cancel":
-            label, seconds = cancel_commit(connection, CANCEL_SECONDS_PER_ROW * rows)
+            label, seconds = cancel_commit(connection, cancel_seconds)
         else:
             connection.execute("COMMIT")
             label, seconds = "COMMIT", time.monotonic() - middle
@@ -208,7 +210,9 @@ def run_shape(folder: Path, shape: str, steps: list[str], rows: int) -> int:
                 connection.execute(statement.encode())
         with bystanders(nodes) as waits:
             wait_until_quiet(nodes)
-            phases = [phase for step in steps for phase in run_step(nodes, step, rows)]
+            phases = list(run_step(nodes, steps[0], rows, 0.0))
+            for step in steps[1:]:
+                phases += run_step(nodes, step, rows, CANCEL_SHARE * phases[1].seconds)
     return sum(report(shape, phase, waits) for phase in phases)
 
 

@@ -101,7 +101,7 @@ Limits and differences: Isolation and locks
 * ``pg_locks`` does not list a row's lock by itself: its holder has its ``transactionid``, the first
   in line waits for that, the others for the ``tuple``; pages and tuple numbers stand for keys.
   ``deadlock_timeout`` only says when ``log_lock_waits`` logs.
-* With several data groups, while a transaction of more than 50,000 keys or 16 MB commits, others
+* With several data groups, while a transaction of more than 16,384 keys or 16 MB commits, others
   wait for the keys between its first and last one in each index; old versions are kept for 10 s at
   least; and a session takes ``CACHE`` values of a sequence at a time.
 * In a cluster, a statement tries the locks of up to 1,024 rows at once, and releases those that it

@@ -40,8 +40,8 @@ class Coordinator:
     ``Unanswered`` too.
     """
 
-    long_keys = 50_000
-    """A transaction with more keys is long: a leader could not validate it within its lease."""
+    long_keys = 16_384
+    """A transaction with more keys is long: as one entry it would hold up its groups' commits."""
     chunk_keys_max = 4096
     """How many writes of a long transaction are staged at a time, in one request for each group."""
 

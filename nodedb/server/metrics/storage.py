@@ -33,6 +33,15 @@ def collect_storage(transactions: TransactionManager) -> Iterator[Metric]:
     size = sum(sum(group.vshard_bytes) for group in groups)
     yield GaugeMetricFamily("nodedb_group_keys", "Live keys of the replicas here", value=keys)
     yield GaugeMetricFamily("nodedb_group_bytes", "Bytes of live keys and values", value=size)
+    yield GaugeMetricFamily(
+        "nodedb_commit_chunks_left",
+        "Chunks of committed long transactions that the replicas here have yet to apply",
+        value=sum(
+            group.chunks.counts[transaction_id] - progress.chunk_count
+            for group in groups
+            for transaction_id, progress in group.records.applying.items()
+        ),
+    )
 
 
 class DiskSpaceView(Protocol):
