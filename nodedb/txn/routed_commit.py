@@ -90,12 +90,21 @@ async def commit(
     if transaction.completion is not None and (transaction.has_rows or catalog_change is not None):
         requests.record(transaction, transaction.completion)
     index = 0
-    if catalog_change is None and (begun := _begin_short_commit(router, transaction)) is not None:
+    if catalog_change is None and _has_only_read(transaction):
+        router.running.check_epoch(transaction)
+    elif catalog_change is None and (begun := _begin_short_commit(router, transaction)) is not None:
         await begun
     else:
         index = await _commit_by_requests(router, transaction, catalog_change)
     router.clear(transaction.cleared)
     return index
+
+
+def _has_only_read(transaction: Transaction) -> bool:
+    """Tell whether no group has anything to commit, or any lock to confirm (rule 27)."""
+    participants = transaction.participants
+    has_locks = participants is not None and (participants.lock_leases or participants.terms)
+    return not (transaction.writes or has_locks)
 
 
 def _begin_short_commit(router: Router, transaction: Transaction) -> Waiter[int] | None:
