@@ -8,7 +8,7 @@ from nodedb.session import statement_sites
 from nodedb.session.context.api import Result
 from nodedb.session.execution import admission, cursors, planned, result_shape, rows
 from nodedb.session.plans.execution_site import ExecutionSite
-from nodedb.session.statements.ddl.ddl import run_ddl
+from nodedb.session.statements.ddl.ddl_statement import run_ddl
 from nodedb.session.statements.utility import UTILITY_CLASSES, columns_of, execute_utility
 from sql.ast import utility as u
 from sql.errors import UniqueViolation

@@ -269,14 +269,30 @@ class GarbageCollector:
         cycle = min(seconds, COUNTED_SECONDS_MAX) * len(self._amid_round) / TIME_SHARE
         return max(PAUSE_SECONDS * min(count / BATCH, 1), cycle - seconds)
 
+    def _kept_from(self) -> int:
+        return pack_timestamp(
+            max(self._line_at(self._clock.wall_us() // 1000 - self._ttl * 1000), 1)
+        )
+
+    async def unneeded_until(self, wanted: int) -> int:
+        """Return a timestamp below which neither a read of the past nor another process may read.
+
+        Nobody is asked unless it could be ``wanted`` or later.
+        """
+        until = self._kept_from()
+        return (
+            await self._horizon.below(until)
+            if self._horizon.is_shared and until >= wanted
+            else until
+        )
+
     def _raise_watermark(self) -> Waiter[int] | None:
         """Propose a watermark ``ttl_seconds`` behind now.
 
         None when nothing was written since, or another node leads.
         """
         manager = self._transactions
-        kept_from_ms = self._line_at(self._clock.wall_us() // 1000 - self._ttl * 1000)
-        watermark = min(pack_timestamp(max(kept_from_ms, 1)), manager.group.last_timestamp)
+        watermark = min(self._kept_from(), manager.group.last_timestamp)
         if not manager.leader_term or watermark <= manager.group.watermark:
             return None
         if self._horizon.is_shared:

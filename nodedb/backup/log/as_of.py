@@ -143,6 +143,9 @@ class ClusterAsOf:
         self._catalog = ReplayedCatalog(self._repository, saved, self._segments, self.timestamp)
         storages = {table.id: table.storage_id for table in saved.snapshot.all(Table)}
         self._in_backup = {storages[each.id]: each for each in self._backup.manifest.tables}
+        for filled, source in self._catalog.sources.items():
+            if source in self._in_backup:
+                self._in_backup[filled] = self._in_backup[source]
         if any(table.storage_id in self._catalog.withheld_storages for table in self._tables(None)):
             return "was taken amid a restore into the cluster, and lacks the rows of that"
         return ""
@@ -186,7 +189,7 @@ class ClusterAsOf:
         """Return a backup of some tables, or of all, with the whole catalog; good in the block."""
         tables = self._tables(table_ids)
         self._require_whole(tables)
-        changed = ChangedRows([table.storage_id for table in tables])
+        changed = ChangedRows([table.storage_id for table in tables], self._catalog.sources)
         self._stack.callback(changed.close)
         try:
             self._progress.begin("read the log", sum(each.size for each in self._segments))

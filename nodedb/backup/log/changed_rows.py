@@ -13,7 +13,7 @@ from nodedb.kv.journal import INSERTED, TIMESTAMP_BYTES, first_key
 from nodedb.kv.keys import prefix_range, storage_prefix
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator
+    from collections.abc import Collection, Iterator, Mapping
 
 HELD_BYTES_MAX: Final = 32 << 20
 """Changes are gathered up to this, so that the file is written in the order of its keys."""
@@ -41,9 +41,19 @@ class RowState(NamedTuple):
 class ChangedRows:
     """Of some storages. The folder is one of ``TMPDIR``, for its owner alone, until ``close``."""
 
-    def __init__(self, storage_ids: Collection[int]) -> None:
-        self._storage_ids = frozenset(storage_ids)
-        self._prefixes = frozenset(map(storage_prefix, storage_ids))
+    def __init__(self, storage_ids: Collection[int], sources: Mapping[int, int] = {}) -> None:
+        """Take as ``sources`` the origin of each storage that was being filled during the backup.
+
+        The backup has the source's rows, so the changes of both count as one storage's. Whichever
+        has the last change of a row has the row as it was when they were swapped, or later.
+        """
+        self._counted_as = {each: each for each in storage_ids}
+        self._counted_as |= {old: new for new, old in sources.items() if new in storage_ids}
+        self._prefixes = {
+            storage_prefix(one): storage_prefix(other) for one, other in self._counted_as.items()
+        }
+        self.joined = frozenset(sources)
+        """Of these storages, a row's first change does not tell whether the backup has the row."""
         self._held: dict[bytes, tuple[bool, bytes]] = {}
         self._held_bytes = 0
         self._folder = tempfile.TemporaryDirectory(prefix="nodedb-restore-")
@@ -68,20 +78,21 @@ class ChangedRows:
 
     def wants_any(self, storage_ids: Collection[int]) -> bool:
         """Tell whether one of some storages is among its own."""
-        return not self._storage_ids.isdisjoint(storage_ids)
+        return not self._counted_as.keys().isdisjoint(storage_ids)
 
     def take(self, message: LogRows | LongValuePart, start: int, end: int) -> None:
         """Take what a message has of the commits in (start, end]; later ones come later."""
         if isinstance(message, LongValuePart):
-            values = *message.storage_ids, message.name, message.number, message.data
+            storage_ids = (self._counted_as.get(each, each) for each in message.storage_ids)
+            values = *storage_ids, message.name, message.number, message.data
             with self._spilling():
                 self._file.execute("INSERT OR REPLACE INTO long VALUES (?, ?, ?, ?)", values)
             return
         held, prefixes = self._held, self._prefixes
         first, last = first_key(start + 1), first_key(end + 1)
         for entry, row in message.rows:
-            key = entry[KEY_AT:]
-            if first <= entry < last and key[:4] in prefixes:
+            if first <= entry < last and (prefix := prefixes.get(entry[KEY_AT : KEY_AT + 4])):
+                key = prefix + entry[KEY_AT + 4 :]
                 before = held.get(key)
                 held[key] = before[0] if before else entry[TIMESTAMP_BYTES:KEY_AT] == INSERTED, row
                 self._held_bytes += len(row) + (

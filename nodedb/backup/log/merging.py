@@ -80,7 +80,7 @@ class MergedTable:
 
     def _take(self, state: RowState, old: bytes) -> Sequence[bytes]:
         """Return what stands in the place of a row of the backup, or of none."""
-        if bool(state.is_new) == bool(old):
+        if bool(state.is_new) == bool(old) and self._table.storage_id not in self._changed.joined:
             raise self._misfit("has a row that the log inserts" if old else "lacks a row")
         self._next = next(self._states, None)
         if not state.row:

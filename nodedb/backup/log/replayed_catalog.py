@@ -40,6 +40,8 @@ class ReplayedCatalog:
         self.snapshot = saved.snapshot
         self.withheld_storages: set[int] = set()
         """Those that had rows of which the backup knows nothing: a restore was under way."""
+        self.sources: dict[int, int] = {}
+        """For each storage that a change of distribution was filling, the one that it copied."""
         self._timestamp = timestamp
         self._exact = {each.id: each for each in saved.sequences}
         self._stored: dict[int, bytes] = {}
@@ -49,6 +51,8 @@ class ReplayedCatalog:
         self._exact, self._stored = {}, dict(saved.base.reserved)
         puts = decode_change(saved.base.withheld).puts
         self.withheld_storages = withheld_storages(saved)
+        filling = (each for each in puts if isinstance(each, Table) and each.next_storage_id)
+        self.sources = {each.next_storage_id: each.storage_id for each in filling}
         changed: dict[int, AnyDescriptor | None] = {each.id: each for each in puts}
         next_id = saved.snapshot.next_id
         for logged in self._in_effect(repository, segments, saved.base.change_count):

@@ -58,7 +58,9 @@ from nodedb.runtime.memory import (
 )
 from nodedb.runtime.tasks import LoopTimers, loop_result
 from nodedb.runtime.tracing import Tracer
+from nodedb.server.cron.outgrown_tables import OutgrownTables
 from nodedb.server.cron.scheduler import Scheduler
+from nodedb.server.cron.side_storages import SideStorages
 from nodedb.server.disk_space import DiskSpaceMonitor
 from nodedb.server.drain import Drain, DrainSettings, drain_settings
 from nodedb.server.http.health import why_not_ready
@@ -250,6 +252,9 @@ class NodeServer:
         self.sessions.load.run()
         self._scheduler.backups.run()
         self.sessions.auto_analyze.run()
+        SideStorages(self.sessions, self.data.collections[0].unneeded_until).run()
+        if self._member is not None:
+            OutgrownTables(self.sessions).run()
         self.transactions.memory.watch(timers)
         release = memory_releaser()
         if release is not None:

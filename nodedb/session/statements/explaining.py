@@ -13,7 +13,7 @@ from nodedb.session.context.prepared import ExplainedFilling
 from nodedb.session.execution import admission, as_of, plan_log, preparing
 from nodedb.session.statements.admin.home_names import home_names
 from nodedb.session.statements.arguments import evaluate_arguments, explain_columns
-from nodedb.session.statements.ddl.ddl import run_ddl
+from nodedb.session.statements.ddl.ddl_statement import run_ddl
 from sql.ast import utility as u
 from sql.ast.ddl import CreateTableAs
 from sql.errors import InvalidParameterValue, SqlSyntaxError

@@ -20,7 +20,7 @@ from nodedb.session.statements.admin import cluster_settings, leaving, rebalanci
 from nodedb.session.statements.admin.alter_system import alter_system
 from nodedb.session.statements.arguments import evaluate_arguments, explain_columns, filled_in
 from nodedb.session.statements.copy import copying
-from nodedb.session.statements.ddl.ddl import run_ddl
+from nodedb.session.statements.ddl.ddl_statement import run_ddl
 from nodedb.session.statements.ddl.lock_modes import LOCK_MODES
 from nodedb.session.statements.ddl.temporary import drop_temporary
 from nodedb.session.statements.explaining import explain

@@ -24,13 +24,8 @@ from nodedb.session.context.cluster_version import has_version, require_version
 from nodedb.session.execution import constraints
 from nodedb.session.statements.ddl import online_index
 from nodedb.session.statements.ddl.ddl_environment import LookAgain, SessionDdlEnvironment
-from nodedb.session.statements.ddl.events import WatchedCommand
-from sql.ast.ddl import CreateIndex
 from sql.catalog.changes import OutOfIds
 from sql.catalog.descriptor import Sequence, Table
-from sql.catalog.routines import EventTrigger
-from sql.ddl.command_names import command_name
-from sql.ddl.event_triggers import is_watched
 from sql.ddl.execute import execute_ddl
 from sql.ddl.newer import (
     PROGRAMS_VERSION,
@@ -57,7 +52,6 @@ if TYPE_CHECKING:
 
     from nodedb.kv.metadata.claims import CatalogPair
     from nodedb.session.context.context import NodeContext, SessionContext
-    from sql.ast.ddl import DdlStatement
     from sql.catalog.descriptor import AnyDescriptor
     from sql.catalog.snapshot import CatalogSnapshot
 
@@ -68,44 +62,13 @@ STATEMENT_IDS: Final = 16
 FURTHER_IDS: Final = 64
 
 
-async def run_ddl(
-    session: SessionContext, statement: DdlStatement, *, in_multi_statement: bool
-) -> str:
-    """Run one DDL statement in the transaction's overlay; returns its command tag.
-
-    On an error the overlay may hold part of the statement: the block fails.
-    """
-    transaction = session.block.ensure_transaction(session.query_start)
-    session.check_writable(command_name(statement))
-    in_block = session.block.state == "open" or in_multi_statement or session.is_pipelined
-    if session.catalog().snapshot.has_any(EventTrigger) and is_watched(statement):
-        tag = await _run_watched(session, statement, in_block=in_block)
-    else:
-        tag = await change_catalog(session, partial(execute_ddl, statement), in_block=in_block)
-    session.has_on_commit_tables |= bool(getattr(statement, "on_commit", ""))
-    session.node.transactions.end_statement(transaction)
-    return tag
-
-
-async def _run_watched(session: SessionContext, statement: DdlStatement, *, in_block: bool) -> str:
-    """Run a statement between its event triggers."""
-    command = WatchedCommand(session, statement)
-    command.start()
-    if isinstance(statement, CreateIndex) and not statement.concurrently:
-        # An online build commits, and then a trigger could no longer refuse the index.
-        in_block |= command.has_end_triggers
-    tag = await change_catalog(session, command.plan, in_block=in_block)
-    command.end()
-    return tag
-
-
 async def change_catalog(
     session: SessionContext,
     plan: Callable[[SessionDdlEnvironment], Awaitable[str]],
     *,
     in_block: bool,
 ) -> str:
-    """Run what plans catalog changes as ``run_ddl`` does; returns what it returns.
+    """Run what plans catalog changes, and lock what it has touched; returns what it returns.
 
     It is called again after it had to wait for a transaction that changed the same objects.
     """

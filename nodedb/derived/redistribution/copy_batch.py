@@ -1,0 +1,111 @@
+"""Makes some rows of the new storage what they are in the old one at a snapshot.
+
+Rows are locked, deleted and inserted as by any writer, which takes care of index entries and long
+values. The copy has rows of different moments, so a row may want a unique key that an outdated row
+still has. That row is then taken out; it has changed, so it is going to be copied again.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from nodedb.kv.keys import PREFIX, vshards_of_keys
+from nodedb.kv.locks.table import ROW_UPDATE
+from nodedb.storage.long_values import MARK
+from nodedb.txn.rows.long_writes import references_in
+from nodedb.txn.table_codec import codec_of, index_values
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator
+
+    from nodedb.txn.rows.store import StatementStore
+    from sql.catalog.descriptor import Table
+    from sql.executor.store import TableAccess
+    from sql.types.base import Row
+
+BATCH_ROWS: Final = 1024
+BATCH_BYTES: Final = 2 << 20
+"""A batch ends with the row that brings it to this size, long values included."""
+StoredRow = tuple[bytes, bytes | None]
+"""A key in either storage, with the row that the old one has there, if any."""
+
+
+def in_batches(rows: Iterable[StoredRow]) -> Iterator[list[StoredRow]]:
+    """Cut rows into portions that are small enough for one transaction."""
+    batch: list[StoredRow] = []
+    byte_count = 0
+    for row in rows:
+        batch.append(row)
+        if (payload := row[1]) is not None:
+            byte_count += len(payload)
+            if MARK in payload:
+                byte_count += sum(each.byte_count for each in references_in(payload).values())
+        if len(batch) >= BATCH_ROWS or byte_count >= BATCH_BYTES:
+            yield batch
+            batch, byte_count = [], 0
+    if batch:
+        yield batch
+
+
+class CopyBatch:
+    """Some rows as ``reader`` sees them in ``source``. ``keys`` are theirs in the new storage."""
+
+    def __init__(
+        self, reader: StatementStore, source: Table, target: TableAccess, stored: list[StoredRow]
+    ) -> None:
+        self._reader = reader
+        self._source = source
+        self._target = target
+        self._codec = codec_of(target.table)
+        self._payloads = [payload for _, payload in stored if payload is not None]
+        self._rows: list[Row] = []
+        self.keys = [self._codec.rows.prefix + key[PREFIX.size :] for key, _ in stored]
+
+    async def read(self) -> None:
+        """Decode the rows, and fetch their long values."""
+        codec = codec_of(self._source)
+        if any(MARK in payload for payload in self._payloads):
+            rows = list(map(codec.decode_unfetched, self._payloads))
+            self._rows = await self._reader.fetching(self._source, rows).all()
+        elif self._payloads:
+            self._rows = codec.batch_decoder(None)(self._payloads, 0)
+
+    async def write(self, store: StatementStore) -> None:
+        """Buffer the replacement of whatever the keys hold. Raises UniqueViolation (23505)."""
+        codec = store.codec_of(self._target.table)
+        places = list(zip(self.keys, vshards_of_keys(self.keys, codec.home), strict=True))
+        while places := places[await store.lock_free(places, ROW_UPDATE) :]:
+            await store.acquire(places.pop(0)[0], ROW_UPDATE)
+        outdated = []
+        for payload in filter(None, map(store.newest_payload, self.keys)):
+            row = codec.decode_unfetched(payload)
+            if MARK not in payload:
+                outdated.append(row)
+            elif (whole := await store.fetch_newest(codec, row)) is not None:
+                await store.delete(self._target, [whole])
+        if outdated:
+            await store.delete(self._target, outdated)
+        if self._rows:
+            await store.insert(self._target, self._rows)
+
+    async def make_way(self, store: StatementStore) -> bool:
+        """Add the outdated rows that have its rows' unique keys; tell whether there is any."""
+        codec, makers = self._codec, dict(self._target.makers)
+        holders: dict[bytes, Row] = {}
+        for index in codec.filled_indexes:
+            if index.is_unique:
+                values = filter(None, (index_values(index, makers, row) for row in self._rows))
+                keys = [each for each in values if index.shared_key(each) is not None]
+                for rows in await store.get_by_index(self._target, index.index_id, keys):
+                    holders.update(zip(map(codec.key_of, rows), rows, strict=True))
+        for key in self.keys:
+            holders.pop(key, None)
+        places = list(map(codec.clustering_of, holders.values()))
+        present = await self._reader.get_many(self._source, places)
+        outdated = [
+            key
+            for (key, row), now in zip(holders.items(), present, strict=True)
+            if now is None or codec.encode(now) != codec.encode(row)
+        ]
+        self.keys += outdated
+        return bool(outdated)

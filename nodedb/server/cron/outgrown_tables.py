@@ -1,0 +1,149 @@
+"""Hashes the tables with the distribution ``auto`` that have outgrown their homes.
+
+Each process looks at the homes that it leads, because it has their sizes. It changes one table at a
+time, in a session of its own that ``pg_stat_activity`` shows and ``pg_cancel_backend`` ends.
+"""
+
+from __future__ import annotations
+
+import logging
+from typing import TYPE_CHECKING, Final
+
+from cluster.ids import VSHARD_COUNT
+from nodedb.kv.keys import index_prefix
+from nodedb.kv.range_size import range_size
+from nodedb.runtime.fibers import FiberRunner
+from nodedb.session.statements.admin.node_reports import Pacer
+from nodedb.session.statements.ddl.online_distribution import OnlineChange
+from nodedb.session.statements.ddl.room import home_table_bytes_max
+from nodedb.session.statements.views.sizes import groups_led
+from nodedb.storage.long_values import CHUNKS_INDEX_ID
+from sql.ast.deparse_names import quote_identifier
+from sql.catalog.descriptor import PRIMARY_INDEX_ID, SUPERUSER_ID, Table
+from sql.errors import AdminShutdown, SqlError
+
+if TYPE_CHECKING:
+    from nodedb.kv.group import DataGroup
+    from nodedb.session.manager import SessionManager
+    from nodedb.session.session import Session
+
+ROUND_SECONDS: Final = 5.0
+RETRY_SECONDS: Final = 600.0
+"""After a change has failed or was cancelled, the table is left alone for so long."""
+GROWTH_STEPS: Final = 32
+"""A home is measured again when it has grown by this part of the limit."""
+STORED_FACTOR: Final = 3
+"""A table's size counts each key's overhead. It is below this multiple of its vshard's bytes."""
+_MIB: Final = 1 << 20
+_LOGGER: Final = logging.getLogger("nodedb.schema_change")
+
+
+class OutgrownTables:
+    """The rounds of one process."""
+
+    def __init__(self, node: SessionManager) -> None:
+        self._node = node
+        self._runner: FiberRunner | None = None
+        self._session: Session | None = None
+        self._measured: dict[int, tuple[int, ...]] = {}
+        """By home, the circumstances under which it had no table to hash."""
+        self._tried_at: dict[int, float] = {}
+
+    def run(self) -> None:
+        """Begin a round, unless one is under way, and the next one after a pause."""
+        node = self._node
+        node.timers.later(ROUND_SECONDS, self.run)
+        if node.is_draining:
+            if self._session is not None:
+                self._session.interrupt(AdminShutdown("the node is shutting down"))
+        elif self._runner is None and (homes := self._grown_homes()):
+            self._runner = FiberRunner(self._round(homes), self._on_end)
+            self._runner.step()
+
+    def _on_end(self, error: BaseException | None) -> None:
+        self._runner = None
+        if error is not None:
+            _LOGGER.error("outgrown tables could not be hashed", exc_info=error)
+
+    def _grown_homes(self) -> list[tuple[int, DataGroup, tuple[int, ...]]]:
+        node = self._node
+        cluster, limit = node.metadata.cluster, home_table_bytes_max(node)
+        if not (limit and cluster.has_several_groups and cluster.homes):
+            return []
+        led, found = {group.group_id: group for group in groups_led(node)}, []
+        now = node.clock.monotonic()
+        self._tried_at = {n: at for n, at in self._tried_at.items() if now < at + RETRY_SECONDS}
+        for vshard, home in enumerate(cluster.homes, VSHARD_COUNT):
+            group = led.get(home.group_id)
+            if group is not None and (size := STORED_FACTOR * group.vshard_bytes[vshard]) > limit:
+                version = node.metadata.catalog.schema_version
+                state = limit, version, size * GROWTH_STEPS // limit, len(self._tried_at)
+                if self._measured.get(vshard) != state:
+                    found.append((vshard, group, state))
+        return found
+
+    async def _round(self, homes: list[tuple[int, DataGroup, tuple[int, ...]]]) -> None:
+        node = self._node
+        for vshard, group, state in homes:
+            for table in node.metadata.catalog.all(Table):
+                if table.home == vshard and self._may_be_hashed(table):
+                    byte_count = await self._size(group, table)
+                    if byte_count > home_table_bytes_max(node) > 0 and not node.is_draining:
+                        await self._hash(table, byte_count)
+                        return
+            self._measured[vshard] = state
+
+    def _may_be_hashed(self, table: Table) -> bool:
+        is_left_alone = table.has_fixed_distribution or table.id in self._tried_at
+        return not (is_left_alone or table.temporary_session or table.next_storage_id)
+
+    async def _size(self, group: DataGroup, table: Table) -> int:
+        pace, byte_count = Pacer(self._node).checkpoint, 0
+        for index_id in (CHUNKS_INDEX_ID, PRIMARY_INDEX_ID, *(i.index_id for i in table.indexes)):
+            prefix = index_prefix(table.storage_id, index_id)
+            byte_count += (await range_size(group.rows, prefix, pace)).byte_count
+        await pace()
+        return byte_count
+
+    async def _hash(self, table: Table, byte_count: int) -> None:
+        node, catalog = self._node, self._node.metadata.catalog
+        schema, database = catalog.get(table.schema_id), catalog.get(catalog.database_of(table))
+        role = catalog.get(SUPERUSER_ID)
+        if schema is None or database is None or role is None:
+            return
+        name = f"{quote_identifier(schema.name)}.{quote_identifier(table.name)}"
+        subject = f"table {database.name}.{name}"
+        reason = (
+            f"{subject} has {byte_count / _MIB:.1f} MiB, above home_table_size_max"
+            f" ({home_table_bytes_max(node) // _MIB} MiB), so it is hashed over all groups"
+        )
+        node.events.record("hashing a table", reason, subject=subject)
+        _LOGGER.info("%s", reason)
+        self._tried_at[table.id] = node.clock.monotonic()
+        try:
+            await self._change(table, name, role.name, database.name)
+        except SqlError as error:
+            message = f"{subject} stays at home for now: {error.message}"
+            node.events.record("hashing failed", message, subject=subject, severity="warning")
+            _LOGGER.warning("%s", message)
+
+    async def _change(self, table: Table, name: str, user: str, database: str) -> None:
+        parameters = {"application_name": "nodedb distribution", "client_min_messages": "error"}
+        parameters |= {"statement_timeout": "0", "lock_timeout": "0"}
+        session = self._session = self._node.open_session(
+            user=user, database=database, parameters=parameters, peer="", tls=False
+        )
+        runner = self._runner
+        assert runner is not None
+        runner.on_pause, runner.index_caller = session.pause, session.index_caller
+        runner.check_memory = session.check_memory
+        session.context.end_without_client = session.interrupt
+        try:
+            session.request.begin(f"ALTER TABLE {name} SET (distribution = 'auto')")
+            session.context.check_writable("ALTER TABLE")
+            await OnlineChange(session.context, table.id, "auto", keeps_fixed=True).run()
+            await session.sync()
+        finally:
+            self._session = None
+            session.context.interrupts.clear()
+            await session.close()

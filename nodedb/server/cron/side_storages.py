@@ -1,0 +1,110 @@
+"""Clears the side storages that changes of distribution have left (PROTOCOL rule 127).
+
+A former storage goes when no snapshot can need it any more, as replaced versions do. An unfinished
+one goes when nobody holds the lock under which it was being filled: the change has failed, was
+cancelled, or has lost its process. The metadata leader looks for both.
+"""
+
+from __future__ import annotations
+
+import logging
+from typing import TYPE_CHECKING, Final
+
+from msgspec.structs import replace
+
+from nodedb.kv.keys import storage_prefix
+from nodedb.kv.locks.table import SHARE_UPDATE_EXCLUSIVE
+from nodedb.kv.metadata.claims import object_resource
+from nodedb.runtime.clock import sql_timestamp
+from nodedb.runtime.errors import StorageError
+from nodedb.runtime.waiter import Interrupts, Runner
+from nodedb.txn.table_locks import Taken
+from sql.catalog.changes import Author, CatalogOverlay
+from sql.catalog.derived import derived
+from sql.catalog.descriptor import Table
+from sql.errors import SqlError
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from nodedb.session.context.context import NodeContext
+    from nodedb.txn.transaction import Transaction
+    from sql.catalog.snapshot import CatalogSnapshot
+
+ROUND_SECONDS: Final = 3.0
+_LOGGER: Final = logging.getLogger("nodedb.schema_change")
+
+
+def _with_side_storages(catalog: CatalogSnapshot) -> list[Table]:
+    return [table for table in catalog.all(Table) if table.former_storages or table.next_storage_id]
+
+
+class SideStorages:
+    """The rounds of one process. ``unneeded`` is ``GarbageCollector.unneeded_until``."""
+
+    def __init__(self, node: NodeContext, unneeded: Callable[[int], Awaitable[int]]) -> None:
+        self._node = node
+        self._unneeded = unneeded
+
+    def run(self) -> None:
+        """Begin a round after a pause."""
+        self._node.timers.later(ROUND_SECONDS, self._begin_round)
+
+    def _begin_round(self) -> None:
+        node = self._node
+        if node.transactions.leader_term and node.transactions.epoch and not node.is_draining:
+            Runner(self._round(), self._on_end).step()
+        else:
+            self.run()
+
+    def _on_end(self, error: BaseException | None) -> None:
+        if isinstance(error, (SqlError, StorageError)):
+            _LOGGER.info("side storages are cleared in the next round: %s", error)
+        elif error is not None:
+            _LOGGER.error("side storages could not be cleared", exc_info=error)
+        self.run()
+
+    async def _round(self) -> None:
+        metadata = self._node.metadata
+        tables = derived(metadata.catalog, "with side storages", _with_side_storages)
+        since = metadata.changed.storage_since
+        ends = [since(each.successor_id) for table in tables for each in table.former_storages]
+        until = await self._unneeded(min(ends)) if ends else 0
+        until = min(until, self._node.transactions.oldest_snapshot())
+        if due := [table.id for table in tables if self._kept(table, until) != table]:
+            await self._clear(due, until)
+
+    def _kept(self, table: Table, until: int) -> Table:
+        since = self._node.metadata.changed.storage_since
+        former = tuple(each for each in table.former_storages if since(each.successor_id) > until)
+        return replace(table, former_storages=former, next_storage_id=0)
+
+    async def _clear(self, table_ids: list[int], until: int) -> None:
+        node, manager = self._node, self._node.transactions
+        transaction = manager.begin(node.take_process_id(), Interrupts())
+        try:
+            locked = [each for each in table_ids if await self._try_lock(transaction, each)]
+            if locked:
+                await manager.catch_up(transaction.interrupts)
+            overlay = CatalogOverlay(node.metadata.catalog)
+            for table in filter(None, map(overlay.base.table, locked)):
+                if (kept := self._kept(table, until)) != table:
+                    overlay.put(kept)
+                    gone = set(table.side_storage_ids) - set(kept.side_storage_ids)
+                    transaction.cleared += map(storage_prefix, sorted(gone))
+            overlay.statements.append("VACUUM")
+            changes = overlay.changes(Author(committed_at=sql_timestamp(node.clock.wall_us())))
+            if changes is None:
+                await manager.commit(transaction)
+                return
+            await manager.commit(transaction, lambda: changes.encode(manager.recent_timestamp()))
+        except BaseException:
+            manager.rollback(transaction)
+            raise
+
+    async def _try_lock(self, transaction: Transaction, table_id: int) -> bool:
+        take = self._node.transactions.table_locks.take
+        for resource in (table_id, object_resource(table_id)):
+            if await take(transaction, resource, SHARE_UPDATE_EXCLUSIVE, waits=False) is Taken.NOT:
+                return False
+        return True

@@ -1,0 +1,48 @@
+"""Runs one DDL statement of a session: its event triggers, and its change of the catalog."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+from nodedb.session.statements.ddl.ddl import change_catalog
+from nodedb.session.statements.ddl.events import WatchedCommand
+from nodedb.session.statements.ddl.online_distribution import move_large_tables
+from sql.ast.ddl import AlterTable, CreateIndex
+from sql.catalog.routines import EventTrigger
+from sql.ddl.command_names import command_name
+from sql.ddl.event_triggers import is_watched
+from sql.ddl.execute import execute_ddl
+
+if TYPE_CHECKING:
+    from nodedb.session.context.context import SessionContext
+    from sql.ast.ddl import DdlStatement
+
+
+async def run_ddl(
+    session: SessionContext, statement: DdlStatement, *, in_multi_statement: bool
+) -> str:
+    """Run one DDL statement in the transaction's overlay; returns its command tag.
+
+    On an error the overlay may hold part of the statement: the block fails.
+    """
+    session.block.ensure_transaction(session.query_start)
+    session.check_writable(command_name(statement))
+    in_block = session.block.state == "open" or in_multi_statement or session.is_pipelined
+    command = None
+    if session.catalog().snapshot.has_any(EventTrigger) and is_watched(statement):
+        command = WatchedCommand(session, statement)
+        command.start()
+        if isinstance(statement, CreateIndex) and not statement.concurrently:
+            # An online build commits, and then a trigger could no longer refuse the index.
+            in_block |= command.has_end_triggers
+    if isinstance(statement, AlterTable) and not in_block and session.ends_batch:
+        await move_large_tables(session, statement)
+    transaction = session.block.ensure_transaction(session.query_start)
+    plan = partial(execute_ddl, statement) if command is None else command.plan
+    tag = await change_catalog(session, plan, in_block=in_block)
+    if command is not None:
+        command.end()
+    session.has_on_commit_tables |= bool(getattr(statement, "on_commit", ""))
+    session.node.transactions.end_statement(transaction)
+    return tag
