@@ -234,3 +234,22 @@ def test_amid_an_upgrade_and_after_it(tmp_path: Path, doctor: Doctor) -> None:
                 assert "restart" in shell(finding["command"])
         doctor.misses("mixed-releases")
         doctor.remedies(doctor.names("version-not-raised", f"all nodes know version {VERSION}"))
+
+
+@causes("small-table-hashed")
+def test_a_small_table_that_is_hashed_by_nobodys_choice(
+    shared: ClusterProcess, doctor: Doctor
+) -> None:
+    node = shared.nodes[0]
+    query(node, "CREATE TABLE chosen (id int) WITH (distribution = 'hash')")
+    query(
+        node,
+        "CREATE TABLE \"Grown\" WITH (distribution = 'hash')"
+        " AS SELECT repeat('x', 200) FROM generate_series(1, 4000)",
+    )
+    query(node, "ALTER CLUSTER SET home_table_size_max = 1")
+    query(node, 'ALTER TABLE "Grown" RESET (distribution)')
+    assert "small-table-hashed" not in doctor.at("--url", url(node)).checks()
+    query(node, "ALTER CLUSTER RESET home_table_size_max")
+    doctor.remedies(doctor.names("small-table-hashed", '"Grown"'))
+    query(node, 'DROP TABLE chosen, "Grown"')

@@ -2,18 +2,22 @@
 
 import contextlib
 import os
+import shlex
 import subprocess
 from pathlib import Path
 
 import pytest
 
-from tests.lib.cluster_process import READY_SECONDS, http, running_cluster, wait_for
+from tests.doctor.practice import Doctor
+from tests.lib.cluster_process import READY_SECONDS, http, query, running_cluster, wait_for
 from tests.lib.node_process import NODEDB, NodeProcess, run_to_end, running
 from tests.lib.releases import unpack
 from tests.lib.servers import has_spread
 from tests.upgrade.help_desk import HelpDesk
+from tests.upgrade.test_rolling import is_raised
 
 pytestmark = pytest.mark.timeout(600)
+TABLES_WITH_ROWS = ("embedding", "ticket_0", "ticket_1", "ticket_north")
 
 
 @pytest.fixture(scope="module")
@@ -56,7 +60,10 @@ def test_a_store_that_was_killed_under_load_and_its_backup(
 def test_a_default_cluster_is_replaced_node_by_node(
     tmp_path: Path, old_release: dict[str, str]
 ) -> None:
-    """Two nodes are drained, as the manual says. One is killed, so its log has to be replayed."""
+    """Two nodes are drained, as the manual says. One is killed, so its log has to be replayed.
+
+    Then the version is raised, and the tables go home, still under load.
+    """
     with running_cluster(tmp_path, environment=old_release) as cluster:
         wait_for(lambda: has_spread(cluster), READY_SECONDS, "rows led by every node")
         desk = HelpDesk(cluster.nodes)
@@ -73,4 +80,18 @@ def test_a_default_cluster_is_replaced_node_by_node(
                 node.start()
                 wait_for(lambda n=node: http(n, "/health/ready")[0] == 200, READY_SECONDS, "ready")
                 desk.go_on()
+            wait_for(lambda: is_raised(node), READY_SECONDS, "the new version")
+            bring_tables_home(node)
+            desk.go_on()
         desk.check()
+
+
+def bring_tables_home(node: NodeProcess) -> None:
+    """Run the statements that doctor gives for the tables of the older release."""
+    doctor = Doctor().at("--url", url_of(node))
+    findings = [f for f in doctor.report()["findings"] if f["check"] == "small-table-hashed"]
+    assert len(findings) == len(TABLES_WITH_ROWS)
+    for finding in findings:
+        query(node, shlex.split(finding["command"])[-1])
+    at_home = "SELECT table_name FROM nodedb_internal.table_distributions WHERE home = 'nodedb'"
+    assert query(node, at_home) == [(name,) for name in TABLES_WITH_ROWS]

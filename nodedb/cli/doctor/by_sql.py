@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import msgspec
 
+from cluster.metadata.data import HOMES_VERSION
 from nodedb.cli.doctor import facts as f
 
 if TYPE_CHECKING:
@@ -55,6 +56,16 @@ _SEQUENCES: Final = """
     WHERE NOT cycle AND last_value IS NOT NULL AND max_value::float8 > min_value::float8"""
 _SCHEDULES: Final = """
     SELECT name FROM nodedb_internal.schedules WHERE enabled AND last_status = 'failed'"""
+
+# A table with distribute_by was hashed on purpose, also by a release that did not note that.
+_HASHED_TABLES: Final = """
+    SELECT format('%I.%I', n.nspname, c.relname) AS name,
+           pg_total_relation_size(c.oid) AS byte_count
+    FROM nodedb_internal.table_distributions d JOIN pg_namespace n ON n.nspname = d.schema_name
+    JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = d.table_name
+    WHERE d.distribution = 'hash' AND NOT d.is_fixed AND c.relkind IN ('r', 'm')
+      AND c.relpersistence <> 't'
+      AND coalesce(array_to_string(c.reloptions, ' '), '') !~ 'distribute_by=' ORDER BY 1"""
 
 
 class NotAnswered(Exception):
@@ -116,6 +127,10 @@ def gather_by_sql(ask: Ask, unseen: list[str]) -> f.ClusterFacts:
     if len(names) > DATABASES_MAX:
         unseen.append(f"{len(names) - DATABASES_MAX} databases beyond the first {DATABASES_MAX}")
     cluster.databases = [_database(asker, name) for name in names[:DATABASES_MAX]]
+    if cluster.cluster_version >= HOMES_VERSION:
+        for each in cluster.databases:
+            what = f"distributions in database {each.name}"
+            each.hashed_tables = asker.rows(what, _HASHED_TABLES, f.HashedTable, each.name)
     return cluster
 
 

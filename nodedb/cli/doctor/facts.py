@@ -144,6 +144,13 @@ class OutdatedIndex(msgspec.Struct, frozen=True, kw_only=True):
     reason: str
 
 
+class HashedTable(msgspec.Struct, frozen=True, kw_only=True):
+    """A table that is hashed although nobody chose that, with its size."""
+
+    name: str
+    byte_count: int
+
+
 class ExaminedDatabase(msgspec.Struct, kw_only=True):
     """Names are quoted for SQL, and have their schemas."""
 
@@ -153,6 +160,7 @@ class ExaminedDatabase(msgspec.Struct, kw_only=True):
     outdated_indexes: list[OutdatedIndex] = []
     sequences: list[ExaminedSequence] = []
     failing_schedules: list[FailingSchedule] = []
+    hashed_tables: list[HashedTable] = []
 
 
 class ClusterFacts(msgspec.Struct, kw_only=True):

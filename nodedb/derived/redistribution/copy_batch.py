@@ -87,25 +87,26 @@ class CopyBatch:
             await store.delete(self._target, outdated)
         if self._rows:
             await store.insert(self._target, self._rows)
+        store.transaction.moves.clear()  # No statement waits to learn where these rows went.
 
     async def make_way(self, store: StatementStore) -> bool:
         """Add the outdated rows that have its rows' unique keys; tell whether there is any."""
         codec, makers = self._codec, dict(self._target.makers)
-        holders: dict[bytes, Row] = {}
-        for index in codec.filled_indexes:
-            if index.is_unique:
-                values = filter(None, (index_values(index, makers, row) for row in self._rows))
-                keys = [each for each in values if index.shared_key(each) is not None]
-                for rows in await store.get_by_index(self._target, index.index_id, keys):
-                    holders.update(zip(map(codec.key_of, rows), rows, strict=True))
-        for key in self.keys:
-            holders.pop(key, None)
-        places = list(map(codec.clustering_of, holders.values()))
-        present = await self._reader.get_many(self._source, places)
-        outdated = [
+        entries = [
             key
-            for (key, row), now in zip(holders.items(), present, strict=True)
-            if now is None or codec.encode(now) != codec.encode(row)
+            for index in codec.filled_indexes
+            for row in (self._rows if index.is_unique else ())
+            if (values := index_values(index, makers, row)) is not None
+            and (key := index.shared_key(values)) is not None
         ]
-        self.keys += outdated
+        pointers, skipped = await store.read_at(entries, vshards_of_keys(entries, codec.home))
+        places = [codec.decode_clustering(each[skipped:]) for each in pointers if each]
+        holders = await store.get_many(self._target.table, places)
+        originals = await self._reader.get_many(self._source, places)
+        outdated = {
+            codec.key_of(row)
+            for row, original in zip(holders, originals, strict=True)
+            if row is not None and (original is None or codec.encode(original) != codec.encode(row))
+        }.difference(self.keys)
+        self.keys += sorted(outdated)
         return bool(outdated)

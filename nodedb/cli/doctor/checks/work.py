@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from cluster.metadata.oracle import physical_ms
+from cluster.metadata.settings import value_of
 from nodedb.backup.log.archiver import SLOT_PREFIX
 from nodedb.cli.doctor.facts import ClusterFacts
 from nodedb.cli.doctor.findings import CheckList, DoctorFinding, FindingWeight, time_words
@@ -160,6 +161,27 @@ def index_outdated(
                 action,
                 sql_command(facts, f"REINDEX INDEX {index.name}", database=database.name),
             )
+
+
+@CHECKS.add
+def small_table_hashed(
+    cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
+) -> Iterator[DoctorFinding]:
+    """Find a small table that is hashed although nobody chose that, as after an upgrade."""
+    name = "home_table_size_max"
+    limit = int(value_of(name, cluster.settings.get((0, name)))) << 20
+    for database in cluster.databases:
+        for table in database.hashed_tables:
+            if not limit or table.byte_count <= limit // 2:  # What ``auto`` brings home.
+                statement = f"ALTER TABLE {table.name} SET (distribution = 'auto')"
+                yield DoctorFinding(
+                    FindingWeight.NOTE,
+                    f"table {table.name} in database {database.name} is small, but hashed over all "
+                    "groups",
+                    "At home its statements take fewer messages; writers go on while it moves. "
+                    "If it needs more than one core, say so: SET (distribution = 'hash').",
+                    sql_command(facts, statement, database=database.name),
+                )
 
 
 @CHECKS.add
