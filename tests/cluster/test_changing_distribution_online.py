@@ -139,15 +139,16 @@ def test_a_change_that_does_not_fit_is_refused_before_it_begins(tmp_path):
     flags = "--map-bytes", str(64 << 20)
     with running(tmp_path / "store", *flags) as node:
         query(node, "CREATE TABLE t (id int PRIMARY KEY, body text)")
-        for first in range(0, 15_000, 1000):
-            insert = "INSERT INTO t SELECT g, repeat('b', 1900) FROM generate_series(%s::int, %s) g"
+        for first in range(0, 28_000, 1000):
+            insert = "INSERT INTO t SELECT g, repeat('b', 900) FROM generate_series(%s::int, %s) g"
             query(node, insert, first, first + 999)
-        before = hashed_keys(node)
+        assert node.stop() == 0  # A node measures its store as it starts, and then each second.
+        before = hashed_keys(node.start())
         left = "SELECT count(*) FROM t"
         for text in (TO_HASH, f"BEGIN; {TO_HASH}"):
             with pytest.raises(errors.DiskFull, match="could not change the distribution"):
                 query(node, text)
-        assert (hashed_keys(node), query(node, left)) == (before, [(15_000,)])
+        assert (hashed_keys(node), query(node, left)) == (before, [(28_000,)])
 
 
 def test_the_cluster_hashes_a_table_that_outgrows_its_home(tmp_path):
