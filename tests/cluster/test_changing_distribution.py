@@ -24,14 +24,15 @@ SIZES = pytest.mark.parametrize("rows", [30, 2500], ids=["locked", "online"])
 _numbers = itertools.count()
 
 
-@pytest.fixture(scope="module", params=["standalone", "cluster"])
+@pytest.fixture(scope="module", params=["standalone", "one group", "cluster"])
 def nodes(request, tmp_path_factory):
     directory = tmp_path_factory.mktemp("distribution")
     if request.param == "standalone":
         with running(directory / "store") as node:
             yield [node]
     else:
-        with running_cluster(directory) as cluster:
+        flags = ("--num-groups", "1") if request.param == "one group" else ()
+        with running_cluster(directory, 3, *flags) as cluster:
             yield cluster.nodes
 
 
@@ -116,8 +117,16 @@ def test_older_snapshots_read_the_former_storage(connect, start, end, rows):
     for connection in (old, serial, past):
         assert emails(connection) == {("e7",)}
         assert contents(connection) == before
+        with connection.cursor().copy("COPY t (email) TO STDOUT") as copy:
+            assert ("e7",) in list(copy.rows())
+        connection.execute("DECLARE c CURSOR FOR SELECT count(*) FROM t")
+        assert rows_of(connection, "FETCH c") == [(rows,)]
     past.execute("COMMIT")
     assert emails(past) == {("second",)}
+    ((exported,),) = rows_of(old, "SELECT pg_export_snapshot()")
+    past.execute(f"BEGIN ISOLATION LEVEL REPEATABLE READ; SET TRANSACTION SNAPSHOT '{exported}'")
+    assert emails(past) == {("e7",)}
+    past.execute("COMMIT")
     for text in ("UPDATE t SET code = 1 WHERE id = 7", "INSERT INTO child VALUES (3)"):
         with pytest.raises(errors.SerializationFailure), old.transaction():
             old.execute(text)
@@ -183,6 +192,19 @@ def test_auto_brings_a_small_table_home_and_other_kinds_change_too(connect):
     connection.execute("ALTER MATERIALIZED VIEW c SET (distribution = home)")
     assert {distribution_of(connection, name) for name in "ab"} == {"home"}
     assert rows_of(connection, "TABLE a UNION ALL TABLE b UNION ALL TABLE c") == [(1,)] * 3
+
+
+def test_ddl_under_an_older_snapshot_checks_the_present_rows(connect):
+    admin, old = connect(), connect()
+    admin.execute("""
+        CREATE DOMAIN amount AS int; CREATE TABLE other (id int);
+        CREATE TABLE a (n amount) WITH (distribution = 'hash'); INSERT INTO a VALUES (-1)
+    """)
+    old.execute("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT * FROM other")
+    change(admin, "a", "home")
+    for text in ("ALTER DOMAIN amount ADD CHECK (VALUE > 0)", "ALTER TABLE a ADD CHECK (n > 0)"):
+        with pytest.raises(errors.CheckViolation), old.transaction():
+            old.execute(text)
 
 
 def test_bad_requests_are_refused(connect):

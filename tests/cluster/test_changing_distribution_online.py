@@ -158,6 +158,11 @@ def test_the_cluster_hashes_a_table_that_outgrows_its_home(tmp_path):
         make_table(node, 6000, "fixed", "WITH (distribution = 'home')")
         make_table(node, 100, "small")
         make_table(node, 6000)
+        query(
+            node,
+            "CREATE FUNCTION twice(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql"
+            " AS 'BEGIN RETURN (SELECT 2 * n); END'; CREATE UNIQUE INDEX ON t (twice(id))",
+        )
         query(node, "ALTER CLUSTER SET home_table_size_max = 1")
         shown = "SELECT table_name, distribution, is_fixed FROM nodedb_internal.table_distributions"
         expected = [("fixed", "home", True), ("small", "home", False), ("t", "hash", False)]
@@ -169,3 +174,5 @@ def test_the_cluster_hashes_a_table_that_outgrows_its_home(tmp_path):
         assert "above home_table_size_max (1 MiB)" in reason
         query(node, "ALTER TABLE t RESET (distribution)")
         assert query(node, shown) == expected
+        query(node, "ALTER TABLE t SET (distribution = 'home')")
+        assert query(node, "SELECT id FROM t WHERE twice(id) = 14") == [(7,)]

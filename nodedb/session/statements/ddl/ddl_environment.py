@@ -408,7 +408,8 @@ class SessionDdlEnvironment:
 
     async def any_row(self, table: Table, test: Callable[[Row, ExecutionContext], bool]) -> bool:
         """Tell whether a test holds for some row of a table."""
-        return await schema_rows.any_row(self._session, table, test)
+        with self._reading_newest():
+            return await schema_rows.any_row(self._session, table, test)
 
     async def validate_not_null(self, table: Table, column: Column) -> None:
         """Check that a column holds no NULL."""
