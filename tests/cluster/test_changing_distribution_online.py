@@ -176,3 +176,24 @@ def test_the_cluster_hashes_a_table_that_outgrows_its_home(tmp_path):
         assert query(node, shown) == expected
         query(node, "ALTER TABLE t SET (distribution = 'home')")
         assert query(node, "SELECT id FROM t WHERE twice(id) = 14") == [(7,)]
+
+
+def test_rows_move_between_groups_while_a_change_waits(tmp_path):
+    with running_cluster(tmp_path) as cluster:
+        node = cluster.nodes[0]
+        wait_for(lambda: has_spread(cluster), WAIT_SECONDS, "rows led by every node")
+        make_table(node)
+        place = "SELECT vshard_id, group_id FROM nodedb_internal.table_distributions"
+        ((home, first),) = query(node, place)
+        reader, statement = held_before_the_swap(node)
+        for gone, group_id in enumerate((first % 3 + 1, first), 1):
+            query(node, f"ALTER CLUSTER MOVE VSHARDS {home} TO GROUP {group_id}")
+            wait_for(lambda g=group_id: query(node, place) == [(home, g)], WAIT_SECONDS, "move")
+            query(node, f"DELETE FROM t WHERE id = {gone}")
+        reader.execute("COMMIT")
+        assert statement.end() is None
+        assert query(node, "SELECT count(*), min(id) FROM t") == [(ROWS - 2, 3)]
+        query(node, "ALTER GROUP 3 MERGE INTO 2")
+        wait_for(lambda: not query(node, "SHOW MIGRATIONS"), WAIT_SECONDS, "emptied group")
+        query(node, "ALTER TABLE t SET (distribution = 'home')")
+        assert query(node, "SELECT count(*), min(id) FROM t") == [(ROWS - 2, 3)]

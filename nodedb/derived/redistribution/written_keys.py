@@ -25,13 +25,13 @@ class WrittenKeys:
         """Some writes are unknown: a log has just begun, overflowed, or gone with its leader."""
         self._table = table
         self._places: dict[int, ChangesPlace] = {}
+        self._cutover = 0
+        """When the table's home last moved."""
 
     async def follow(self, store: StatementStore) -> None:
         """Learn of all writes up to a view's timestamp, and perhaps of later ones."""
         versions = store.versions(self._table)
-        # A group that has lost the table's vshards may have logged writes before that.
-        groups = set(self._owners(store))
-        for group_id in sorted(groups | self._places.keys()):
+        for group_id in self._groups(store):
             count = PAGE_ENTRIES
             while count == PAGE_ENTRIES:
                 page = await versions.changes(group_id, self._places.get(group_id))
@@ -39,16 +39,17 @@ class WrittenKeys:
                 for key, vshard, timestamp in page.changes or ():
                     self.keys[key] = vshard, max(timestamp, self.keys.get(key, (0, 0))[1])
                 self._places[group_id], count = page.place, len(page.changes or ())
-            if group_id not in groups:
-                del self._places[group_id]
 
-    def _owners(self, store: StatementStore) -> Sequence[int]:
+    def _groups(self, store: StatementStore) -> Sequence[int]:
+        """Return the groups that can have logged writes since the last call, or note a gap."""
         if store.routed is None:
             return (FIRST_DATA_GROUP,)
-        start, home = store.codec_of(self._table).rows.prefix, self._table.home
-        return store.routed.router.routing.groups_of(
-            start, (home,) if home else (), store.timestamp
-        )
+        routing, home = store.routed.router.routing, self._table.home
+        if not home:
+            return routing.groups  # Also those that have had vshards only for a moment.
+        if (cutover := routing.last_cutover_of((home,))) > self._cutover:
+            self._cutover, self.has_gap = cutover, True
+        return (routing.group_at(home),)
 
     def forget(self, keys: Sequence[bytes], timestamp: int) -> None:
         """Note that rows were copied as of a timestamp. Those with a later write stay."""
