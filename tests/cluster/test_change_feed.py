@@ -26,8 +26,12 @@ def changes(node: NodeProcess) -> list[str]:
     return [data for (data,) in query(node, f"SELECT data FROM {CHANGES}")]
 
 
-def test_feed_survives_vshard_moves_table_rewrites_and_a_kill(tmp_path: Path) -> None:
-    with running(tmp_path / "store", groups="3") as node:
+@pytest.mark.parametrize(("distribution", "last"), [("hash", 1023), ("home", 1024)])
+def test_feed_survives_vshard_moves_table_rewrites_and_a_kill(
+    tmp_path: Path, distribution: str, last: int
+) -> None:
+    flags = "--set", f"nodedb.distribution={distribution}"
+    with running(tmp_path / "store", *flags, groups="3") as node:
         query(node, "ALTER CLUSTER SET rebalance_interval = 0")
         query(node, "CREATE TABLE t (a int PRIMARY KEY, b int, c text)")
         query(
@@ -37,7 +41,7 @@ def test_feed_survives_vshard_moves_table_rewrites_and_a_kill(tmp_path: Path) ->
         )
         query(node, CREATE)
         query(node, "UPDATE t SET b = 1")
-        query(node, "ALTER CLUSTER MOVE VSHARDS 0-1023 TO GROUP 2")
+        query(node, f"ALTER CLUSTER MOVE VSHARDS 0-{last} TO GROUP 2")
         wait_for(lambda: query(node, OWNERS) == [(2,)], 60, "the move")
         query(node, "ALTER GROUP 2 SPLIT")
         wait_for(lambda: len(query(node, OWNERS)) == 2, 60, "the split")
