@@ -100,6 +100,7 @@ class TransactionBlock:
         "point_store",
         "read_timestamp",
         "record_request",
+        "shared_snapshot",
         "started_at",
         "state",
         "statistics",
@@ -170,6 +171,8 @@ class TransactionBlock:
         """
         self.record_request: Callable[[Transaction], Awaitable[None]] | None = None
         """At a home's leader, adds the record of a forwarded request to what ``commit`` writes."""
+        self.shared_snapshot = 0
+        """The caller's snapshot, while a stable function's statement is planned for it."""
         self.read_timestamp = 0
         """Where the transaction reads in the past, at this timestamp; 0: it does not."""
         self.gateway_timestamp = 0

@@ -85,7 +85,8 @@ async def new_context(
     context = session.make_context(parameters, store.newest() if session.reads_newest else store)
     if plan is not None:
         context.relations = plan.lock_relations
-        if transaction.is_snapshot and plan.is_read_only and (storages := older_storages(session)):
+        is_old = transaction.is_snapshot or session.block.shared_snapshot
+        if is_old and plan.is_read_only and (storages := older_storages(session)):
             # Partitions are planned when they are first read.
             catalog = session.catalog()
             context.catalog = catalog.over(with_storages(catalog.all_databases, storages))

@@ -8,6 +8,7 @@ lock there gets 40001 (PROTOCOL rule 126).
 
 from __future__ import annotations
 
+from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -19,6 +20,8 @@ from sql.catalog.descriptor import Table
 from sql.errors import SnapshotTooOld
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from nodedb.kv.metadata.changed import ChangeTimes
     from nodedb.session.context.context import SessionContext
     from nodedb.session.plans.plan_cache import PreparedPlan
@@ -32,7 +35,7 @@ OlderStorages = tuple[tuple[int, "FormerStorage | None"], ...]
 def older_storages(session: SessionContext) -> OlderStorages:
     """Return the tables whose present storage is too new for the session's snapshot."""
     transaction, changed = session.block.transaction, session.node.metadata.changed
-    timestamp = session.block.read_timestamp
+    timestamp = session.block.read_timestamp or session.block.shared_snapshot
     if transaction is not None and transaction.is_snapshot:
         timestamp = transaction.snapshot
     if not 0 < timestamp < changed.last_succession or session.reads_newest:
@@ -43,6 +46,17 @@ def older_storages(session: SessionContext) -> OlderStorages:
         for table in tables
         if changed.storage_since(table.storage_id) > timestamp
     )
+
+
+@contextmanager
+def sharing(session: SessionContext, timestamp: int) -> Iterator[None]:
+    """Plan and admit for the older snapshot of a READ COMMITTED caller (PROTOCOL rule 113)."""
+    block = session.block
+    before, block.shared_snapshot = block.shared_snapshot, timestamp
+    try:
+        yield
+    finally:
+        block.shared_snapshot = before
 
 
 def _succeeded(changed: ChangeTimes, catalog: CatalogSnapshot) -> list[Table]:

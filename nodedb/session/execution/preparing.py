@@ -80,7 +80,8 @@ def defining_query(session: SessionContext, query: u.Statement) -> Portal:
 def _readable_catalog(session: SessionContext) -> SessionCatalog:
     """Return the catalog to plan with: for an old snapshot, with its indexes and storages."""
     catalog, transaction = session.catalog(), session.block.transaction
-    if transaction is None or not transaction.is_snapshot or not transaction.snapshot:
+    is_old = transaction is not None and transaction.is_snapshot and transaction.snapshot
+    if not (is_old or session.block.shared_snapshot):
         return catalog
     readable = index_visibility.readable_catalog(catalog.all_databases, session.block.first_catalog)
     if storages := older_storages(session):

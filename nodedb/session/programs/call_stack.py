@@ -161,11 +161,13 @@ class CallStack:
                 break
         return owner
 
-    def has_caller_store(self) -> bool:
-        """Tell whether ``caller_store`` can answer without a new snapshot."""
+    def shared_snapshot(self) -> int:
+        """Return the snapshot that the running program has from its caller, or 0 if it has none."""
+        if not self.activations or self.activations[-1].is_volatile:
+            return 0
         owner = self._snapshot_owner()
         store = owner.store or owner.caller.store
-        return store is not None and not store.is_partial
+        return 0 if store is None or store.is_partial else store.timestamp
 
     def caller_store(self) -> StatementStore:
         """Return the rows as the statement sees them that has called a program not volatile."""

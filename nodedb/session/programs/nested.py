@@ -12,7 +12,7 @@ from nodedb.session.context.api import ResultColumn
 from nodedb.session.context.prepared import Portal, PreparedStatement
 from nodedb.session.context.statement_tracking import counts_for, note_planning
 from nodedb.session.execution import admission, cursors, preparing
-from nodedb.session.execution.older_storages import older_storages
+from nodedb.session.execution.older_storages import older_storages, sharing
 from nodedb.session.plans.plan_cache import is_dml
 from nodedb.session.programs.nested_plans import NestedPlan
 from nodedb.session.programs.nested_utility import run_utility
@@ -206,16 +206,36 @@ class NestedStatement:
             key = key, session.block.first_catalog.schema_version  # Which indexes it can read.
             if older_storages(session):
                 key = key, transaction.id
-        found = self._plans.get(key)
-        if found is None:
-            self._prepared.plan = self._prepared.columns = None
-            started = session.node.clock.monotonic()
-            found = NestedPlan(session, preparing.plan(session, self._prepared))
-            if session.settings.tracks_planning and session.settings.tracked_statements == "all":
-                note_planning(session, self.text, started, is_nested=True)
-            if len(self._plans) >= _PLANS_MAX:
-                self._plans.clear()
-            self._plans[key] = found
+        elif (
+            transaction is not None
+            and session.block.first_catalog is not session.node.metadata.catalog
+        ):
+            return self._plan_after_ddl(key, transaction.id)
+        return self._plans.get(key) or self._plan_anew(key)
+
+    def _plan_after_ddl(self, key: object, transaction_id: int) -> NestedPlan:
+        """Avoid the indexes and storages that are newer than the caller's snapshot (rule 113)."""
+        session, timestamp = self._session, self._stack.shared_snapshot()
+        found = self._plans.get(key) or self._plan_anew(key)
+        changed_at = session.node.metadata.changed.newest_of
+        if not (timestamp and found.plan.is_read_only):
+            return found
+        if changed_at(found.plan.bound.relations) <= timestamp:
+            return found
+        key = key, transaction_id, timestamp
+        with sharing(session, timestamp):
+            return self._plans.get(key) or self._plan_anew(key)
+
+    def _plan_anew(self, key: object) -> NestedPlan:
+        session = self._session
+        self._prepared.plan = self._prepared.columns = None
+        started = session.node.clock.monotonic()
+        found = NestedPlan(session, preparing.plan(session, self._prepared))
+        if session.settings.tracks_planning and session.settings.tracked_statements == "all":
+            note_planning(session, self.text, started, is_nested=True)
+        if len(self._plans) >= _PLANS_MAX:
+            self._plans.clear()
+        self._plans[key] = found
         return found
 
     async def _locked_plan(self, values: tuple[Datum, ...] | None = None) -> NestedPlan:
@@ -286,8 +306,13 @@ class NestedStatement:
             admission.check_not_in_work(self._session, found.plan)
         is_volatile = self._stack.activations[-1].is_volatile
         if not is_volatile:
-            reads = "none" if self._stack.has_caller_store() else "any"
-        context = await admission.new_context(self._session, values, found.plan, reads=reads)
+            reads = "none" if self._stack.shared_snapshot() else "any"
+        admitting = admission.new_context(self._session, values, found.plan, reads=reads)
+        if found.shared_snapshot:
+            with sharing(self._session, found.shared_snapshot):
+                context = await admitting
+        else:
+            context = await admitting
         if not is_volatile:
             context.store = self._stack.caller_store()
         return context
@@ -326,7 +351,8 @@ class NestedStatement:
                 # WHERE CURRENT OF can name it.
                 if found.with_keys is None:
                     keyed = prepared.carrying(replace(self.statement, keeps_keys=True))
-                    found.with_keys = preparing.plan(session, keyed)
+                    with sharing(session, found.shared_snapshot):
+                        found.with_keys = preparing.plan(session, keyed)
                 prepared.plan = found.with_keys
             cursors.start(session, portal, await self._admit(found, values))
             cursors.allow_scrolling(portal, scroll=False if is_anonymous else scroll)

@@ -49,6 +49,8 @@ class NestedPlan:
 
     def __init__(self, session: SessionContext, plan: PreparedPlan) -> None:
         self.plan = plan
+        self.shared_snapshot = session.block.shared_snapshot
+        """The caller's snapshot, if the plan is only for that one."""
         bound = plan.bound
         self.command = bound.kind.upper()
         self.fields: RowFields | None = None
