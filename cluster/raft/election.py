@@ -223,7 +223,9 @@ class Election(Replication):
                 progress.checked_round = self._round
                 progress.checked_index = progress.next_index - 1
                 self._send_heartbeat(peer, self._round)
-        elif self.tells_commit_sparingly:
+        elif (
+            self.tells_commit_sparingly and now >= self._last_activity_at + self.commit_news_seconds
+        ):
             self._send_commit_index()
         self._maybe_quiesce(now)
 

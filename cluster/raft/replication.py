@@ -30,6 +30,8 @@ class Replication(Authority):
 
     tells_commit_sparingly = False
     """Peers that are sent nothing else hear of commits at the next tick, not at once."""
+    commit_news_seconds = 0.0
+    """Such a tick also waits until the log has rested for so long: the next append tells them."""
     _transfer_deadline = 0.0
     _timeout_now_is_sent = False
     _quiesce_round = 0

@@ -73,6 +73,8 @@ LOG_DELAY_ITERATIONS: Final = 4
 """The iterations that a batched entry waits: more than a frame does, so peers work meanwhile."""
 REPLICATED_ENTRY_BYTES_MAX: Final = 48 * 1024 * 1024
 """An entry that goes to peers must fit into a frame of the transport, with room to spare."""
+COMMIT_NEWS_SECONDS: Final = 0.05
+"""A group that is written more often than this sends no messages only to tell of its commits."""
 JOB_BYTES: Final = 256 * 1024
 """A shorter flush takes less than handing it to a thread, unless the disk is busy."""
 
@@ -207,6 +209,8 @@ class Replicator:
             self.applier.are_groups_independent = self._has_peers
             for replica in self.replicas.values():
                 replica.core.tells_commit_sparingly = replica.group_id != METADATA_GROUP
+            # Statements do wait for their own replica of the first group, which has system rows.
+            core.commit_news_seconds = COMMIT_NEWS_SECONDS
         self.applier.note_unsaved()
 
     def remove_group(self, group_id: int, floor: EntryId) -> bool:

@@ -1017,6 +1017,19 @@ def test_forced_vote_request_is_answered_and_its_term_deposes_the_leader() -> No
     cluster.run_until(lambda: cluster.leader is not None)
 
 
+def test_sparing_leader_may_wait_for_the_next_append_to_announce_a_commit() -> None:
+    cluster = RaftCluster([1, 2, 3], config=CONFIG)
+    leader = cluster.elect(1)
+    leader.tells_commit_sparingly = True
+    leader.commit_news_seconds = 1.5 * CONFIG.tick_ms / 1000
+    _, index = cluster.propose(1, b"x")
+    cluster.deliver_all()
+    for known in (index - 1, index):
+        cluster.tick(CONFIG.tick_ms)
+        cluster.deliver_all()
+        assert (leader.commit_index, cluster.core(2).commit_index) == (index, known)
+
+
 def test_sparing_leader_announces_a_commit_at_its_next_tick() -> None:
     cluster = RaftCluster([1, 2, 3], config=CONFIG)
     leader = cluster.elect(1)
