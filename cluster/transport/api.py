@@ -100,6 +100,9 @@ class Stream(Protocol):
     async def send(self, chunk: bytes) -> None:
         """Hand over one chunk; waits for the window. Raises StreamBroken; ValueError: too long."""
 
+    def try_send(self, chunk: bytes) -> bool:
+        """Do as ``send`` if that takes no waiting and no error; else return False."""
+
     async def receive(self) -> bytes | None:
         """Return the next chunk, or None when the other side finished. Raises StreamBroken."""
 

@@ -41,6 +41,9 @@ WORK_SECONDS: Final = 0.0002
 
 Else two busy nodes would take turns: one works on all requests while the other waits.
 """
+STREAM_WORK_SECONDS: Final = 0.002
+"""The same for streams. A forwarded statement takes longer than a call, and a write for each
+would wake its gateway each time."""
 _failure_decoder: Final = msgspec.msgpack.Decoder(tuple[str, str])
 
 
@@ -397,7 +400,8 @@ class PeerSession:
                 if environment.now() > until:
                     if until:
                         self.flush()
-                    until = environment.now() + WORK_SECONDS
+                    is_part = frame_type == f.STREAM_PART
+                    until = environment.now() + (STREAM_WORK_SECONDS if is_part else WORK_SECONDS)
                 violation = self._on_frame(frame_type, tag, number, argument, payload)
                 if violation:
                     self.violate(violation)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from cluster.transport.api import StreamBroken
 from cluster.transport.completion import Completion, Loop
-from cluster.transport.config import CHUNK_BYTES_MAX
+from cluster.transport.config import CHUNK_BYTES_MAX, PART_BYTES_MAX
 from cluster.transport.flow import ReceiveWindow, SendWindow, part_cost, split
 
 if TYPE_CHECKING:
@@ -96,6 +96,20 @@ class StreamEnd:
                     break
                 await self._wait_to_write(room)
             self._io.send_part(self, part, is_last=place == len(parts))
+
+    def try_send(self, chunk: bytes) -> bool:
+        """Do as ``send`` if that takes no waiting and no error; else return False."""
+        assert not self._is_finished_here, "sent after finish"
+        if (
+            len(chunk) > PART_BYTES_MAX
+            or self.broken_by
+            or self._writer is not None
+            or self._io.room() is not None
+            or not self._send_window.take(part_cost(len(chunk)))
+        ):
+            return False
+        self._io.send_part(self, chunk, is_last=True)
+        return True
 
     async def receive(self) -> bytes | None:
         """Return the next chunk, or None when the other side finished. Raises StreamBroken."""

@@ -99,10 +99,10 @@ class Connection:
     """
 
     __slots__ = (
-        "_batch_start", "_farewell", "_feed", "_gate", "_handshake", "_has_fallen_back",
-        "_held_output", "_input", "_is_amid_batch", "_is_flush_wanted", "_is_input_paused",
-        "_long_input", "_on_end", "_repeatable", "_room", "_runner", "_templates", "_unfinished",
-        "decoder", "encoding", "io", "is_copying", "is_eof", "is_lost", "is_write_paused",
+        "_batch_start", "_farewell", "_feed", "_gate", "_handshake", "_held_output", "_input",
+        "_is_amid_batch", "_is_flush_wanted", "_is_input_paused", "_long_input", "_on_end",
+        "_parked", "_repeatable", "_room", "_runner", "_templates", "_unfinished", "decoder",
+        "encoding", "has_fallen_back", "io", "is_copying", "is_eof", "is_lost", "is_write_paused",
         "may_answer_directly", "out", "run_command", "session", "settings", "shapes",
         "startup_decoder", "steps",
     )  # fmt: skip
@@ -149,12 +149,14 @@ class Connection:
         # True while the coroutine waits for the first message of what comes next.
         self.may_answer_directly = False
         # True if the fast path has just fallen back on the messages that the coroutine sees next.
-        self._has_fallen_back = False
+        self.has_fallen_back = False
         # A fast-path statement that waits for its commit or for a row: the statement, its template
         # (None for a simple query), the coroutine's waiter for input, and the client's packet.
         self._unfinished: tuple[FastPath, Template | None, Waiter[None], bytes] | None = None
         # The client's packet, if another node may run it should this one lose its leadership.
         self._repeatable: bytes | None = None
+        # The coroutine's waiter for input, while another node answers the client's packet.
+        self._parked: Waiter[None] | None = None
         self._runner = FlushingRunner(self.run(), self.ended, self.after_step)
 
     # What the driver calls.
@@ -360,6 +362,22 @@ class Connection:
             self._is_input_paused = False
             self.io.resume_input()
 
+    def park(self) -> None:
+        """Keep the waiting coroutine asleep, because the packet that came was sent elsewhere."""
+        self._parked, self._input = self._input, None
+        self.decoder.last_tag = _SYNC_TAG
+        self.steps += 1
+
+    def unpark(self, *, is_answered: bool) -> None:
+        """Wait for input again; without an answer, have the coroutine ask the gate to ``admit``."""
+        waiter, self._parked = self._parked, None
+        assert waiter is not None
+        if is_answered:
+            self._input = waiter
+            self._take_what_came(waiter)
+        else:
+            waiter.set_result(None)
+
     def start_batch(self) -> None:
         """Note that the next message begins a batch, which may have to be taken back."""
         self._batch_start = len(self.out)
@@ -374,7 +392,7 @@ class Connection:
     def end_batch(self, session: FrontEndSession, status: bytes) -> None:
         """Send ReadyForQuery with this transaction status."""
         self._is_amid_batch = False
-        self._has_fallen_back = False
+        self.has_fallen_back = False
         if session.has_asynchronous():
             self._append_asynchronous(session)
         self.out += backend.READY_FOR_QUERY[status]
@@ -383,7 +401,7 @@ class Connection:
     def begin_again(self, messages: bytes) -> None:
         """Take messages of an unanswered batch back into the input, to begin it again."""
         self.decoder.unread(messages)
-        self._is_amid_batch = self._has_fallen_back = False
+        self._is_amid_batch = self.has_fallen_back = False
 
     def append_ready(self, status: bytes) -> None:
         """Write ReadyForQuery for a message that followed the end of a batch."""
@@ -651,21 +669,21 @@ class Connection:
             if (known := recognise(self._templates, data)) is not None:
                 template, fast_path, values, formats = known
                 if gate is not None and gate.takes(fast_path):
-                    return False
+                    return self._send_at_once(data)
                 outcome = fast_path.run(values, formats)
             else:
                 template = None
                 text = query_text(data)
                 found = None if text is None else session.query_fast_path(text)
                 if found is None or (gate is not None and gate.takes(found[0])):
-                    return False
+                    return self._send_at_once(data)
                 fast_path = found[0]
                 outcome = fast_path.run_with(found[1])
         except Exception as error:  # noqa: BLE001  the coroutine reports it like any other
             self._fail_directly(error)
             return True
         if outcome is None:
-            self._has_fallen_back = template is None or not fast_path.is_outdated()
+            self.has_fallen_back = template is None or not fast_path.is_outdated()
             return False
         if outcome is True:
             self._send_answer(session, fast_path, template)
@@ -674,6 +692,9 @@ class Connection:
             self._input = None
             outcome.on_done(self._go_on)
         return True
+
+    def _send_at_once(self, data: bytes) -> bool:
+        return self._gate is not None and not self._is_amid_batch and self._gate.send_at_once(data)
 
     async def _answer_at_once(self, session: FrontEndSession, bind: m.Bind) -> bool:
         """Answer Bind and what usually follows, up to the Sync; False when nothing is done."""
@@ -688,8 +709,8 @@ class Connection:
         if len(formats) > 1 or (formats and formats[0] not in FORMAT_CODES) or is_long(bind):
             return False
         answer: AnswerAtOnce | None = None
-        fast_path = None if self._has_fallen_back else session.fast_path(bind.statement)
-        self._has_fallen_back = False
+        fast_path = None if self.has_fallen_back else session.fast_path(bind.statement)
+        self.has_fallen_back = False
         if fast_path is not None and await _complete(
             fast_path, fast_path.run(bind.parameters, bind.parameter_formats)
         ):
@@ -719,8 +740,8 @@ class Connection:
 
     async def _answer_query_at_once(self, session: FrontEndSession, text: str) -> bool:
         """Answer a simple query by the fast path; False when nothing is done."""
-        found = None if self._has_fallen_back else session.query_fast_path(text)
-        self._has_fallen_back = False
+        found = None if self.has_fallen_back else session.query_fast_path(text)
+        self.has_fallen_back = False
         if found is None:
             return False
         fast_path, parameters = found
@@ -775,7 +796,7 @@ class Connection:
         self._input = None
         if outcome is None:
             self.begin_again(data)
-            self._has_fallen_back = True
+            self.has_fallen_back = True
             waiter.set_result(None)
             return
         self._unfinished = fast_path, template, waiter, data

@@ -363,10 +363,13 @@ class ForwardedSession:
         self.is_in_batch = False
         session.block.completes = None
         is_idle = session.block.state == "idle"
+        changes = self._sync.export_changes(is_in_block=not is_idle)
+        if changes is not None and self.connection.encoding is None:
+            changes = without_texts(changes)  # The gateway reads Parse messages only in UTF-8.
         end = f.BatchEnd(
             number,
             self.session.transaction_status.decode(),
-            without_texts(self._sync.export_changes(is_in_block=not is_idle)),
+            changes,
             session.block.catalog_index,
             self._node.transactions.shown_timestamp(),
             *self._tied_state(),
@@ -388,6 +391,11 @@ class ForwardedSession:
     def takes(self, fast_path: FastPath) -> bool:
         """Return False, for the same reason."""
         del fast_path
+        return False
+
+    def send_at_once(self, data: bytes) -> bool:
+        """Return False, for the same reason."""
+        del data
         return False
 
     async def admit(self) -> None:

@@ -19,10 +19,13 @@ class Gate(Protocol):
 
     @property
     def is_home(self) -> bool:
-        """Tell whether the next batch will probably run here, so the fast path is worth trying."""
+        """Tell whether the next packet is worth a try by the fast path or ``send_at_once``."""
 
     def takes(self, fast_path: FastPath) -> bool:
         """Tell whether a statement has to be admitted, although it has a fast path here."""
+
+    def send_at_once(self, data: bytes) -> bool:
+        """Forward a packet that is one whole batch, without the coroutine; False: nothing done."""
 
     async def admit(self) -> None:
         """Return once the next messages are for the connection itself, or the input is used up.
@@ -51,6 +54,8 @@ class Gated(Protocol):
     encoding: Encoding | None
     run_command: Callable[[str], Awaitable[Result | None]] | None
     out: bytearray
+    has_fallen_back: bool
+    """True if the fast path has just given up on the next batch."""
     is_eof: bool
     is_lost: bool
     is_write_paused: bool
@@ -65,6 +70,12 @@ class Gated(Protocol):
 
     def resume_input(self, *, is_needed: bool = False) -> None:
         """Read from the socket again, once the input is used up or more of it is needed."""
+
+    def park(self) -> None:
+        """Keep the waiting coroutine asleep, because the packet that came was sent elsewhere."""
+
+    def unpark(self, *, is_answered: bool) -> None:
+        """Wait for input again; without an answer, have the coroutine ask the gate to ``admit``."""
 
     def start_batch(self) -> None:
         """Note that the next message begins a batch, which may have to be taken back."""

@@ -22,8 +22,6 @@ from nodedb.runtime.errors import LeaderChanged, SurelyNotCommitted
 from nodedb.session import state
 from nodedb.session.peers import message as f
 from nodedb.session.peers.retry import PAUSE_SECONDS_MIN
-from nodedb.txn import home_requests
-from nodedb.txn.home_requests import HomeRequest
 from nodedb.txn.liveness.calls import started
 from sql.errors import SqlError, StatementCompletionUnknown
 
@@ -35,6 +33,7 @@ if TYPE_CHECKING:
     from nodedb.runtime.waiter import Waiter
     from nodedb.session.context.home_leaders import HomeLeaders
     from nodedb.session.manager import SessionManager
+    from nodedb.txn.home_requests import HomeRequest
     from nodedb.txn.liveness.process import Liveness
     from nodedb.txn.transaction import Transaction
 
@@ -141,20 +140,21 @@ class HomeSession(ForwardedSession):
             self._home_request = None
             block.record_request = self._forbid_effects if self._may_refuse else None
             return False
-        home, slot, number = header.at_home
-        self._home_request = HomeRequest(home, self.gateway_epoch, slot, number)
+        self._home_request = self._homes.requests.named(self.gateway_epoch, *header.at_home)
         block.record_request = self._record
         if block.state == "idle":
             block.completes = _no_completion
-        elif block.state == "open" and not block.has_waiting_checks():
-            self._try_record()  # Then COMMIT can take its fast path.
+        elif block.state == "open" and not block.has_waiting_checks() and self._try_record():
+            block.record_request = None  # Then COMMIT can take its fast path.
         return False
 
     async def admit(self) -> None:
         """Wait for the epoch lease, under which the catalog that plans the batch is the newest."""
+        if self.is_in_batch and self._may_refuse and not self.context.leadership.may_serve:
+            await self._wait_for_lease()
+
+    async def _wait_for_lease(self) -> None:
         leadership, node = self.context.leadership, self._node
-        if not (self.is_in_batch and self._may_refuse) or leadership.may_serve:
-            return
         deadline = node.clock.monotonic() + LEASE_WAIT_SECONDS
         self.context.is_running = True  # So that a cancellation is not missed.
         try:
@@ -169,11 +169,13 @@ class HomeSession(ForwardedSession):
     async def recover(self, error: Exception) -> bool:
         """Refuse the batch in place of an error that the gateway may be able to avoid."""
         block = self.context.block
-        is_open = isinstance(error, StatementCompletionUnknown) and self._home_request is not None
+        may_have_committed = block.lasting_count != self._lasting_count
+        is_open = self._home_request is not None and (
+            isinstance(error, StatementCompletionUnknown)
+            or (isinstance(error, LeaderChanged) and may_have_committed)
+        )
         is_harmless = isinstance(error, LeaderChanged) or (
-            isinstance(error, SurelyNotCommitted)
-            and block.may_repeat
-            and block.lasting_count == self._lasting_count
+            isinstance(error, SurelyNotCommitted) and block.may_repeat and not may_have_committed
         )
         if self.is_in_batch and (
             is_open or (is_harmless and self._may_refuse and not self._has_sent)
@@ -199,25 +201,25 @@ class HomeSession(ForwardedSession):
         request = self._home_request
         if request is not None and self._has_effects(transaction):
             await self._homes.requests.claim(transaction, request)
-            home_requests.write(transaction, request, self._recorded())
+            self._homes.requests.record(transaction, request, self._recorded())
 
     def _try_record(self) -> bool:
-        """Do as ``_record`` if that takes no waiting."""
+        """Do as ``_record`` if that takes no waiting.
+
+        ``record_request`` stays set: a statement that runs again needs a new record.
+        """
         block, request = self.context.block, self._home_request
         transaction = block.transaction
         assert transaction is not None
         assert request is not None
         if not transaction.writes:
-            if not block.before_commit and not self._has_effects(transaction):
-                block.record_request = None
-            return block.record_request is None
+            return not block.before_commit and not self._has_effects(transaction)
         try:
             if not self._homes.requests.try_claim(transaction, request):
                 return False
-            home_requests.write(transaction, request, self._recorded())
+            self._homes.requests.record(transaction, request, self._recorded())
         except SqlError:
             return False  # The commit finds it again, and raises it.
-        block.record_request = None
         return True
 
     def _recorded(self) -> bytes:

@@ -11,7 +11,8 @@ Where one node coordinates, these do not move, and pin the session to that node:
 advisory locks, cursors WITH HOLD, temporary tables. The seed of random() stays where it was set.
 
 Under distributed coordination a session that has any of them is not forwarded (``may_leave``). What
-it acquires at its executor returns to the gateway (``tied_state``), except for the cursors.
+it acquires at its executor returns to the gateway (``tied_state``), except for cursors and
+temporary replication slots.
 """
 
 from __future__ import annotations
@@ -23,6 +24,7 @@ import msgspec
 
 from cluster.follower_read import Strong
 from nodedb.runtime.waiter import Interrupts
+from nodedb.session.context import roles
 from nodedb.session.context.prepared import PreparedNames, PreparedStatement, declared_type
 from nodedb.session.execution.preparing import PARAMETRIZED
 from nodedb.session.execution.result_shape import shape_of
@@ -57,6 +59,7 @@ ParsedTexts = dict[int, tuple[str, tuple[int, ...]]]
 """Texts of Parse messages and the type OIDs of their parameters, by ``checksum_of``."""
 HOLDS_LOCKS: Final = "it holds session-level advisory locks"
 _HOLDS_CURSORS: Final = "it has open cursors declared WITH HOLD"
+_HOLDS_SLOTS: Final = "it has a temporary replication slot"
 
 
 class StateSync:
@@ -84,6 +87,7 @@ class StateSync:
             (),
             tuple(session.channels),
             session.sequence_values.export(),
+            (session.session_user_id, session.user_id),
         )
         self._note_all()
         return state
@@ -112,13 +116,18 @@ class StateSync:
             sequences = session.sequence_values.export()
         states = tuple(_prepared_state(each) for each in prepared)
         self._note_rest()
-        return SessionState(settings, states, dropped, channels, sequences)
+        ids = (
+            None if settings is None or is_in_block else (session.session_user_id, session.user_id)
+        )
+        return SessionState(settings, states, dropped, channels, sequences, ids)
 
     def take(self, state: SessionState, parsed: ParsedTexts) -> None:
         """Take over what the other side has changed; ``parsed``: the batch's Parse messages."""
         session = self._session
         if state.settings is not None:
             session.settings.restore(state.settings)
+        if state.roles is not None:
+            roles.continue_as(session, *state.roles)
         for name in state.dropped:
             session.prepared.pop(name, None)
         for each in state.prepared:
@@ -188,7 +197,7 @@ def without_texts(state: SessionState | None) -> SessionState | None:
         )
         for each in state.prepared
     )
-    return SessionState(state.settings, prepared, state.dropped, state.channels, state.sequences)
+    return msgspec.structs.replace(state, prepared=prepared)
 
 
 def checksum_of(text: str, oids: Sequence[int]) -> int:
@@ -280,6 +289,7 @@ def may_leave(session: SessionContext) -> bool:
         or session.channels
         or session.advisory_locks.are_held
         or session.random.is_seeded
+        or session.node.slots.are_held_by(session.process_id)
         or (session.portals and any(n or p.execution for n, p in session.portals.items()))
     ):
         return False
@@ -300,6 +310,8 @@ def tied_state(session: SessionContext) -> tuple[str, AcquiredState | None]:
     """Return why a session needs its executor after a batch, or else what its gateway must take."""
     if session.portals and any(portal.was_committed for portal in session.portals.values()):
         return _HOLDS_CURSORS, None
+    if session.node.slots.are_held_by(session.process_id):
+        return _HOLDS_SLOTS, None
     locks = session.advisory_locks
     if session.block.state != "idle":
         return HOLDS_LOCKS if locks.are_held else "", None
@@ -347,6 +359,8 @@ def recorded(
         pinned = HOLDS_LOCKS
     elif session.portals and any(portal.is_held for portal in session.portals.values()):
         pinned = _HOLDS_CURSORS
+    elif session.node.slots.are_held_by(session.process_id):
+        pinned = _HOLDS_SLOTS
     elif session.has_on_commit_tables or session.node.notifications.is_about_to_listen(session):
         pinned = "it has begun to listen, or to use temporary tables"
     return Recorded(

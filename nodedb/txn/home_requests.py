@@ -133,10 +133,19 @@ class HomeRequests:
             manager.rollback(transaction)
 
     async def _void(self, transaction: Transaction, request: HomeRequest) -> None:
-        write(transaction, request, b"")
+        self.record(transaction, request, b"")
         await self._manager.commit(transaction)
 
     # The executor
+
+    def named(self, epoch: int, home: int, slot: int, number: int) -> HomeRequest:
+        """Return the request that a gateway has named in its epoch."""
+        return HomeRequest(home, epoch, slot, number)
+
+    def record(self, transaction: Transaction, request: HomeRequest, answer: bytes) -> None:
+        """Record a request in a transaction that has locked its slot."""
+        number = request.number.to_bytes(_NUMBER_BYTES, "big")
+        transaction.put(request.key, number + answer, request.home)
 
     def try_claim(self, transaction: Transaction, request: HomeRequest) -> bool:
         """Do as ``claim`` if that takes no waiting and no error."""
@@ -149,7 +158,7 @@ class HomeRequests:
         )
 
     async def claim(self, transaction: Transaction, request: HomeRequest) -> None:
-        """Lock a request's slot for ``write``. Raises 40001 if the request must not commit."""
+        """Lock a request's slot for ``record``. Raises 40001 if the request must not commit."""
         manager = self._manager
         stored = await _lock(manager, transaction, request.key, request.home)
         deadline = manager.clock.monotonic() + REQUEST_SECONDS
@@ -165,12 +174,6 @@ class HomeRequests:
         if stored is not None:
             return _number_in(stored) < request.number
         return self._liveness.may_serve and not self._liveness.has_ended(request.epoch)
-
-
-def write(transaction: Transaction, request: HomeRequest, answer: bytes) -> None:
-    """Record a request in a transaction that has locked its slot."""
-    number = request.number.to_bytes(_NUMBER_BYTES, "big")
-    transaction.put(request.key, number + answer, request.home)
 
 
 def _number_in(stored: bytes) -> int:

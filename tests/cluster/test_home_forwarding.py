@@ -18,7 +18,7 @@ SCHEMA = """
     INSERT INTO t SELECT g, 0 FROM generate_series(1, 20) g;
     INSERT INTO hashed SELECT g, 0 FROM generate_series(1, 20) g;
 """
-READ = "SELECT n FROM t WHERE id = 1"
+READ = "SELECT n FROM t WHERE id < 2"
 WRITE = "UPDATE t SET n = n + 1 WHERE id = 1"
 
 
@@ -65,6 +65,8 @@ def begin_forwarded(gateway, client):
         ("INSERT INTO numbered (body) SELECT 'x' FROM hashed WHERE id = 1", True),
         (f"{WRITE}; {READ}", True),
         ("SELECT 1", False),
+        ("SELECT n FROM t WHERE id = 1", False),
+        ("BEGIN; SELECT n FROM t WHERE id = 1", True),
         ("SELECT n FROM hashed WHERE id = 1", False),
         ("UPDATE hashed SET n = (SELECT max(n) FROM t) WHERE id = 1", False),
         ("SELECT count(*) FROM t, pg_class WHERE id = 1", False),
@@ -103,16 +105,16 @@ def test_a_session_with_ties_to_its_node_stays(gateway, client, before):
 def test_a_fast_path_made_here_does_not_keep_a_session_here(gateway, client):
     client.execute("SET nodedb.forwarding = off")
     for _ in range(3):
-        client.execute("SELECT n FROM t WHERE id = %s", (1,), prepare=True)
+        client.execute("UPDATE t SET n = n WHERE id = %s", (1,), prepare=True)
     client.execute("RESET nodedb.forwarding")
     before = gateway.metric(FORWARDED)
-    client.execute("SELECT n FROM t WHERE id = %s", (1,), prepare=True)
+    client.execute("UPDATE t SET n = n WHERE id = %s", (1,), prepare=True)
     assert gateway.metric(FORWARDED) == before + 1
 
 
 def test_state_goes_along_and_comes_back(gateway, client):
     client.execute("SET app.tenant = 'seven'")
-    text = "SELECT current_setting('app.tenant'), pg_backend_pid() FROM t WHERE id = 1"
+    text = "SELECT current_setting('app.tenant'), pg_backend_pid() FROM t WHERE id < 2"
     assert client.execute(text).fetchall() == [("seven", client.info.backend_pid)]
     insert = "INSERT INTO numbered (body) VALUES (%s) RETURNING id"
     for _ in range(3):
@@ -160,7 +162,7 @@ def test_channels_return(nodes, gateway, client):
     client.execute("NOTIFY news, 'own'")
     client.execute("COMMIT")
     other = nodes[2].connect()
-    assert is_forwarded(nodes[2], other, "SELECT pg_notify('news', 'other') FROM t WHERE id = 1")
+    assert is_forwarded(nodes[2], other, "SELECT pg_notify('news', 'other') FROM t WHERE id < 2")
     heard = client.notifies(timeout=RECOVERY_SECONDS, stop_after=2)
     assert [each.payload for each in heard] == ["own", "other"]
 
@@ -235,7 +237,7 @@ def test_a_waiting_statement_is_seen_once_and_can_be_cancelled(nodes, gateway, c
 def test_timeouts(gateway, client):
     client.execute("SET statement_timeout = '300ms'")
     with pytest.raises(errors.QueryCanceled, match="statement timeout"):
-        client.execute("SELECT pg_sleep(60) FROM t WHERE id = 1")
+        client.execute("SELECT pg_sleep(60) FROM t WHERE id < 2")
     client.execute("RESET statement_timeout; SET idle_in_transaction_session_timeout = '1s'")
     begin_forwarded(gateway, client)
     text = f"SELECT 1 FROM pg_stat_activity WHERE pid = {client.info.backend_pid}"
@@ -263,3 +265,73 @@ def test_an_executor_is_no_second_user_of_a_database(cluster, gateway, client):
     for each in connections.values():
         each.close()
     own.execute("CREATE DATABASE lonely_copy TEMPLATE lonely")
+
+
+@pytest.mark.parametrize(
+    "change", ["ALTER ROLE {0} RENAME TO {0}_renamed", "REVOKE {0} FROM {0}_member"]
+)
+def test_a_session_keeps_its_role_whatever_becomes_of_the_name(nodes, gateway, change):
+    role = f"clerk_{change.split()[0].lower()}"
+    query(gateway, f"CREATE ROLE {role}; CREATE ROLE {role}_member LOGIN IN ROLE {role}")
+    query(gateway, f"GRANT SELECT ON t TO {role}")
+    ((role_id,),) = query(gateway, f"SELECT '{role}'::regrole::oid")
+    client = gateway.connect(user=f"{role}_member")
+    client.execute(f"SET ROLE {role}")
+    query(nodes[0], change.format(role))
+    text = "SELECT current_user, set_config('app.seen', 'yes', false) FROM t WHERE id < 2"
+    ((name,),) = query(gateway, f"SELECT rolname FROM pg_roles WHERE oid = {role_id}")
+    assert is_forwarded(gateway, client, text)
+    assert [one(client, text), one(client, "SELECT current_user")] == [name, name]
+
+
+def test_a_temporary_slot_stays_with_its_session(gateway, client):
+    create = "SELECT pg_create_logical_replication_slot('{}', 'pgoutput', true)"
+    client.execute("BEGIN")
+    assert is_forwarded(gateway, client, READ)
+    client.execute(create.format("there"))
+    client.execute("COMMIT")
+    assert is_forwarded(gateway, client, "SELECT pg_drop_replication_slot('there')")
+    assert not is_forwarded(gateway, client, create.format("here"))
+    assert not is_forwarded(gateway, client, READ)
+
+
+def test_a_session_that_only_calls_routines_leaves_too(gateway, client):
+    body = "BEGIN RETURN (SELECT count(*) FROM t); END"
+    client.execute(f"CREATE FUNCTION counted() RETURNS int LANGUAGE plpgsql AS '{body}'")
+    assert is_forwarded(gateway, client, "SELECT counted()")
+
+
+def test_a_sync_alone_does_not_disarm_the_idle_timeout(gateway, client):
+    client.execute("SET idle_session_timeout = '500ms'")
+    with client.pipeline():
+        pass
+    text = f"SELECT 1 FROM pg_stat_activity WHERE pid = {client.info.backend_pid}"
+    wait_for(lambda: not query(gateway, text), RECOVERY_SECONDS, "end of the session")
+
+
+def test_a_statement_prepared_in_another_encoding_returns(gateway, client):
+    begin_forwarded(gateway, client)
+    client.execute("SET client_encoding = 'LATIN1'")
+    client.pgconn.prepare(b"accent", "SELECT length('café')".encode("latin1"))
+    client.execute("COMMIT")
+    assert client.pgconn.exec_prepared(b"accent", []).get_value(0, 0) == b"4"
+
+
+def test_prepared_executions_fail_wait_and_are_cancelled_like_others(nodes, gateway, client):
+    text = "UPDATE t SET n = 10 / %s WHERE id = 1 RETURNING n"
+    for in_block in (False, True):
+        for divisor in (1, 2, 5):
+            assert one(client, text, divisor, prepare=True) == 10 // divisor
+        with pytest.raises(errors.DivisionByZero):
+            client.execute(text, (0,), prepare=True)
+        holder = nodes[2].connect()
+        begin_forwarded(nodes[2], holder)
+        if in_block:
+            client.execute("BEGIN")
+            client.execute(READ)
+        waiting = in_thread(client, text, 1)
+        await_blocked(gateway, client.info.backend_pid)
+        client.cancel()
+        assert waiting.result(RECOVERY_SECONDS) == "57014"
+        assert client.info.transaction_status.name == ("INERROR" if in_block else "IDLE")
+        holder.execute("ROLLBACK")

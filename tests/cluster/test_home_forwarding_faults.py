@@ -186,3 +186,26 @@ def test_the_locks_of_a_frozen_gateway_end_under_a_healthy_executor(nodes):
         gateway.signal(signal.SIGCONT)
     with pytest.raises(psycopg.errors.SerializationFailure):
         frozen.execute("COMMIT")
+
+
+def test_a_lost_block_is_not_repeated_and_tells_its_savepoints_why(cluster, nodes):
+    executor, gateway, third = nodes
+    nested, failed = gateway.connect(), gateway.connect()
+    for client in (nested, failed):
+        client.execute("BEGIN")
+        assert is_forwarded(gateway, client, "SELECT count(*) FROM log")
+    nested.execute("SAVEPOINT inner_block")
+    with pytest.raises(psycopg.errors.DivisionByZero):
+        failed.execute("SELECT 1 / 0")
+    to_gateway = cluster.rpc[cluster.nodes.index(gateway)]
+    plant(executor, delay=[{"peer": to_gateway, "direction": "out", "seconds": 60}])
+    inserted = in_thread(failed, "ROLLBACK; INSERT INTO log (writer) VALUES (7777)")
+    text = "SELECT count(*) FROM log WHERE writer = 7777"
+    wait_for(lambda: query(third, text) == [(1,)], RECOVERY_SECONDS, "commit")
+    executor.kill()
+    assert inserted.result(RECOVERY_SECONDS) == "40003"
+    assert query(third, text) == [(1,)]
+    for statement in ("SELECT count(*) FROM log", "ROLLBACK TO inner_block"):
+        with pytest.raises(psycopg.errors.SerializationFailure):
+            nested.execute(statement)
+    nested.execute("ROLLBACK")

@@ -47,12 +47,12 @@ def roles(cluster: ClusterProcess, table: str = "t") -> tuple[NodeProcess, ...]:
     return wait_for(find, 2 * RECOVERY_SECONDS, "forwarding")
 
 
-def in_thread(connection: psycopg.Connection, text: str):
+def in_thread(connection: psycopg.Connection, text: str, *parameters: object):
     """Begin a statement. The future gives its rows, its row count, or its error's SQLSTATE."""
 
     def run():
         try:
-            cursor = connection.execute(text)
+            cursor = connection.execute(text, parameters or None, prepare=bool(parameters) or None)
         except psycopg.Error as error:
             return error.sqlstate
         return cursor.fetchall() if cursor.description else cursor.rowcount

@@ -308,6 +308,11 @@ class Slots:
                 holds.end(hold)
             raise
 
+    def are_held_by(self, process_id: int) -> bool:
+        """Tell whether a session holds any slot in this process."""
+        held = self._holds.held
+        return bool(held) and any(hold.process_id == process_id for hold in held.values())
+
     def end_session(self, process_id: int) -> None:
         """Release the slots of a session that is over, and drop its temporary ones."""
         for hold in list(self._holds.held.values()):

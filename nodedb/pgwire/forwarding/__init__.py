@@ -9,6 +9,8 @@ Query, or all messages up to a Sync.
 ``channel`` carry the others to ``nodedb.pgwire.forwarded_session``, and ``lost_batches`` words the
 answer when the leader is lost.
 
+Under distributed coordination the modules ``home_*`` send a batch to its home's leader.
+
 A batch never takes effect twice. It is sent again only if it surely was not executed, only reads,
 or has a commit record from which the next leader can answer.
 """

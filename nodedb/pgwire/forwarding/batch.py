@@ -144,6 +144,11 @@ class ClientBatch:
             if isinstance(message, m.Parse):
                 self._note_parse(message)
 
+    def add_packet(self, raw: bytes, *, is_simple: bool) -> None:
+        """Note all of a batch that has no Parse message."""
+        self.kept.append(raw)
+        self.is_closed, self.is_simple = True, is_simple
+
     def query_text(self) -> str:
         """Return the text of a simple query whose execution site was never worked out."""
         if self.is_simple and self.kept and self.kept[0][0] == _QUERY:
@@ -199,6 +204,12 @@ class ClientBatch:
         if self.statements is None:
             return True
         return any(changes_transaction(each)[1] for each in self.statements)
+
+    @property
+    def may_commit_after_failure(self) -> bool:
+        """Tell whether it may commit something although it began in a failed block."""
+        statements = self.statements
+        return statements is None or (len(statements) > 1 and self.may_commit)
 
     @property
     def only_rolls_back(self) -> bool:
@@ -409,7 +420,7 @@ def _statements(sited: Sequence[SitedStatement]) -> list[Statement | None] | Non
 def statements_of(session: Session, text: str) -> list[Statement | None] | None:
     """Return the statements of a simple query's text, None when it does not parse."""
     try:
-        return [each.statement for each in session.simple_statements(text)]
+        return [each.statement for each in session.parse_simple(text)]
     except SqlError:
         return None
 

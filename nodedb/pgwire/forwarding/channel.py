@@ -72,9 +72,12 @@ class Channel:
         return self._is_full
 
     def send(self, chunk: bytes) -> None:
-        """Queue a chunk; nothing happens behind the end."""
+        """Send a chunk, or queue it; nothing happens behind the end."""
         if self._is_finishing:
             return
+        stream = self._stream
+        if self._writer is not None and stream is not None and stream.try_send(chunk):
+            return  # The writer was waiting, so no chunk is overtaken.
         self._queue.append(chunk)
         self._queued_bytes += len(chunk)
         self._is_full = self._is_full or self._queued_bytes > QUEUE_BYTES_HIGH

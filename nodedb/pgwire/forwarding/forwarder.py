@@ -114,21 +114,23 @@ class Forwarder:
 
     @property
     def is_home(self) -> bool:
-        """Tell whether the next batch will probably run here, so the fast path is worth trying.
+        """Tell whether the next packet is worth a try by the fast path or ``send_at_once``.
 
         That is not so after a batch that read at a past timestamp, which ``admit`` has to reset.
         """
         if self._forwarding.is_closing or self._prefers_replicas():
-            return False
-        if self._homeward is not None and self._homeward.is_away:
             return False
         is_placed = self._session.block.is_placed
         return self._link is None and not self._is_block_lost and not is_placed
 
     def takes(self, fast_path: FastPath) -> bool:
         """Tell whether a statement is better run at its home's leader than by its fast path."""
-        plan = cast("FastStatement", fast_path).plan
-        return plan is not None and self._homeward is not None and self._homeward.takes(plan)
+        homeward = self._homeward
+        return homeward is not None and homeward.takes(cast("FastStatement", fast_path).plan)
+
+    def send_at_once(self, data: bytes) -> bool:
+        """Send a packet that is one whole batch to its home's leader; False: nothing was done."""
+        return self._homeward is not None and self._homeward.send_at_once(data)
 
     async def admit(self) -> None:
         """Answer the batches that come next as long as they are for another node."""
@@ -136,6 +138,8 @@ class Forwarder:
         decoder = connection.decoder
         self._local.end()
         session.block.enter_present()
+        if self._homeward is not None and self._homeward.is_waiting:
+            await self._homeward.finish()
         while not decoder.is_empty():
             if decoder.next_tag in _VAIN_TAGS:
                 # By the tag alone: there may be gigabytes of them, and no batch's end in sight.

@@ -7,10 +7,12 @@ lookups.
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING, Final
 
 from nodedb.pgwire import message as m
 from nodedb.pgwire.errors import ConnectionLost, FatalError, log_unless_expected
+from nodedb.pgwire.templates import BIND_TAG, DESCRIBE_EXECUTE_SYNC, EXECUTE_SYNC, NAME_OFFSET
 from nodedb.session.context.prepared import PreparedStatement, declared_type
 from nodedb.session.execution import as_of, preparing
 from nodedb.session.plans.execution_site import ExecutionSite, is_analyzed
@@ -23,19 +25,22 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from nodedb.session.context.context import SessionContext
+    from nodedb.session.plans.plan_cache import PreparedPlan
     from nodedb.session.session import Session
     from sql.ast.utility import Statement
 
 _PASSIVE: Final = (m.Sync, m.DescribePortal, m.DescribeStatement)
+_AFTER_BIND: Final = (DESCRIBE_EXECUTE_SYNC, EXECUTE_SYNC)
+_COMMIT_OR_COMMENT: Final = re.compile(r"\s*(?:commit|end|/\*|--)", re.IGNORECASE)
 
 
-class Survey:
+class BatchSurvey:
     """What a batch executes."""
 
     __slots__ = (
-        "begins_block",
         "has_effects",
         "home",
+        "is_point_read",
         "lean",
         "may_move",
         "runs_routines",
@@ -51,24 +56,15 @@ class Survey:
         self.may_move = True
         self.has_effects = False
         self.runs_routines = False
-        self.begins_block = False
-
-    @property
-    def only_commits(self) -> bool:
-        """Tell whether it is a COMMIT, and begins no new block."""
-        statements = self.statements
-        return (
-            len(statements) == 1
-            and isinstance(statements[0], CommitStatement)
-            and not statements[0].chain
-        )
+        self.is_point_read = False
+        """It is one statement, which reads one row by its primary key."""
 
     def add(self, session: SessionContext, prepared: PreparedStatement) -> None:
         """Take the execution of a statement into account. Raises what planning it raises."""
         statement = prepared.statement
         self.statements.append(statement)
+        self.is_point_read = False
         if isinstance(statement, Begin):
-            self.begins_block = True
             modes = statement.modes
             is_read_only = session.settings.is_read_only or modes.read_only or modes.as_of
             self.may_move &= len(self.statements) == 1 and not is_read_only
@@ -80,19 +76,50 @@ class Survey:
         if statement is None or not is_dml(statement) or as_of.text_of(session, statement):
             self.may_move = False
             return
-        plan, catalog = prepared.plan, session.node.metadata.catalog
-        if (
-            plan is None
-            or prepared.plan_snapshot is not catalog
-            or prepared.plan_epoch != session.settings.search_path_version
-        ):
-            plan = preparing.plan_by_itself(session, prepared)
-        route = plan.route(catalog)
+        plan = current_plan(session, prepared) or preparing.plan_by_itself(session, prepared)
+        self.is_point_read = plan.is_point_read and len(self.statements) == 1
+        route = plan.route(session.node.metadata.catalog)
         self.home = self.home or route.home
         self.lean += bool(route.home) - route.is_hashed
         self.may_move &= route.may_move
         self.has_effects |= plan.site is ExecutionSite.EFFECTS
         self.runs_routines |= plan.bound.runs_routines
+
+
+def current_plan(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan | None:
+    """Return a statement's plan, unless it has to be planned first."""
+    is_current = (
+        prepared.plan_snapshot is session.node.metadata.catalog
+        and prepared.plan_epoch == session.settings.search_path_version
+    )
+    return prepared.plan if is_current else None
+
+
+def sole_execution(session: SessionContext, data: bytes) -> PreparedStatement | None:
+    """Return the prepared statement if a packet binds it, executes it and syncs, and no more."""
+    if data[0] != BIND_TAG or data[NAME_OFFSET - 1 : NAME_OFFSET] != b"\0":
+        return None
+    if data[1 + int.from_bytes(data[1 : NAME_OFFSET - 1], "big") :] not in _AFTER_BIND:
+        return None
+    name = data[NAME_OFFSET : data.find(0, NAME_OFFSET)]
+    return session.prepared.get(name.decode(errors="replace"))
+
+
+def may_be_commit(text: str) -> bool:
+    """Tell by its first word whether a text is worth parsing to find a COMMIT."""
+    return _COMMIT_OR_COMMENT.match(text) is not None
+
+
+def only_commits(statements: Sequence[Statement | None] | None) -> bool:
+    """Tell whether a batch is a COMMIT that begins no new block."""
+    if statements is None or len(statements) != 1:
+        return False
+    return isinstance(statements[0], CommitStatement) and not statements[0].chain
+
+
+def executes(messages: Sequence[m.FrontendMessage]) -> bool:
+    """Tell whether a batch executes any statement."""
+    return any(type(each) is m.Execute or type(each) is m.Query for each in messages)
 
 
 def is_whole_batch(messages: Sequence[m.FrontendMessage]) -> bool:
@@ -112,7 +139,7 @@ def text_of(session: SessionContext, messages: Sequence[m.FrontendMessage]) -> s
 
 
 @suspendable
-def survey_batch(session: Session, messages: Sequence[m.FrontendMessage]) -> Survey | None:
+def survey_batch(session: Session, messages: Sequence[m.FrontendMessage]) -> BatchSurvey | None:
     """Survey a whole batch. Returns None if it is unusual or has an error, which running it shows.
 
     Others run meanwhile if that takes long, and a cancellation is raised.
@@ -131,8 +158,8 @@ def survey_batch(session: Session, messages: Sequence[m.FrontendMessage]) -> Sur
 
 
 @suspendable
-def _survey_query(session: Session, text: str) -> Survey:
-    survey = Survey()
+def _survey_query(session: Session, text: str) -> BatchSurvey:
+    survey = BatchSurvey()
     for parsed in session.parse_simple(text):
         if parsed.portal is not None:
             prepared = parsed.portal.prepared
@@ -149,8 +176,8 @@ def _survey_query(session: Session, text: str) -> Survey:
 @suspendable
 def _survey_messages(
     session: SessionContext, messages: Sequence[m.FrontendMessage]
-) -> Survey | None:
-    survey = Survey()
+) -> BatchSurvey | None:
+    survey = BatchSurvey()
     parsed: dict[str, PreparedStatement] = {}
     portals: dict[str, PreparedStatement] = {}
     for message in messages:

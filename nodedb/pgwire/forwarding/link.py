@@ -4,8 +4,8 @@ While it awaits an answer, the gateway pings the other node now and then. A node
 ``SILENCE_SECONDS_MAX`` counts as lost, whatever the network says. A node that has been deposed
 counts as lost much sooner. Time in which the gateway itself was stalled does not count.
 
-The gateway also pings before it sends a batch on a stream that has been silent, because a batch
-that was never sent surely was not executed.
+Where one node coordinates, the gateway also pings before it sends a batch on a stream that has been
+silent, because a batch that was never sent surely was not executed.
 """
 
 from __future__ import annotations
@@ -81,6 +81,8 @@ class ForwardingLink:
         self.batch_number = 0
         """The number of the last batch that was sent."""
         self.is_on_hold = False
+        self.may_refuse_answer = True
+        """False while the batch may commit, whatever becomes of its answer."""
         self.heard_at = float("-inf")
         self._owner: LinkOwner | None = owner
         self._clock = forwarding.clock
@@ -222,7 +224,7 @@ class ForwardingLink:
     def _hold(self, part: bytes) -> None:
         """Buffer the start of an answer, or fail the statement here if the answer is too long."""
         try:
-            self._held.take(len(part))
+            (self._held.take if self.may_refuse_answer else self._held.note)(len(part))
         except SqlError as error:
             self._parts.clear()
             self._held.release()

@@ -61,6 +61,11 @@ class LoopbackStream:
             raise StreamBroken(self._broken_by)
         other.take(chunk)
 
+    def try_send(self, chunk: bytes) -> bool:
+        """Return False: the twin would handle the chunk amid its sender's call."""
+        del chunk
+        return False
+
     async def receive(self) -> bytes | None:
         """Return the next chunk, or None when the other side finished. Raises StreamBroken."""
         while not self._chunks:

@@ -69,6 +69,8 @@ def fail_lost_block(
     session.block.forwarded_state = "idle"
     if batch.statements is None:
         batch.statements = statements_in(front, batch)
+    if was_failed and may_have_committed and batch.may_commit_after_failure:
+        was_failed = False
     if (was_failed or batch.only_rolls_back) and batch.is_kept and not batch.has_relayed:
         # Here it comes to the same.
         if session.block.state != "failed":
@@ -79,6 +81,7 @@ def fail_lost_block(
         session.block.abandon()
         raise outcome_unknown(link) if may_have_committed and not was_failed else LeaderChanged()
     session.block.begin(session.now())
+    session.block.is_lost = True
     raise LeaderChanged
 
 

@@ -92,6 +92,7 @@ class TransactionBlock:
         "gateway_timestamp",
         "has_snapshot",
         "is_handed_over",
+        "is_lost",
         "lasting_count",
         "on_commit",
         "on_each_commit",
@@ -139,6 +140,8 @@ class TransactionBlock:
         self.state: BlockState = "idle"
         self.forwarded_state: BlockState = "idle"
         """The state of the block that the session has open at another node."""
+        self.is_lost = False
+        """The block stands for one that was lost at another node, with its savepoints."""
         self.transaction: Transaction | None = None
         self.point_store: StatementStore | None = None
         """For the fast path: its statements read the newest rows, or the one snapshot."""
@@ -321,6 +324,7 @@ class TransactionBlock:
         assert transaction is not None
         transaction.is_active = False  # It is counted where it ends.
         self._manager.rollback(transaction)
+        self._portals.clear()  # At most the unnamed one, which is not running.
         self.state, self.started_at = "idle", 0
         self.transaction = self.point_store = None
 
@@ -337,6 +341,7 @@ class TransactionBlock:
     def begin_failed(self, now: int) -> None:
         """Be in a failed block: the one at another node is lost, the client has to end it."""
         self.begin(now)
+        self.is_lost = True
         self.fail()
 
     def abandon(self) -> None:
@@ -563,7 +568,7 @@ class TransactionBlock:
                 self.statistics.rollbacks += 1
             if self.transaction.counts:
                 self.statistics.end_transaction(self.transaction.counts, committed=committed)
-        self.state = "idle"
+        self.state, self.is_lost = "idle", False
         self.transaction = self.point_store = None
         self.started_at = 0
         self.read_timestamp = self.gateway_timestamp = 0
@@ -735,4 +740,6 @@ class TransactionBlock:
         for position in range(len(self._savepoints) - 1, -1, -1):
             if self._savepoints[position].name == name:
                 return position
+        if self.is_lost:
+            raise LeaderChanged  # An ORM's ROLLBACK TO must not hide that the block can be retried.
         raise InvalidSavepointSpecification(f'savepoint "{name}" does not exist')

@@ -75,6 +75,10 @@ class HomeLeaders:
                 return True
         return False
 
+    def home_of(self, database_id: int) -> int:
+        """Return the vshard of a database's own home, or 0 if it has none."""
+        return self._metadata.cluster.home_of(database_id)
+
     def leader_of(self, home: int) -> int:
         """Return the node id of a home's leader, or 0 if none is known."""
         return self._leader_of(self._metadata.cluster.group_of_vshard(home))

@@ -107,6 +107,20 @@ def follow_variables(session: SessionContext) -> None:
         session.user_id = session.session_user_id
     else:
         session.user_id = role.id
+    _follow_user(session, snapshot)
+
+
+def continue_as(session: SessionContext, session_user_id: int, user_id: int) -> None:
+    """Act as the roles that the session has in another process (PROTOCOL rule 108).
+
+    Their names would not do: since SET ROLE, a role may have been renamed or revoked.
+    """
+    if (session.session_user_id, session.user_id) != (session_user_id, user_id):
+        session.session_user_id, session.user_id = session_user_id, user_id
+        _follow_user(session, session.catalog().snapshot)
+
+
+def _follow_user(session: SessionContext, snapshot: CatalogSnapshot) -> None:
     is_superuser = acl.is_superuser(snapshot, session.user_id)
     session.settings.set_default("is_superuser", "on" if is_superuser else "off")
     session.settings.search_path_version += 1

@@ -139,6 +139,8 @@ class SessionState(msgspec.Struct, frozen=True, gc=False, array_like=True):
     dropped: tuple[str, ...] = ()
     channels: tuple[str, ...] | None = None
     sequences: SequenceState | None = None
+    roles: tuple[int, int] | None = None
+    """The ids of the session user and the current role. The variables have only their names."""
 
 
 class Prime(msgspec.Struct, frozen=True, gc=False, array_like=True):

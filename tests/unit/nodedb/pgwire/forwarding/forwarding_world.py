@@ -152,6 +152,9 @@ class FreezableStream:
         await self._server.wait_for_thaw()
         await self._stream.send(chunk)
 
+    def try_send(self, chunk: bytes) -> bool:
+        return not self._server.is_frozen and self._stream.try_send(chunk)
+
     async def receive(self) -> bytes | None:
         chunk = await self._stream.receive()
         await self._server.wait_for_thaw()

@@ -1,0 +1,107 @@
+"""Answers a batch whose executor was lost, or has refused it (PROTOCOL rules 104, 105, 109).
+
+::
+
+    a read, or the first batch of a block    runs here, unless some of the answer has left (40001)
+    a write outside a block, or a COMMIT     is settled (``nodedb.txn.home_requests``): it is
+                                             answered from its record, or it surely did not commit
+    any other batch of a block               fails with 40001, or 40003 if it may have committed
+
+Each function answers the batch, puts it back into the connection's input, or raises its error.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from nodedb.pgwire.forwarding.batch import ClientBatch
+from nodedb.pgwire.forwarding.lost_batches import (
+    fail_lost_block,
+    keep_parsed_of,
+    outcome_unknown,
+    pinned_lost,
+)
+from nodedb.runtime.errors import LeaderChanged
+from nodedb.session import state
+from nodedb.session.peers import message as f
+
+if TYPE_CHECKING:
+    from nodedb.pgwire.forwarding.link import ForwardingLink
+    from nodedb.pgwire.gate import Gated
+    from nodedb.session.context.context import SessionContext
+    from nodedb.session.session import Session
+    from nodedb.txn.home_requests import HomeRequest
+    from sql.errors import QueryCanceled
+
+
+class HomeBatch(ClientBatch):
+    """A batch for an executor, with what it takes to go on without that executor."""
+
+    is_first = False
+    """The executor had nothing open before it."""
+    block: f.BlockState | None = None
+    """The block that was begun here, and has left with it."""
+    home_request: HomeRequest | None = None
+    cancel: QueryCanceled | None = None
+    """A cancellation that was passed on."""
+
+
+def answer_first(
+    connection: Gated, front: Session, batch: HomeBatch, answer: bytes, elapsed_ms: int
+) -> None:
+    """Go on after a first batch. ``answer`` is its record, or b"" if it will never commit."""
+    session, block = front.context, batch.block
+    session.block.forwarded_state = "idle"
+    if answer:
+        _answer_from(connection, front, batch, f.decode_recorded(answer))
+        return
+    if block is not None:
+        session.block.adopt(block.started_at, has_snapshot=block.has_snapshot)
+    if batch.has_relayed:
+        keep_parsed_of(session, batch)
+        if batch.begins_block:
+            session.block.begin(session.now())
+        raise batch.cancel or LeaderChanged()
+    if batch.cancel is not None:
+        raise batch.cancel
+    if session.settings.statement_timeout_ms:
+        session.timeouts.waited_ms = elapsed_ms
+    connection.begin_again(b"".join(batch.kept))
+
+
+def answer_in_block(
+    connection: Gated, front: Session, batch: HomeBatch, answer: bytes, link: ForwardingLink | None
+) -> None:
+    """Go on after a later batch of a block. Without a ``link``, the batch was never sent."""
+    session = front.context
+    if not answer:
+        if batch.has_relayed:
+            keep_parsed_of(session, batch)
+        is_open = link is not None and batch.home_request is None
+        fail_lost_block(connection, front, batch, link, may_have_committed=is_open)
+        return
+    # The COMMIT has taken effect. It gets its answer by ending an empty block here.
+    session.block.forwarded_state = "idle"
+    _take_recorded(session, f.decode_recorded(answer))
+    if batch.has_relayed:
+        raise outcome_unknown(None)
+    session.block.begin(session.now())
+    connection.begin_again(b"".join(batch.kept))
+
+
+def _answer_from(connection: Gated, front: Session, batch: HomeBatch, recorded: f.Recorded) -> None:
+    """Finish the answer of a write outside a block that has committed."""
+    session = front.context
+    _take_recorded(session, recorded)
+    for name, (text, oids) in batch.named.items():
+        state.keep_parsed(session, name, text, oids)
+    if batch.relayed_bytes != recorded.sent_bytes:
+        raise outcome_unknown(None)
+    connection.out += recorded.data
+    connection.end_batch(front, front.transaction_status)
+
+
+def _take_recorded(session: SessionContext, recorded: f.Recorded) -> None:
+    if recorded.pinned:
+        raise pinned_lost(recorded.pinned)
+    state.take_recorded(session, recorded)
