@@ -193,7 +193,7 @@ class HomeSession(ForwardedSession):
         return transaction.has_rows or is_defining or block.announce is not None
 
     async def _forbid_effects(self, transaction: Transaction) -> None:
-        """Refuse to commit what the gateway took for a read, and so would run again."""
+        """Refuse to commit what the gateway took for a read (PROTOCOL rule 103)."""
         if self._has_effects(transaction):
             raise LeaderChanged
 

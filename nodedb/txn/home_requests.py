@@ -202,7 +202,7 @@ class SlotSweep:
     """Deletes the old slots of ended epochs, in the groups that this process leads.
 
     An epoch must have been over in the round before too. By then every executor that has a lease
-    knows of its end, and does not take a deleted slot for an unused one.
+    knows of its end, and does not take a deleted slot for an unused one (PROTOCOL rule 109).
     """
 
     def __init__(self, manager: TransactionManager, liveness: Liveness) -> None:

@@ -77,13 +77,18 @@ class BatchSurvey:
             self.may_move = False
             return
         plan = current_plan(session, prepared) or preparing.plan_by_itself(session, prepared)
-        self.is_point_read = plan.is_point_read and len(self.statements) == 1
+        self.is_point_read = is_plain_point_read(plan) and len(self.statements) == 1
         route = plan.route(session.node.metadata.catalog)
         self.home = self.home or route.home
         self.lean += bool(route.home) - route.is_hashed
         self.may_move &= route.may_move
         self.has_effects |= plan.site is ExecutionSite.EFFECTS
         self.runs_routines |= plan.bound.runs_routines
+
+
+def is_plain_point_read(plan: PreparedPlan) -> bool:
+    """Tell whether a plan reads one row by its primary key, and calls no routine."""
+    return plan.is_point_read and not plan.bound.runs_routines
 
 
 def current_plan(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan | None:

@@ -1,4 +1,4 @@
-"""Chooses the executor for a session's next batch (PROTOCOL rule 103).
+"""Chooses the executor for a session's next batch (ADR 0107).
 
 The choice is only about cost: any process can coordinate any transaction, so in doubt the gateway
 runs the batch. A batch leaves if it is plain (``home_batches``), another process leads its home,
@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from nodedb.pgwire.forwarding.home_batches import is_plain_point_read
 from nodedb.session import state
 from sql.catalog.derived import derived
 from sql.catalog.descriptor import Table
@@ -73,7 +74,7 @@ class ExecutorChoice:
         if (
             route.home
             and self._lean >= 0
-            and not (plan.is_point_read and session.block.state == "idle")
+            and not (is_plain_point_read(plan) and session.block.state == "idle")
             and self._homes.executor_of(route.home)
             and self.may_leave()
         ):

@@ -15,7 +15,7 @@ STATE = f.SessionState(
     f.SequenceState({16384: 7}, 16384),
 )
 STATE_HEX = (
-    "9595"
+    "9695"
     "81a161a131" "81a162a132" "81a163a133" "9193a164c0a134" "91a3652e66"
     "9197a170a853454c454354203192" "1700" "c2050000"
     "91a4676f6e65" "91a76368616e6e656c" "9281cd400007cd4000c0"
@@ -85,6 +85,7 @@ def test_frames_from_before_homes_are_understood() -> None:
     ):
         assert f.decode_frame(bytes.fromhex(golden))[1] == header
     state = STATE_HEX.replace("9197a170", "9196a170").replace("c2050000", "c20500")
+    state = "95" + state[2:-2]  # Without the roles.
     before = bytes.fromhex(f"97cd03e80a05ab3139322e302e322e313a377b{state}a0")
     assert f.decode_prime(before) == f.Prime(1000, 10, 5, "192.0.2.1:7", 123, STATE)
 

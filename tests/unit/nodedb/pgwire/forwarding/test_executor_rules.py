@@ -1,0 +1,130 @@
+"""What an executor owes its gateway (PROTOCOL rules 103, 104, 106 to 108): schedules and canaries.
+
+The test plays the gateway where the rule is the executor's. ``tests/cluster`` has both ends.
+"""
+
+from __future__ import annotations
+
+from types import SimpleNamespace
+
+import pytest
+from forwarding_world import World, query
+
+from nodedb.pgwire.forwarding.batch import ClientBatch
+from nodedb.pgwire.forwarding.link import ForwardingLink
+from nodedb.pgwire.home_sessions import HomeSession, HomeSessions
+from nodedb.session import state
+from nodedb.session.context import roles
+from nodedb.session.peers import message as f
+
+EPOCH = 7
+
+
+class Gateway:
+    """Sends the batches of a client of node 2 to an executor at node 1."""
+
+    def __init__(self, world, *statements):
+        self.world, self.local = world, world.client(1)
+        self.liveness = SimpleNamespace(on_fenced=[], on_end=[], has_ended=lambda _epoch: False)
+        executor = world.servers[0]
+        executed = HomeSessions(executor.manager, executor.settings, None, self.liveness)
+        world.network.serve("executor", executed.serve)
+        client = world.client()
+        for statement in statements:
+            client.run(statement)
+        self.session = session = client.session.context
+        buffers = world.gateway.settings.buffers
+        self.link = ForwardingLink(self, session.forwarding, session, "executor", buffers, EPOCH)
+        self.link.start()
+
+    def on_link(self, link):
+        """Leave the frames in the inbox."""
+
+    def send(self, text):
+        """Return the last frame of the answer."""
+        self.link.batch_number += 1
+        self.link.send(f.BATCH, f.BatchBegin(self.link.batch_number), query(text))
+        self.world.run()
+        return self.link.inbox[-1]
+
+
+def what_was_taken_for_a_read_commits_nothing(world):
+    gateway = Gateway(world)
+    answer = gateway.send("WITH gone AS (DELETE FROM t RETURNING a) SELECT count(*) FROM gone")
+    return answer.kind == f.REFUSED and gateway.local.rows("SELECT count(*) FROM t") == ["2"]
+
+
+def a_batch_that_leaves_a_failed_block_is_not_repeated(world):
+    client = world.client()
+    client.run("BEGIN; UPDATE t SET b = 'z'; SELECT 1 / 0")
+    client.send(query("ROLLBACK; UPDATE t SET b = b || '!'; COMMIT; SELECT pg_sleep(0.1)"))
+    world.gateway.leadership.change(None, may_serve=True)
+    world.lose(1)
+    world.advance(0.5)
+    return world.client(2).rows("SELECT b FROM t WHERE a = 1") == ["x!"]
+
+
+def a_block_ends_with_the_epoch_of_its_gateway(world):
+    gateway = Gateway(world)
+    assert gateway.send("BEGIN; UPDATE t SET b = 'z'").header.status == "T"
+    for epoch in (EPOCH + 1, EPOCH):
+        assert gateway.local.rows("SELECT a FROM t FOR UPDATE SKIP LOCKED") == []
+        for callback in gateway.liveness.on_fenced:
+            callback(2, epoch)
+        world.run()
+    return gateway.local.rows("SELECT b FROM t ORDER BY a FOR UPDATE SKIP LOCKED") == ["x", "y"]
+
+
+def advisory_locks_pin_a_block_and_then_return(world):
+    gateway = Gateway(world)
+    within = gateway.send("BEGIN; SELECT pg_advisory_lock(1, 5)").header
+    after = gateway.send("COMMIT").header
+    return (
+        bool(within.pinned)
+        and after.acquired is not None
+        and after.acquired.advisory_locks == (((1, 5), False, 1),)
+    )
+
+
+def a_renamed_role_is_still_the_current_one(world):
+    world.client(1).run("CREATE ROLE clerk")
+    gateway = Gateway(world, "SET ROLE clerk")
+    gateway.local.run("ALTER ROLE clerk RENAME TO cashier")
+    session, link = gateway.session, gateway.link
+    session.settings.set("application_name", "till", local=False)
+    link.send(f.BATCH, f.BatchBegin(1, link.sync.export_changes()), query("SELECT * FROM t"))
+    world.run()
+    return b"permission denied" in b"".join(frame.data for frame in link.inbox)
+
+
+async def _allow_effects(_session, _transaction):
+    pass
+
+
+@pytest.mark.parametrize(
+    ("schedule", "owner", "name", "broken"),
+    [
+        (what_was_taken_for_a_read_commits_nothing, HomeSession, "_forbid_effects", _allow_effects),
+        (
+            a_batch_that_leaves_a_failed_block_is_not_repeated,
+            ClientBatch,
+            "may_commit_after_failure",
+            False,
+        ),
+        (
+            a_block_ends_with_the_epoch_of_its_gateway,
+            HomeSessions,
+            "_end_with_gateway",
+            lambda *_: None,
+        ),
+        (advisory_locks_pin_a_block_and_then_return, state, "tied_state", lambda _: ("", None)),
+        (a_renamed_role_is_still_the_current_one, roles, "continue_as", lambda *_: None),
+    ],
+)
+def test_a_schedule_holds_and_catches_its_canary(monkeypatch, world, schedule, owner, name, broken):
+    assert schedule(world)
+    monkeypatch.setattr(owner, name, broken)
+    again = World()
+    again.client(1).run("CREATE TABLE t (a int PRIMARY KEY, b text)")
+    again.client(1).run("INSERT INTO t VALUES (1, 'x'), (2, 'y')")
+    assert not schedule(again)
