@@ -318,7 +318,7 @@ class ClusterData:
 
     @property
     def is_distributed(self) -> bool:
-        """Tell whether every process coordinates its own clients' transactions; for good."""
+        """Tell whether every process coordinates its sessions' transactions; for good."""
         return (
             self.cluster_version >= DISTRIBUTED_VERSION
             and len(self.groups) > _GROUPS_WITHOUT_CHOICE

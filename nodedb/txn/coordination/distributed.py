@@ -1,4 +1,4 @@
-"""Distributed coordination: every process coordinates the transactions of its own clients.
+"""Distributed coordination: every process coordinates the transactions of its sessions.
 
 Snapshots, transaction names and row ids come from the oracle in batches
 (``nodedb.txn.timestamp_batches``). A row is locked only at its group's leader, and strong table

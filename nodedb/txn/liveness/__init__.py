@@ -1,6 +1,6 @@
 """Coordinator liveness: epochs, their leases, and the fencing of a process that stops answering.
 
-Under distributed coordination every process coordinates the transactions of its own clients, and
+Under distributed coordination every process coordinates the transactions of its sessions, and
 these hold locks in other processes. A process that has crashed, is frozen or is cut off releases
 nothing. The others cannot tell these cases apart, so they must be able to take its locks away in a
 manner that is still safe if it comes back.
