@@ -369,7 +369,10 @@ class Transaction:
             return False
         index_keys = self._sorted.get(start[:PREFIX_BYTES])
         taken = 0 if index_keys is None else index_keys.taken
-        return self._is_seen(taken + SORTED_AT_ONCE, before_command)
+        # A later entry may only seem old, because an earlier command has written its key too.
+        return self._is_seen(taken, before_command) and self._is_seen(
+            taken + SORTED_AT_ONCE, before_command
+        )
 
     def sort_some(self, start: bytes, before_command: int) -> None:
         """Do a few milliseconds of the work of ``keys_between``."""

@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from nodedb.kv import ranged_dict
+from nodedb.kv.keys import index_prefix
+from nodedb.runtime.waiter import Interrupts
 from nodedb.txn import large_buffer, transaction
 from nodedb.txn.large_buffer import PAYLOAD, VSHARD, LargeBuffer, used_up
 from tests.unit.nodedb.txn.simulation import SimulatedNode
@@ -97,3 +99,17 @@ def test_a_mark_may_lie_amid_a_run(monkeypatch: pytest.MonkeyPatch) -> None:
     writer.put_all(KEYS[7:12], [b"new"] * 5, [0] * 5)
     found = [(write := writer.writes.get(key)) and write[PAYLOAD] for key in KEYS[:13]]
     assert found == [*[b"old"] * 6, None, *[b"new"] * 5, None]
+
+
+def test_sorting_ends_when_a_statement_writes_keys_of_an_earlier_one_again() -> None:
+    manager = SimulatedNode().transactions
+    writer, prefix = manager.begin(1, Interrupts()), index_prefix(100, 1)
+    earlier, fresh = prefix + b"earlier", prefix + b"fresh"
+    writer.put(earlier, b"1", 0)
+    assert list(writer.keys_between(prefix)) == [earlier]
+    manager.end_statement(writer)
+    for number in range(transaction.SORTED_AT_ONCE):
+        writer.put(fresh + number.to_bytes(4, "big"), b"2", 0)
+    writer.put(earlier, b"2", 0)
+    writer.sort_some(prefix, writer.command)
+    assert not writer.is_unsorted(prefix, writer.command)
