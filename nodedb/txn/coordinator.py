@@ -42,8 +42,8 @@ class Coordinator:
 
     long_keys = 16_384
     """A transaction with more keys is long: as one entry it would hold up its groups' commits."""
-    chunk_keys_max = 4096
-    """How many writes of a long transaction are staged at a time, in one request for each group."""
+    chunk_keys_max = 2048
+    """The writes in one chunk of each group together. Other commits may wait for so many."""
 
     def __init__(
         self,
