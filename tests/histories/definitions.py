@@ -5,13 +5,14 @@ from __future__ import annotations
 import random
 import time
 from collections import Counter
+from concurrent.futures import ThreadPoolExecutor, wait
 from typing import TYPE_CHECKING, Final
 
 import psycopg
 
 from cluster.ids import VSHARD_COUNT
 from tests.histories.clients import ALWAYS_ALLOWED, ANSWER_SECONDS_MAX, LOST
-from tests.histories.effects import BROUGHT_HOME, HASHED
+from tests.histories.effects import BROUGHT_HOME, HASHED, ONLINE
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -33,6 +34,7 @@ CHANGES: Final = (
 )
 CHANGE_COUNT: Final = 4
 VALUES_MAX: Final = 300
+WATCH_SECONDS: Final = 0.05
 _ALLOWED: Final = ALWAYS_ALLOWED | {"42P07"}
 """An earlier change whose client was lost may get there first."""
 
@@ -58,24 +60,43 @@ def change_definitions(node: NodeProcess, tables: Sequence[str], seed: float) ->
 def change_distributions(
     node: NodeProcess, tables: Sequence[str], seconds: float, counts: Counter[str]
 ) -> list[str]:
-    """Give one table after the other its other distribution, until that fails; returns findings."""
+    """Change tables' distributions for some time, often there and back; returns findings."""
     chance, statement, until = random.Random(seconds), "", time.monotonic() + seconds
+    dsn, table = node.dsn(connect_timeout=5), chance.choice(tables)
     try:
-        with psycopg.connect(node.dsn(connect_timeout=5), autocommit=True) as connection:
+        with (
+            psycopg.connect(dsn, autocommit=True) as connection,
+            psycopg.connect(dsn, autocommit=True) as watcher,
+        ):
             connection.execute(f"SET statement_timeout = '{ANSWER_SECONDS_MAX:.0f}s'")
             while time.monotonic() < until:
-                table = chance.choice(tables)
                 was_at_home = _is_at_home(connection, table)
                 distribution = "hash" if was_at_home else "home"
                 statement = f"ALTER TABLE {table} SET (distribution = '{distribution}')"
-                connection.execute(statement)
-                counts[HASHED if was_at_home else BROUGHT_HOME] += (
-                    _is_at_home(connection, table) != was_at_home
-                )
+                was_online = _shows_progress(connection, statement, watcher)
+                if _is_at_home(connection, table) == was_at_home:
+                    return [f"without effect: {statement}"]
+                counts[HASHED if was_at_home else BROUGHT_HOME] += 1
+                counts[ONLINE] += was_online
+                table = chance.choice((table, chance.choice(tables)))
     except psycopg.Error as error:
         if (error.sqlstate or LOST) not in ALWAYS_ALLOWED:
             return [f"{error.sqlstate} {error}: {statement}"]
     return []
+
+
+def _shows_progress(
+    connection: psycopg.Connection, statement: str, watcher: psycopg.Connection
+) -> bool:
+    """Run a change, and tell whether it was seen to report progress, as only the online form does."""
+    text = "SELECT FROM pg_stat_progress_create_index WHERE command = 'ALTER TABLE'"
+    is_shown = False
+    with ThreadPoolExecutor(1) as pool:
+        change = pool.submit(connection.execute, statement)
+        while not is_shown and wait([change], WATCH_SECONDS).not_done:
+            is_shown = bool(watcher.execute(text).fetchall())
+        change.result()
+    return is_shown
 
 
 def _is_at_home(connection: psycopg.Connection, table: str) -> bool:

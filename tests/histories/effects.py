@@ -25,6 +25,7 @@ HOMES_MOVED: Final = "homes moved"
 HASHED_MOVED: Final = "hashed vshards moved"
 BROUGHT_HOME: Final = "tables brought home"
 HASHED: Final = "tables hashed"
+ONLINE: Final = "of those online"
 OF_KINDS: Final = {
     "kill": ("kill",),
     "pause": ("pause",),
@@ -32,7 +33,7 @@ OF_KINDS: Final = {
     "transfer": ("transfer",),
     "move": (HASHED_MOVED,),
     "rehome": (HOMES_MOVED,),
-    "redistribute": (BROUGHT_HOME, HASHED),
+    "redistribute": (BROUGHT_HOME, HASHED, ONLINE),
 }
 METRICS: Final = {
     "batches forwarded": FORWARDED,

@@ -39,6 +39,12 @@ STRAY_SHARE: Final = 0.15
 """Of a client's steps: on any tables."""
 FILTERS: Final = ("k = ANY (${})", "tag = ANY (${})", "k + 0 = ANY (${})")
 """By the primary key, by an index that appends leave alone, and by a scan."""
+FUNCTION_SHARE: Final = 0.1
+"""Of the tables of a read: through a stable function, so that the plan does not name them."""
+FUNCTION: Final = """
+CREATE OR REPLACE FUNCTION {table}_of(int[]) RETURNS TABLE (k int, v text) STABLE LANGUAGE plpgsql
+AS 'BEGIN RETURN QUERY SELECT t.k, t.v FROM {table} t WHERE t.k = ANY ($1); END'
+"""
 PADDED: Final = TABLES[1].name
 PADDING_ROWS: Final = 200
 """Of a kilobyte each, with negative keys. Only a table of some size is redistributed online."""
@@ -67,7 +73,7 @@ class HomeLists(Workload):
         made = list(SCHEMAS)
         for table in TABLES:
             made += table.definitions("k int PRIMARY KEY, tag int NOT NULL, v text NOT NULL")
-            made.append(f"CREATE INDEX ON {table.name} (tag)")
+            made += [f"CREATE INDEX ON {table.name} (tag)", FUNCTION.format(table=table.name)]
         padding = f"SELECT -n, -n, repeat('x', 1000) FROM generate_series(1, {PADDING_ROWS}) n"
         return [*made, f"INSERT INTO {PADDED} {padding}"]
 
@@ -208,7 +214,9 @@ def _reading(keys: list[int], chance: Random) -> tuple[str | int | list[int], ..
         by_table[_table_of(key)].append(key)
     wanted = chance.choice(FILTERS)
     parts = [
-        f"SELECT k, v FROM {table} WHERE {wanted.format(number)}"
+        f"SELECT k, v FROM {table}_of(${number})"
+        if chance.random() < FUNCTION_SHARE
+        else f"SELECT k, v FROM {table} WHERE {wanted.format(number)}"
         for number, table in enumerate(by_table, 1)
     ]
     return " UNION ALL ".join(parts), *by_table.values()
