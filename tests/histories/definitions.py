@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 import psycopg
 
 from cluster.ids import VSHARD_COUNT
+from nodedb.session.statements.ddl.room import SMALL_BYTES
 from tests.histories.clients import ALWAYS_ALLOWED, ANSWER_SECONDS_MAX, LOST
 from tests.histories.effects import BROUGHT_HOME, HASHED, ONLINE
 
@@ -35,6 +36,9 @@ CHANGES: Final = (
 CHANGE_COUNT: Final = 4
 VALUES_MAX: Final = 300
 WATCH_SECONDS: Final = 0.05
+_LARGE: Final = (
+    "SELECT name FROM unnest(%s::text[]) name WHERE pg_total_relation_size(name::regclass) > %s"
+)
 _ALLOWED: Final = ALWAYS_ALLOWED | {"42P07"}
 """An earlier change whose client was lost may get there first."""
 
@@ -62,13 +66,16 @@ def change_distributions(
 ) -> list[str]:
     """Change tables' distributions for some time, often there and back; returns findings."""
     chance, statement, until = random.Random(seconds), "", time.monotonic() + seconds
-    dsn, table = node.dsn(connect_timeout=5), chance.choice(tables)
+    dsn = node.dsn(connect_timeout=5)
     try:
         with (
             psycopg.connect(dsn, autocommit=True) as connection,
             psycopg.connect(dsn, autocommit=True) as watcher,
         ):
             connection.execute(f"SET statement_timeout = '{ANSWER_SECONDS_MAX:.0f}s'")
+            # The first is large enough to be changed online, if any is.
+            large = connection.execute(_LARGE, (list(tables), SMALL_BYTES)).fetchall()
+            table = chance.choice([name for (name,) in large] or tables)
             while time.monotonic() < until:
                 was_at_home = _is_at_home(connection, table)
                 distribution = "hash" if was_at_home else "home"

@@ -26,8 +26,9 @@ HASHED_MOVED: Final = "hashed vshards moved"
 BROUGHT_HOME: Final = "tables brought home"
 HASHED: Final = "tables hashed"
 ONLINE: Final = "of those online"
+BATCHES_LOST: Final = "forwarded batches lost"
 OF_KINDS: Final = {
-    "kill": ("kill",),
+    "kill": ("kill", BATCHES_LOST),
     "pause": ("pause",),
     "partition": ("partition",),
     "transfer": ("transfer",),
@@ -37,7 +38,7 @@ OF_KINDS: Final = {
 }
 METRICS: Final = {
     "batches forwarded": FORWARDED,
-    "forwarded batches lost": LOST,
+    BATCHES_LOST: LOST,
     "local snapshots": "nodedb_local_snapshots_total",
     "values of home sequences": "nodedb_home_sequence_values_total",
 }
@@ -48,7 +49,8 @@ class Effects:
 
     def __init__(self, cluster: ClusterProcess, kinds: Iterable[str]) -> None:
         self.counts: Counter[str] = Counter()
-        self.wanted = [name for kind in kinds for name in OF_KINDS.get(kind, ())] + list(METRICS)
+        self.wanted = [name for kind in kinds for name in OF_KINDS.get(kind, ())]
+        self.wanted += [name for name in METRICS if name != BATCHES_LOST]
         self._cluster = cluster
         self._groups: dict[int, int] = {}
         self._samples: dict[tuple[int, str], float] = {}

@@ -131,8 +131,6 @@ class Nemesis:
         self._strike(plan, until, is_over)
         for thread in self._changing.values():
             thread.join()
-        if self.effects is not None and self.effects.missing and not self.findings:
-            self.findings.append(f"never happened: {', '.join(self.effects.missing)}")
 
     def _is_time_up(self, until: float) -> bool:
         if self.effects is not None:

@@ -213,6 +213,8 @@ def run_together(
     asyncio.run(_run(cluster, reports, faults))
     if "ddl" in first.kinds and not nemesis.findings:
         nemesis.findings += wrong_indexes(cluster.nodes[0], nemesis.tables)
+    if nemesis.effects is not None and (missing := nemesis.effects.missing):
+        reports[0].findings.append(f"never happened: {', '.join(missing)}")
     for report in reports:
         # After a finding of the nemesis, the workloads have not read their final state.
         report.findings += report.record.surprises + (
