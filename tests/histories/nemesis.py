@@ -56,6 +56,8 @@ HOLD_SECONDS: Final = (0.5, 5.0)
 CALM_SECONDS: Final = (0.5, 2.0)
 READY_SECONDS_MAX: Final = 60.0
 TRANSFER_SECONDS_MAX: Final = 2.0
+REDISTRIBUTING_SECONDS: Final = 8.0
+"""The changes of one strike go on long enough to meet the next two or three."""
 OVERTIME_SECONDS_MAX: Final = 150.0
 """A run goes on for so long after its end while a wanted effect is missing."""
 
@@ -301,7 +303,7 @@ class Nemesis:
         )
 
     def _redistribute(self, strike: Strike, victim: NodeProcess) -> None:
-        tables, seconds = self.redistributed, strike.hold_seconds + CALM_SECONDS[1]
+        tables, seconds = self.redistributed, strike.hold_seconds + REDISTRIBUTING_SECONDS
         counts = Counter[str]() if self.effects is None else self.effects.counts
         self._meanwhile(strike, lambda: change_distributions(victim, tables, seconds, counts))
 
