@@ -20,7 +20,8 @@ from bench.application.client import Client, rows_of
 from bench.application.load import placement
 from bench.application.work import KINDS, Choices
 from bench.servers import Server
-from tests.lib.cluster_process import PATIENT, query
+from tests.e2e.test_console import Browser
+from tests.lib.cluster_process import PATIENT, query, wait_for
 from tests.lib.lockstep import relayed_cluster
 
 pytestmark = pytest.mark.distribution("auto")
@@ -230,3 +231,17 @@ def test_a_forwarded_explain_analyze_writes_once(shops):
         shown.append(plan.fetchall()[-1][0])
     assert sorted(shown) == ["Round Trips: 0", "Round Trips: 1", "Round Trips: 1"]
     assert connections[0].execute(points).fetchone() == (before + 3,)
+
+
+def test_the_console_shows_them_for_each_statement(shops):
+    for client in shops.clients["apart"]:
+        client.run(statement("SELECT count(*) FROM login JOIN job ON id = customer"))
+    browser = Browser(shops.cluster.nodes[0])
+
+    def shown():
+        section = browser.get("sections/statements")[1]
+        rows = [dict(zip(section["columns"], row, strict=True)) for row in section["rows"]]
+        return [row for row in rows if "login JOIN job" in row["query"] and row["calls"] == 3]
+
+    (row,) = wait_for(shown, 20, "statement in the console")
+    assert row["mean_round_trips"] == pytest.approx(2 / 3)

@@ -113,7 +113,8 @@ def test_the_limits_are_those_of_the_code() -> None:
 
 
 def test_each_figure_has_its_benchmark() -> None:
-    figures = rows("docs/performance.md")
+    """The table of round trips has no column of commands, because one test pins all of it."""
+    figures = [row for row in rows("docs/performance.md") if not re.match(r"[\d; ]+$", row[-1])]
     assert figures
     programs = python_files("bench", "tests")
     for row in figures:
