@@ -22,7 +22,7 @@ are what is measured.
 | select-stale | the same with ``nodedb.read_consistency = eventual`` | clients at one follower |
 
 Usage: ``make bench-cluster``, or
-``python -m bench.cluster [--name NAME] [--seconds 10] [--rounds 3] [--num-groups 0]``
+``python -m bench.cluster [--name NAME] [--seconds 10] [--rounds 3] [--num-groups 0] [--hash]``
 """
 
 import argparse
@@ -335,10 +335,12 @@ def fill(server: Server) -> None:
 
 
 @contextlib.contextmanager
-def running(names: set[str], folder: Path, num_groups: int) -> Iterator[dict[str, System]]:
+def running(
+    names: set[str], folder: Path, num_groups: int, *, hashes: bool
+) -> Iterator[dict[str, System]]:
     """Run the systems named, with pgbench's tables and that of the upserts."""
     starts = {
-        "nodedb": lambda place: nodedb_cluster(place, num_groups),
+        "nodedb": lambda place: nodedb_cluster(place, num_groups, hashes=hashes),
         "postgresql": postgresql_with_standbys,
         "etcd": etcd,
     }
@@ -363,6 +365,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--seconds", type=float, default=10, help="length of one run")
     parser.add_argument("--rounds", type=int, default=3, help="runs per side; the median counts")
     parser.add_argument("--num-groups", type=int, default=0, help="of our cluster; 0: automatic")
+    parser.add_argument("--hash", action="store_true", help="hash our tables over all groups")
     parser.add_argument("--folder", type=Path, default=ROOT / "build", help="where the data lies")
     return parser.parse_args()
 
@@ -384,7 +387,7 @@ def main() -> int:
     names = {side.system for comparison in chosen for side in comparison.sides}
     try:
         find_program("pgbench")
-        with running(names, folder, arguments.num_groups) as systems:
+        with running(names, folder, arguments.num_groups, hashes=arguments.hash) as systems:
             print(HEAD, flush=True)
             for comparison in chosen:
                 compare(comparison, systems, seconds=arguments.seconds, rounds=arguments.rounds)
@@ -398,6 +401,7 @@ def main() -> int:
         "machine": before,
         "benchmark": "three nodes",
         "num_groups": arguments.num_groups,
+        "hash": arguments.hash,
         "scale": SCALE,
         "clients": CLIENTS,
         "seconds": arguments.seconds,

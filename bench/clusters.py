@@ -49,15 +49,16 @@ class System:
 
 
 @contextlib.contextmanager
-def nodedb_cluster(folder: Path, num_groups: int = 1) -> Iterator[System]:
-    """Run three nodes, insecure on loopback, that hash their tables over all groups."""
+def nodedb_cluster(folder: Path, num_groups: int = 1, *, hashes: bool = True) -> Iterator[System]:
+    """Run three nodes, insecure on loopback. With ``hashes`` their tables are not at home."""
     folder.mkdir(parents=True)
     with running_cluster(folder, 3, "--num-groups", str(num_groups)) as cluster:
         members = {
             node.port: Server("nodedb", node.port, "nodedb", "nodedb", node.process_id)
             for node in cluster.nodes
         }
-        hash_new_tables(members[cluster.nodes[0].port])
+        if hashes:
+            hash_new_tables(members[cluster.nodes[0].port])
         yield System("nodedb", list(members.values()), lambda: members[cluster.leader().port])
 
 

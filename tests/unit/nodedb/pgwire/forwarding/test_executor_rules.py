@@ -1,4 +1,4 @@
-"""What an executor owes its gateway (PROTOCOL rules 103, 104, 106 to 108): schedules and canaries.
+"""What an executor owes its gateway (PROTOCOL rules 103 to 108): schedules and canaries.
 
 The test plays the gateway where the rule is the executor's. ``tests/cluster`` has both ends.
 """
@@ -13,6 +13,7 @@ from forwarding_world import World, query
 from nodedb.pgwire.forwarding.batch import ClientBatch
 from nodedb.pgwire.forwarding.link import ForwardingLink
 from nodedb.pgwire.home_sessions import HomeSession, HomeSessions
+from nodedb.runtime.errors import LeaderChanged
 from nodedb.session import state
 from nodedb.session.context import roles
 from nodedb.session.peers import message as f
@@ -27,7 +28,9 @@ class Gateway:
         self.world, self.local = world, world.client(1)
         self.liveness = SimpleNamespace(on_fenced=[], on_end=[], has_ended=lambda _epoch: False)
         executor = world.servers[0]
-        executed = HomeSessions(executor.manager, executor.settings, None, self.liveness)
+        self.recorded = []
+        homes = SimpleNamespace(requests=self)
+        executed = HomeSessions(executor.manager, executor.settings, homes, self.liveness)
         world.network.serve("executor", executed.serve)
         client = world.client()
         for statement in statements:
@@ -40,12 +43,45 @@ class Gateway:
     def on_link(self, link):
         """Leave the frames in the inbox."""
 
-    def send(self, text):
+    def send(self, text, request=None):
         """Return the last frame of the answer."""
         self.link.batch_number += 1
-        self.link.send(f.BATCH, f.BatchBegin(self.link.batch_number), query(text))
+        self.link.send(f.BATCH, f.BatchBegin(self.link.batch_number, at_home=request), query(text))
         self.world.run()
         return self.link.inbox[-1]
+
+    # In place of ``HomeRequests``, which needs several groups.
+
+    def named(self, *name):
+        return name
+
+    def try_claim(self, _transaction, _request):
+        return True
+
+    async def claim(self, _transaction, _request):
+        pass
+
+    def record(self, transaction, _request, _answer):
+        self.recorded.append(transaction)
+
+
+def test_a_write_that_runs_again_at_its_executor_is_recorded_again(monkeypatch, world):
+    gateway, write = Gateway(world), "UPDATE t SET b = b || '!' WHERE a = 1"
+    for number in (1, 2):  # The next one takes the fast path.
+        gateway.send(write, (1024, 1, number))
+
+    failed = []
+
+    def fail_once(_manager, _transaction):
+        monkeypatch.undo()
+        failed.append(True)
+        raise LeaderChanged
+
+    monkeypatch.setattr(type(world.node.transactions), "commit_rows", fail_once)
+    assert gateway.send(write, (1024, 1, 3)).kind == f.END
+    assert gateway.local.rows("SELECT b FROM t WHERE a = 1") == ["x!!!"]
+    assert failed
+    assert len(set(map(id, gateway.recorded))) == 4
 
 
 def what_was_taken_for_a_read_commits_nothing(world):
