@@ -133,7 +133,7 @@ def move_vshards(data: ClusterData, command: MoveVshards, index: int) -> Outcome
 
 
 def create_home(data: ClusterData, command: CreateHome, index: int) -> Outcome:
-    """Give a database or a schema the next free vshard, or another's home (rule 102)."""
+    """Give a database or a schema the next free vshard, or another's home (rule 90)."""
     if data.home_of(command.owner_id):
         return APPLIED
     if former := command.former_owner_id:

@@ -498,7 +498,7 @@ class DataGroup:
 
         Dropped storage is removed first, ``limit`` keys per call. Where rounds are counted, it is
         left alone for one full round, because other nodes may still be reading it. It also stays
-        while a long transaction may write to it (PROTOCOL rule 136).
+        while a long transaction may write to it (PROTOCOL rule 119).
         """
         newest = self.collection_round - 1
         due = (p for p in self.clearing if newest < 0 or self._dropped_in.get(p, 0) < newest)

@@ -1,7 +1,7 @@
 """Finds the keys of some vshards in a group without reading those of other homes.
 
 All keys of an index of a table at home are in one vshard. The first key under a prefix therefore
-tells whether a move can skip the rest (PROTOCOL rule 128). No catalog is needed, so the move also
+tells whether a move can skip the rest (PROTOCOL rule 113). No catalog is needed, so the move also
 finds tables that are created while it runs, and keys that belong to no table.
 """
 

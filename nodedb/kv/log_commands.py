@@ -189,7 +189,7 @@ class LongIntent(Intent, frozen=True, gc=False, array_like=True, tag=13):
 class StagedIntent(LongIntent, frozen=True, gc=False, array_like=True, tag=170):
     """A long intent whose commit writes no rows: an ``ApplyChunk`` follows for each chunk.
 
-    This and the next are written from cluster version 11 on (PROTOCOL rule 133).
+    This and the next are written from cluster version 11 on (PROTOCOL rule 116).
     """
 
 
@@ -246,7 +246,7 @@ class SweptRows(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=73):
 class CopyAdvanced(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=160):
     """A hidden copy has all keys below ``bound``, and no key of it is older than at ``as_of``.
 
-    This and the next are written from cluster version 11 on (PROTOCOL rule 129).
+    This and the next are written from cluster version 11 on (PROTOCOL rule 114).
     """
 
     copy_id: int

@@ -9,7 +9,7 @@ and a new leader finds them (PROTOCOL rule 64):
   an *abort record*. It keeps a delayed request from committing what was reported as aborted (rules
   18 to 20);
 * the **progress** of long transactions that have committed, and whose chunks are being applied by
-  one entry each. Such a transaction keeps its intent until the last chunk (rules 133, 134);
+  one entry each. Such a transaction keeps its intent until the last chunk (rules 116, 117);
 * the **floor**: requests to prepare or commit that left their coordinator before it are refused,
   because the abort record that would have refused them may be forgotten.
 
@@ -289,7 +289,7 @@ class TransactionRecords:
 
     def _begin_applying(self, outcome: Outcome) -> None:
         """Record the commit of a ``StagedIntent``, whose rows later entries will write."""
-        # This raises the group's last timestamp, above which a new journal begins (rule 135).
+        # This raises the group's last timestamp, above which a new journal begins (rule 118).
         self._apply_writes(outcome.commit_timestamp, [])
         self._note_progress(outcome.transaction_id, Applying(outcome.commit_timestamp, 0))
         self._note_outcome(outcome, was_prepared=True)

@@ -6,9 +6,9 @@ the sessions of a single coordinator in three ways:
 
 * It records a request in the home's vshard (``nodedb.txn.home_requests``), and never answers one
   from a record: the gateway does that.
-* It ends with the epoch of its gateway, and with that of this process (PROTOCOL rule 106).
+* It ends with the epoch of its gateway, and with that of this process (PROTOCOL rule 94).
 * What the session acquires here, such as advisory locks, goes back to the gateway when no block is
-  open (PROTOCOL rule 107).
+  open (PROTOCOL rule 95).
 """
 
 from __future__ import annotations
@@ -193,7 +193,7 @@ class HomeSession(ForwardedSession):
         return transaction.has_rows or is_defining or block.announce is not None
 
     async def _forbid_effects(self, transaction: Transaction) -> None:
-        """Refuse to commit what the gateway took for a read (PROTOCOL rule 103)."""
+        """Refuse to commit what the gateway took for a read (PROTOCOL rule 91)."""
         if self._has_effects(transaction):
             raise LeaderChanged
 

@@ -276,7 +276,7 @@ def pinned_by(session: SessionContext) -> str:
 
 
 def may_leave(session: SessionContext) -> bool:
-    """Tell whether an executor may run the session's next batch (PROTOCOL rule 107)."""
+    """Tell whether an executor may run the session's next batch (PROTOCOL rule 95)."""
     settings, block = session.settings, session.block
     if block.state != "idle" and (settings.is_read_only or not block.may_leave):
         return False

@@ -11,8 +11,8 @@ The mover does not know the writers and needs no replica. It holds one batch of 
   small one.
 
 A home may be large and is never idle, so a step of homes differs in two ways. It saves its progress
-in the new group, and after a failure the next step resumes from there (rule 129). And when the
-fence has failed for ``EVICT_AFTER_SECONDS``, the lock holders lose their locks (rule 130).
+in the new group, and after a failure the next step resumes from there (rule 114). And when the
+fence has failed for ``EVICT_AFTER_SECONDS``, the lock holders lose their locks (rule 115).
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The records that let a request forwarded to a home's leader take effect once (PROTOCOL rule 105).
+"""The records that let a request forwarded to a home's leader take effect once (PROTOCOL rule 93).
 
 A gateway numbers its requests, and lends each a *slot* until it knows the outcome. A slot is a key
 in the home's vshard, so it commits in the group of the request's rows and moves with them::
@@ -202,7 +202,7 @@ class SlotSweep:
     """Deletes the old slots of ended epochs, in the groups that this process leads.
 
     An epoch must have been over in the round before too. By then every executor that has a lease
-    knows of its end, and does not take a deleted slot for an unused one (PROTOCOL rule 109).
+    knows of its end, and does not take a deleted slot for an unused one (PROTOCOL rule 97).
     """
 
     def __init__(self, manager: TransactionManager, liveness: Liveness) -> None:

@@ -5,7 +5,7 @@ value stays in the first data group, like that of every sequence. The leader res
 raising the stored one, and does so in the background before a reservation is used up.
 
 A *tenure* is the time in which one process leads the home's group in one Raft term, and no vshard
-leaves that group. Two rules keep the values unique and in order (PROTOCOL rules 118, 119):
+leaves that group. Two rules keep the values unique and in order (PROTOCOL rules 105, 106):
 
 * The stored value is changed only by a compare-and-set on its version. A write of an earlier leader
   that arrives late therefore fails.

@@ -1,4 +1,4 @@
-"""Snapshots without the oracle, for tables whose home this process leads (PROTOCOL rule 110).
+"""Snapshots without the oracle, for tables whose home this process leads (PROTOCOL rule 98).
 
 Any timestamp that the oracle has issued is a consistent snapshot. A statement asks for a new one
 only so that its snapshot is *recent*. But a group's leader knows of every commit to its tables that

@@ -155,7 +155,7 @@ class Participants:
     is_long = False
     """It has written, or locked, too much for one step of a leader."""
     applies_by_chunks = False
-    """If it is long, each of its chunks gets a log entry of its own after the commit (rule 133)."""
+    """If it is long, each of its chunks gets a log entry of its own after the commit (rule 116)."""
     commit_seconds = COMMIT_SECONDS
     trace: TraceSpan | None = None
     """The span that its requests belong to, if the statement is traced."""

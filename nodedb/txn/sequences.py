@@ -246,7 +246,7 @@ class Sequences:
     async def replace_here(
         self, sequence: Sequence, value: StoredValue
     ) -> tuple[bool, StoredValue]:
-        """Store a value for a home's leader, if the stored one has the version given (rule 118).
+        """Store a value for a home's leader, if the stored one has the version given (rule 105).
 
         Tell whether it has, and return what is stored afterwards.
         """

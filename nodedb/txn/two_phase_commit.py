@@ -9,7 +9,7 @@ forgets the decision when all have confirmed it.
 Central coordination commits this way whenever there are several participants. Distributed
 coordination does so only for long transactions (see ``nodedb.txn.last_agent_commit``). A long
 transaction first stages its writes in chunks, and is prepared even in a single group (rule 78). It
-can be cancelled until the decision, after which the leaders apply its chunks (rule 133). DDL and
+can be cancelled until the decision, after which the leaders apply its chunks (rule 116). DDL and
 vshard moves use only the first phase, because the metadata group logs their decision.
 
 If the coordinator is lost at any point, the participants ask the primary for the outcome

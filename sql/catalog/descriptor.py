@@ -535,7 +535,7 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     """The vshard that has all keys of its storage; 0 if they are hashed over all vshards.
 
     A storage keeps its distribution for good, so this changes only together with ``storage_id``
-    (PROTOCOL rule 100).
+    (PROTOCOL rule 88).
     """
     has_fixed_distribution: bool = False
     """A user has chosen its distribution, so the cluster does not hash it when it grows."""

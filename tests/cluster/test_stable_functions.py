@@ -1,4 +1,4 @@
-"""A stable function reads at its caller's snapshot, whatever happened to its tables since (rule 113)."""
+"""A stable function reads at its caller's snapshot, whatever happened to its tables since (rule 101)."""
 
 from __future__ import annotations
 

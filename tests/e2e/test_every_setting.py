@@ -185,6 +185,9 @@ ELSEWHERE: Final = {
     "track_functions": "../oracle/corpus/218_table_statistics.sql",
     "default_table_access_method": "../oracle/corpus/243_access_methods.sql",
     "nodedb.columns": "test_columns.py",
+    "nodedb.distribution": "../cluster/test_homes.py",
+    "nodedb.forwarding": "../cluster/test_home_forwarding.py",
+    "nodedb.home": "../cluster/test_homes.py",
     "nodedb.run_as_owner": "test_restored_functions.py",
     "wal_sender_timeout": "test_replication_protocol.py",
     **dict.fromkeys(

@@ -3,7 +3,7 @@
 Two lists in three are at home and the others are hashed, so transactions mix them. The homes move
 between the groups. A READ COMMITTED statement takes its snapshot without the oracle where it can.
 It must then show exactly what the oracle's newest timestamp would have shown when the statement
-began, or a later one (PROTOCOL rule 110).
+began, or a later one (PROTOCOL rule 98).
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Locks that a statement has taken early do not outlast its first wait (PROTOCOL rule 120)."""
+"""Locks that a statement has taken early do not outlast its first wait (PROTOCOL rule 107)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Moves of homes (PROTOCOL rules 128 to 130): seeds, and schedules with canaries."""
+"""Moves of homes (PROTOCOL rules 113 to 115): seeds, and schedules with canaries."""
 
 from __future__ import annotations
 

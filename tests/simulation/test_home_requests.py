@@ -1,4 +1,4 @@
-"""A forwarded request takes effect once (PROTOCOL rules 105, 109): schedules and canaries.
+"""A forwarded request takes effect once (PROTOCOL rules 93, 97): schedules and canaries.
 
 The vshard of the key ``X`` stands for the home. ``remote`` is the gateway, and ``source``, which
 leads the home at first, is the executor.

@@ -1,4 +1,4 @@
-"""A home's leader hands out a sequence's values (PROTOCOL rules 118, 119): seeds and canaries.
+"""A home's leader hands out a sequence's values (PROTOCOL rules 105, 106): seeds and canaries.
 
 The vshard of the key ``X`` stands for the home, so that it can move as in the other simulations.
 """

@@ -1,4 +1,4 @@
-"""Snapshots and reads at a home's leader (PROTOCOL rules 110, 111): seeds, and scenes with canaries."""
+"""Snapshots and reads at a home's leader (PROTOCOL rules 98, 99): seeds, and scenes with canaries."""
 
 from __future__ import annotations
 

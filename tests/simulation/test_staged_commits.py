@@ -273,17 +273,17 @@ async def _answer_at_once(*_: Any) -> None:
 
 
 CANARIES: dict[str, tuple[Callable[[LongScene], None], str, list[tuple[type, str, Any]]]] = {
-    "133 pending writes end with the outcome": (
+    "116 pending writes end with the outcome": (
         undisturbed,
         HALF,
         [(LeaderState, "end", _end_at_once), (Commits, "_until_applied", _answer_at_once)],
     ),
-    "134 progress in memory": (
+    "117 progress in memory": (
         restarted,
         f"{HALF}|{STUCK}|ends with 0",
         [(TransactionRecords, "load", _load_no_progress)],
     ),
-    "137 the intent lacks the locks": (
+    "120 the intent lacks the locks": (
         parent_is_deleted_at_the_next_leader,
         "has locked and prepared",
         [(Validator, "intent", _without_locked)],

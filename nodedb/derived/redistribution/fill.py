@@ -2,7 +2,7 @@
 
 Invariant: a row that differs between the two storages lies ahead of the pass over the table, or has
 a write in the change logs that is still to be copied. When a log has a gap, the pass therefore
-begins again. It compares the storages, and so writes only what differs (PROTOCOL rule 123).
+begins again. It compares the storages, and so writes only what differs (PROTOCOL rule 108).
 """
 
 from __future__ import annotations
@@ -115,7 +115,7 @@ class StorageFill:
         return False
 
     async def _follow(self) -> None:
-        """Wait for a batch whose outcome is unknown (PROTOCOL rule 124), and read the logs."""
+        """Wait for a batch whose outcome is unknown (PROTOCOL rule 109), and read the logs."""
         await self._checkpoint()
         if self._unsure_key:
             async with self._transaction() as store:

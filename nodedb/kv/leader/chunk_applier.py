@@ -3,12 +3,12 @@
 The outcome of a ``StagedIntent`` writes no rows. The leader then proposes an ``ApplyChunk`` for
 each chunk, the next one only when the last is applied, so other commits enter the log in between.
 The transaction keeps its pending writes and its locks until the last chunk, and no reader sees a
-part of it (PROTOCOL rule 133).
+part of it (PROTOCOL rule 116).
 
 A short commit over several groups needs several entries in a row, and each could meet a chunk.
 While others commit in the group, the leader therefore pauses for as long as the last chunk took.
 
-The progress is in the group's state, so a new leader goes on without the coordinator (rule 134).
+The progress is in the group's state, so a new leader goes on without the coordinator (rule 117).
 """
 
 from __future__ import annotations

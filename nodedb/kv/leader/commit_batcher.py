@@ -188,7 +188,7 @@ class CommitBatcher:
                 self._add_step((commit, pending, reply), writes)
         for _, pending, _ in commits:
             if pending.followers:
-                pending.settle()  # Local snapshots wait for the timestamp (rule 110).
+                pending.settle()  # Local snapshots wait for the timestamp (rule 98).
         commits.clear()
 
     # The entry

@@ -4,7 +4,7 @@ From the start of the copy, the source's leader notes which keys are written. Th
 needs no snapshot, however long it takes: it reads each row as it is at that moment, and again if it
 changes. The notes are in memory, so a copy of hashed vshards starts over under a new leader. A copy
 of homes saves its progress in the destination's log, and a new leader of the source rebuilds the
-notes from the timestamps of its versions (PROTOCOL rule 129).
+notes from the timestamps of its versions (PROTOCOL rule 114).
 
 The destination keeps the rows hidden (``nodedb.kv.hidden_vshards``). Each leader sweeps away,
 without being asked, the rows that have left its group and those of an abandoned copy.

@@ -126,7 +126,7 @@ class VshardMoves:
         return tuple(sorted(self._closing))
 
     def _evict(self, vshards: frozenset[int]) -> None:
-        """End the lock leases in some vshards, but for commits under way (PROTOCOL rule 130)."""
+        """End the lock leases in some vshards, but for commits under way (PROTOCOL rule 115)."""
         # Waiters go first, or each would be granted the lock that the previous one releases.
         for holder in sorted(self._state.holders, key=lambda each: each.waiting is None):
             if not vshards.isdisjoint((*holder.vshards, *holder.staged_vshards)):

@@ -1,7 +1,7 @@
 """The reads of many ranges, and of many requests at once, that a data group's leader serves.
 
 Like every read at a timestamp, they first wait for the pending writes that they could meet
-(PROTOCOL rules 7, 115). They work in steps, between which other work runs.
+(PROTOCOL rules 7, 102). They work in steps, between which other work runs.
 """
 
 from __future__ import annotations
@@ -183,7 +183,7 @@ class RangeReads:
         return None
 
     async def _settle_rows(self, keys: Sequence[bytes], at: int, effort: _Effort) -> None:
-        """Wait for the rows of index entries: an update need not touch the index (rule 115)."""
+        """Wait for the rows of index entries: an update need not touch the index (rule 102)."""
         await self._settle_keys(keys, at, effort)
 
     async def _settle_keys(self, keys: Sequence[bytes], at: int, effort: _Effort) -> None:

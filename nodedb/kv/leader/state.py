@@ -267,7 +267,7 @@ class LeaderState:
     def end(self, transaction_id: int, term: int) -> None:
         """Release a transaction's pending writes and its locks, if the term is still this one.
 
-        A committed transaction keeps them until its last chunk is applied (rule 133).
+        A committed transaction keeps them until its last chunk is applied (rule 116).
         """
         if self.term != term:
             return

@@ -178,7 +178,7 @@ class Validator:
         """Return the log record of a prepare, with the locks that its writes do not imply."""
         kind, spans = LongIntent, request.spans
         if isinstance(request, r.PrepareStaged):
-            # This leader has the locks themselves. The next one has only the spans (rule 137).
+            # This leader has the locks themselves. The next one has only the spans (rule 120).
             kind, spans = StagedIntent, tuple(dict.fromkeys(spans + request.locked))
         if spans:
             return kind(

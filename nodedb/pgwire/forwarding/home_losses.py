@@ -1,4 +1,4 @@
-"""Answers a batch whose executor was lost, or has refused it (PROTOCOL rules 104, 105).
+"""Answers a batch whose executor was lost, or has refused it (PROTOCOL rules 92, 93).
 
 ::
 

@@ -1,4 +1,4 @@
-"""Clears the side storages that changes of distribution have left (PROTOCOL rule 127).
+"""Clears the side storages that changes of distribution have left (PROTOCOL rule 112).
 
 A former storage goes when no snapshot can need it any more, as replaced versions do. An unfinished
 one goes when nobody holds the lock under which it was being filled: the change has failed, was

@@ -3,7 +3,7 @@
 A transaction's heartbeats come from its coordinator. If that is a healthy executor, the locks of a
 client whose own node is frozen would stay until the node is fenced. So the executor pings the
 gateways of its open blocks, and applies the limits that a row's leader has for a silent
-coordinator (PROTOCOL rule 106).
+coordinator (PROTOCOL rule 94).
 """
 
 from __future__ import annotations

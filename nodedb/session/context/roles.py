@@ -111,7 +111,7 @@ def follow_variables(session: SessionContext) -> None:
 
 
 def continue_as(session: SessionContext, session_user_id: int, user_id: int) -> None:
-    """Act as the roles that the session has in another process (PROTOCOL rule 108).
+    """Act as the roles that the session has in another process (PROTOCOL rule 96).
 
     Their names would not do: since SET ROLE, a role may have been renamed or revoked.
     """

@@ -3,7 +3,7 @@
 The new storage has no versions from before the change, so such a snapshot would find it empty. Its
 statements are therefore planned with a catalog in which the table still has the former storage, and
 those plans are never cached. That storage takes no more writes, so a statement that would write or
-lock there gets 40001 (PROTOCOL rule 126).
+lock there gets 40001 (PROTOCOL rule 111).
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ def older_storages(session: SessionContext) -> OlderStorages:
 
 @contextmanager
 def sharing(session: SessionContext, timestamp: int) -> Iterator[None]:
-    """Plan and admit for the older snapshot of a READ COMMITTED caller (PROTOCOL rule 113)."""
+    """Plan and admit for the older snapshot of a READ COMMITTED caller (PROTOCOL rule 101)."""
     block = session.block
     before, block.shared_snapshot = block.shared_snapshot, timestamp
     try:

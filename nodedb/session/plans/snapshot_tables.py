@@ -1,4 +1,4 @@
-"""Which tables a statement reads at its snapshot, if its plan can tell (PROTOCOL rule 112).
+"""Which tables a statement reads at its snapshot, if its plan can tell (PROTOCOL rule 100).
 
 A snapshot that is taken without the oracle is recent only for the tables that were named when it
 was taken (``nodedb.txn.local_snapshots``). A statement cannot begin again when it meets another

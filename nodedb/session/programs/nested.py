@@ -214,7 +214,7 @@ class NestedStatement:
         return self._plans.get(key) or self._plan_anew(key)
 
     def _plan_after_ddl(self, key: object, transaction_id: int) -> NestedPlan:
-        """Avoid the indexes and storages that are newer than the caller's snapshot (rule 113)."""
+        """Avoid the indexes and storages that are newer than the caller's snapshot (rule 101)."""
         session, timestamp = self._session, self._stack.shared_snapshot()
         found = self._plans.get(key) or self._plan_anew(key)
         changed_at = session.node.metadata.changed.newest_of

@@ -69,7 +69,7 @@ class DistributedCoordination(RoutedCoordination):
     async def catch_up_in(
         self, transaction: Transaction, tables: Sequence[Table], interrupts: Interrupts
     ) -> bool:
-        """Take the snapshot without the oracle, if that is in another process (rule 110)."""
+        """Take the snapshot without the oracle, if that is in another process (rule 98)."""
         router, participants = self.router, self.participants_of(transaction)
         if router.batches.renew():
             return False

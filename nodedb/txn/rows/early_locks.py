@@ -6,7 +6,7 @@ once, without waiting, and those that are granted are kept aside in ``Participan
 logic then runs unchanged and finds its locks there. A wrong guess only costs time.
 
 An early lock that no step has claimed is released before the transaction waits for any row, and
-when the steps are over (PROTOCOL rule 120). A waiting transaction therefore holds exactly the locks
+when the steps are over (PROTOCOL rule 107). A waiting transaction therefore holds exactly the locks
 that it would hold without this module, and meets the same deadlocks.
 
 For example, an INSERT asks for its key and for two parents together. If another transaction holds

@@ -1,7 +1,7 @@
 """Reads of a table at home by synchronous calls, in the process that leads the home's group.
 
 Such a read uses the code of a standalone node. Unlike there, each call first checks that this
-process still serves the home, and that no pending write is in its way (PROTOCOL rule 111). If a
+process still serves the home, and that no pending write is in its way (PROTOCOL rule 99). If a
 check fails, the call has no effect, and the statement goes on with requests to the group's leader.
 """
 

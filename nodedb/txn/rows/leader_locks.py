@@ -287,7 +287,7 @@ class LeaderLocks:
         return left
 
     def _release_early(self) -> None:
-        """Hold no lock during a wait that the statement has not come to yet (rule 120)."""
+        """Hold no lock during a wait that the statement has not come to yet (rule 107)."""
         self._participants.take_back(())
 
     def _route(self, key: bytes, vshard: int) -> tuple[int, list[int]]:

@@ -65,7 +65,7 @@ class RangeCalls:
         return {group_id: tuple(own) for group_id, own in found.items()}
 
     def still_hold(self, shares: Shares, ranges: Sequence[Range], version: int) -> bool:
-        """Tell whether the groups that were asked had the rows, whatever has moved (rule 116)."""
+        """Tell whether the groups that were asked had the rows, whatever has moved (rule 103)."""
         return version == self._keys.router.routing.version or shares == self.shares(ranges)
 
     async def scan(self, ranges: Sequence[Range], limit: int) -> tuple[list[Item], bytes | None]:
@@ -159,6 +159,6 @@ class RangeCalls:
         return reads
 
     def _record_rows(self, reads: ReadSet, row_keys: list[bytes]) -> None:
-        """Add the rows that a group has read for index entries, sent or not (rule 117)."""
+        """Add the rows that a group has read for index entries, sent or not (rule 104)."""
         for key in row_keys:
             reads.add_key(key)

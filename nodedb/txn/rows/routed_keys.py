@@ -88,7 +88,7 @@ class RoutedKeys:
         self.is_led_here = False
         """A hint: this process led all tables of the statement's plan when that began."""
         self.is_partial = False
-        """The timestamp is recent only for the tables of the statement's plan (rule 112)."""
+        """The timestamp is recent only for the tables of the statement's plan (rule 100)."""
         self._home: HomeRows | None = None
         self._locks = router.running.locks
         self.at_leaders = (

@@ -202,7 +202,7 @@ class RowView:
     async def catch_up(self, *tables: Table) -> None:
         """Make later calls of ``current`` see all that is committed by now. Raises 57P03.
 
-        A caller that names the tables which it will read may spare the oracle (rule 110).
+        A caller that names the tables which it will read may spare the oracle (rule 98).
         """
         if self.routed is not None and self.manager.coordination.needs_catch_up:
             router, interrupts = self.routed.router, self.transaction.interrupts

@@ -3,7 +3,7 @@
 No user code runs. A key of a hashed table keeps its vshard, which does not depend on the storage
 id. Scans do not return vshards, so they are computed again (``nodedb.txn.table_codec``). The keys
 of a table at home go to the copy's home, and its references to long values then name that one
-(PROTOCOL rule 101).
+(PROTOCOL rule 89).
 """
 
 from __future__ import annotations

@@ -197,7 +197,7 @@ def _raise_timestamp_with_the_last_chunk(
         ((DataGroup, "apply", _raise_timestamp_with_the_last_chunk), "a part of a commit"),
         ((TransactionRecords, "has_spans_under", lambda *_: False), "the rows differ"),
     ],
-    ids=["rule 135", "rule 136"],
+    ids=["rule 118", "rule 119"],
 )
 def test_the_mistake_is_caught(
     mistake: tuple[type, str, Any], shown: str, monkeypatch: pytest.MonkeyPatch

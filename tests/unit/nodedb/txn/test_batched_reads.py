@@ -288,7 +288,7 @@ def _row_of_owner_seven(db: SpreadRows) -> tuple[Any, int, bytes]:
 def test_an_index_scan_waits_for_a_pending_write_of_only_the_row(
     monkeypatch: pytest.MonkeyPatch, *, is_canary: bool
 ) -> None:
-    """Rule 115."""
+    """Rule 102."""
     if is_canary:
         monkeypatch.setattr(RangeReads, "_settle_rows", _nothing)
     db = SpreadRows(THING)
@@ -326,7 +326,7 @@ async def _nothing(*_: object) -> None:
 def test_a_read_is_routed_again_after_a_move(
     monkeypatch: pytest.MonkeyPatch, query: str, *, is_canary: bool
 ) -> None:
-    """Rule 116. The statement's node learns of the move only while its requests travel."""
+    """Rule 103. The statement's node learns of the move only while its requests travel."""
     if is_canary:
         monkeypatch.setattr(RangeCalls, "still_hold", lambda *_: True)
     db = SpreadRows(OWNER)
@@ -345,7 +345,7 @@ def test_a_read_is_routed_again_after_a_move(
 def test_the_read_set_has_the_rows_that_a_group_has_filtered_out(
     db: SpreadRows, monkeypatch: pytest.MonkeyPatch, *, is_canary: bool
 ) -> None:
-    """Rule 117: an update that makes such a row pass has to be a conflict."""
+    """Rule 104: an update that makes such a row pass has to be a conflict."""
     if is_canary:
         monkeypatch.setattr(RangeCalls, "_record_rows", lambda *_: None)
     _, vshard, key = _row_of_owner_seven(db)

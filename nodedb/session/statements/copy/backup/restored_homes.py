@@ -1,4 +1,4 @@
-"""Gives restored tables the homes of their destination (PROTOCOL rule 101).
+"""Gives restored tables the homes of their destination (PROTOCOL rule 89).
 
 A backup has rows without vshards, and the number of a home means nothing in another cluster or
 database. A table that was at home is therefore staged in the home that its schema will have. A

@@ -23,7 +23,7 @@ SEEDS = range(12)
 
 
 class IgnoresGaps(StorageFill):
-    """Goes on after a change log was lost (PROTOCOL rule 123)."""
+    """Goes on after a change log was lost (PROTOCOL rule 108)."""
 
     async def _follow(self):
         await super()._follow()
@@ -31,7 +31,7 @@ class IgnoresGaps(StorageFill):
 
 
 class ForgetsUnknownOutcomes(StorageFill):
-    """Compares the storages while a batch may still commit (PROTOCOL rule 124)."""
+    """Compares the storages while a batch may still commit (PROTOCOL rule 109)."""
 
     async def _follow(self):
         self._unsure_key = b""

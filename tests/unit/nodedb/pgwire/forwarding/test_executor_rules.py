@@ -1,4 +1,4 @@
-"""What an executor owes its gateway (PROTOCOL rules 103 to 108): schedules and canaries.
+"""What an executor owes its gateway (PROTOCOL rules 91 to 96): schedules and canaries.
 
 The test plays the gateway where the rule is the executor's. ``tests/cluster`` has both ends.
 """

@@ -1,4 +1,4 @@
-"""Which statements may take a snapshot without the oracle, and of which tables (rule 112)."""
+"""Which statements may take a snapshot without the oracle, and of which tables (rule 100)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The rules on homes (PROTOCOL 100 to 102): each scene holds, but not with its canary."""
+"""The rules on homes (PROTOCOL 88 to 90): each scene holds, but not with its canary."""
 
 from __future__ import annotations
 
