@@ -70,7 +70,8 @@ class OutgrownTables:
         cluster, limit = node.metadata.cluster, home_table_bytes_max(node)
         if not (limit and cluster.has_several_groups and cluster.homes):
             return []
-        led, found = {group.group_id: group for group in groups_led(node)}, []
+        led = {group.group_id: group for group in groups_led(node)}
+        found: list[tuple[int, DataGroup, tuple[int, ...]]] = []
         now = node.clock.monotonic()
         self._tried_at = {n: at for n, at in self._tried_at.items() if now < at + RETRY_SECONDS}
         for vshard, home in enumerate(cluster.homes, VSHARD_COUNT):

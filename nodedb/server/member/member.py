@@ -573,7 +573,11 @@ class ClusterMember:
             successor = max(successors)[1]
             if group_id == METADATA_GROUP:
                 # One node must lead both groups. Give both to the same successor, so that
-                # statements need not wait for a second transfer.
+                # statements need not wait for a second transfer. The data group goes first, because
+                # its lock holders need the oracle to finish.
+                waits_for_locks = data.is_leader and not data.transferring_to
+                if waits_for_locks and self._metadata.cluster.places_replicas:
+                    continue
                 data_successor = data.transferring_to or data.leader_id
                 successor = (
                     data_successor

@@ -14,10 +14,9 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from nodedb.txn.rows.row_view import not_serializable
 from sql.catalog.derived import derived
 from sql.catalog.descriptor import Table
-from sql.errors import SnapshotTooOld
+from sql.errors import SerializationFailure, SnapshotTooOld
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -89,7 +88,7 @@ def admit(session: SessionContext, plan: PreparedPlan) -> None:
         if table_id not in plan.lock_relations and table_id not in plan.checked_relations:
             continue
         if not plan.is_read_only:
-            raise not_serializable("update")
+            raise SerializationFailure("could not serialize access due to concurrent update")
         if storage is None:
             raise SnapshotTooOld(
                 "snapshot too old",
