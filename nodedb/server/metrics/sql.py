@@ -82,11 +82,10 @@ def _forwarding(sessions: NodeContext) -> Iterator[Metric]:
 
 
 def _at_homes(sessions: NodeContext) -> Iterator[Metric]:
-    router = sessions.transactions.router
     yield CounterMetricFamily(
         "nodedb_local_snapshots",
         "Snapshots that this node has taken without the oracle, as the leader of a home",
-        value=0 if router is None else router.snapshots.count,
+        value=sessions.transactions.coordination.local_snapshot_count(),
     )
     yield CounterMetricFamily(
         "nodedb_home_sequence_values",

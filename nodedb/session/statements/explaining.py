@@ -170,8 +170,8 @@ async def explain(session: SessionContext, statement: u.Explain, portal: Portal)
         participants.traffic = None
         if options.format == "text":
             lines += _group_lines(session, traffic, timing=options.timing)
-    is_counted = options.analyze and session.node.transactions.coordination.is_distributed
-    if is_counted and options.format == "text":
+    counts_trips = not session.node.transactions.coordination.runs_sessions_at_leader
+    if options.analyze and counts_trips and options.format == "text":
         lines.append(f"Round Trips: {session.interrupts.round_trips}")
     if options.analyze and session.block.transaction is not None:
         session.node.transactions.end_statement(session.block.transaction)

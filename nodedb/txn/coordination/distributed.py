@@ -81,6 +81,10 @@ class DistributedCoordination(RoutedCoordination):
         await self.catch_up(interrupts)
         return False
 
+    def local_snapshot_count(self) -> int:
+        """Return how many snapshots this process has taken as the leader of a home."""
+        return self.router.snapshots.count
+
     def fresh_timestamp(self) -> int:
         """Return the timestamp of the newest batch."""
         return self.router.batches.recent

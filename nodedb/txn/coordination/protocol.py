@@ -59,6 +59,10 @@ class Coordination(CoordinationFacts):
         await self.catch_up(interrupts)
         return False
 
+    def local_snapshot_count(self) -> int:
+        """Return how often ``catch_up_in`` has taken a snapshot without the oracle."""
+        return 0
+
     def recent_timestamp(self) -> int:
         """Return a timestamp above all that were handed out before the last ``catch_up``."""
         return self._manager.allocate_timestamp()

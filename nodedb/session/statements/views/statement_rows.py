@@ -100,7 +100,7 @@ def _columns(times: StatementTimes) -> Row:
 async def report_texts(node: NodeContext) -> list[CountedText]:
     """Return what a node has counted of clients' statements, by shape or by text."""
     found = []
-    counts_trips = node.transactions.coordination.is_distributed
+    counts_trips = not node.transactions.coordination.runs_sessions_at_leader
     for (user_id, database_id, text), entry in node.statement_statistics.called():
         trips = entry.round_trips if counts_trips else None
         figures = entry.query_id, _times(entry), entry.rows, entry.percentile_ms(), trips
