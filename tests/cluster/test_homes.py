@@ -95,6 +95,20 @@ def command(node, *words):
     assert done.returncode == 0, done.stderr
 
 
+def test_new_homes_go_to_different_groups_and_are_shown(cluster):
+    """This comes first, because new homes avoid a group that another test has made busy."""
+    script = "".join(f"CREATE SCHEMA {n}; CREATE TABLE {n}.t (a int PRIMARY KEY);" for n in "abcd")
+    new_database(cluster, "shown", f"SET nodedb.home = schema; {script}")
+    with cluster.nodes[1].connect(dbname="shown") as connection:
+        ranges = connection.execute("SHOW RANGES FROM DATABASE shown").fetchall()
+        assert [row[-1] for row in ranges] == [f"shown.{name}" for name in "abcd"]
+        assert {row[1] for row in ranges} == {1, 2, 3}
+        (route,) = connection.execute("SHOW ROUTING FOR TABLE b.t KEY (1)")
+        assert (route[:2], route[-1]) == (ranges[1][:2], "shown.b")
+        plan = [line for (line,) in connection.execute("EXPLAIN VERBOSE TABLE b.t")]
+        assert any(line.startswith(f"Home shown.b: vshard={route[0]} ") for line in plan), plan
+
+
 def test_a_table_at_home_is_in_one_vshard_and_keeps_its_constraints(cluster):
     first, second, third = cluster.nodes
     query(
@@ -113,19 +127,6 @@ def test_a_table_at_home_is_in_one_vshard_and_keeps_its_constraints(cluster):
     shown = {query(first, f"SHOW ROUTING FOR TABLE t KEY ({key})")[0][0] for key in range(20)}
     assert shown == {query(first, "SHOW RANGES FROM TABLE t")[0][0]}
     assert min(shown) >= 1024
-
-
-def test_new_homes_go_to_different_groups_and_are_shown(cluster):
-    script = "".join(f"CREATE SCHEMA {n}; CREATE TABLE {n}.t (a int PRIMARY KEY);" for n in "abcd")
-    new_database(cluster, "shown", f"SET nodedb.home = schema; {script}")
-    with cluster.nodes[1].connect(dbname="shown") as connection:
-        ranges = connection.execute("SHOW RANGES FROM DATABASE shown").fetchall()
-        assert [row[-1] for row in ranges] == [f"shown.{name}" for name in "abcd"]
-        assert {row[1] for row in ranges} == {1, 2, 3}
-        (route,) = connection.execute("SHOW ROUTING FOR TABLE b.t KEY (1)")
-        assert (route[:2], route[-1]) == (ranges[1][:2], "shown.b")
-        plan = [line for (line,) in connection.execute("EXPLAIN VERBOSE TABLE b.t")]
-        assert any(line.startswith(f"Home shown.b: vshard={route[0]} ") for line in plan), plan
 
 
 def test_a_table_keeps_its_home_through_rewrites_and_another_schema(cluster):

@@ -16,7 +16,7 @@ from pathlib import Path
 
 import psycopg
 
-from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP, VSHARD_COUNT
+from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP, VSHARD_LIMIT
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import HEADER, HEADER_BYTES, SCHEMA_CHANGE_STORAGE_ID, index_prefix
 from nodedb.kv.metadata.state import MetadataState
@@ -224,7 +224,7 @@ def recovered(path: Path) -> Iterator[tuple[MetadataState, DataGroup]]:
 def recount(path: Path) -> None:
     """Recover a dead node's store here, and count what its counters per vshard claim."""
     with recovered(path) as (_, group):
-        keys, sizes = [0] * VSHARD_COUNT, [0] * VSHARD_COUNT
+        keys, sizes = [0] * VSHARD_LIMIT, [0] * VSHARD_LIMIT
         for key, value in group.rows.scan(b"\0", None, 1 << 30):
             if len(value) > HEADER_BYTES:
                 vshard = HEADER.unpack_from(value)[1]

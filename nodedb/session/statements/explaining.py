@@ -171,7 +171,7 @@ async def explain(session: SessionContext, statement: u.Explain, portal: Portal)
         if options.format == "text":
             lines += _group_lines(session, traffic, timing=options.timing)
     counts_trips = not session.node.transactions.coordination.runs_sessions_at_leader
-    if options.analyze and counts_trips and options.format == "text":
+    if options.analyze and options.summary and counts_trips and options.format == "text":
         lines.append(f"Round Trips: {session.interrupts.round_trips}")
     if options.analyze and session.block.transaction is not None:
         session.node.transactions.end_statement(session.block.transaction)

@@ -103,7 +103,7 @@ GOLDEN: list[tuple[Command, str]] = [
     (EndEpoch(9), "02921f09"),
     (CatalogChangeAt(b"x", 1, 2, 3, 4, 5, 6), "02983cc40178010203040506"),
     (AbortChange(7), "02923d07"),
-    (CreateHome(9, 3), "0293640903"),
+    (CreateHome(9, 3, 7), "029464090307"),
     (
         ChangeSlot("s", 7, ReplicationSlot("s", 5, "p", True, 9, False, 2, 3, 7, 6)),
         "02945aa173079aa17305a170c309c202030706",

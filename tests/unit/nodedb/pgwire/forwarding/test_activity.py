@@ -187,7 +187,10 @@ def test_requests_by_vshard_add_up(world: World, calls: Calls) -> None:
             client.run("UPDATE t SET b = 'w' WHERE a = 1")
             client.send(parse("SELECT b FROM t WHERE a = $1"), bind("1"), execute(), SYNC)
             number += 3
-    near.run("SELECT * FROM t")  # Of no vshard.
+    near.run("SELECT * FROM t")  # A scan counts for the table's home.
+    number += 1
+    near.run("CREATE TABLE hashed (a int PRIMARY KEY) WITH (distribution = 'hash')")
+    near.run("SELECT * FROM hashed")  # Of no vshard.
     rows = [row.split(",") for row in asking.rows(text)]
     assert [int(place), known + number] in [[int(row[0]), int(row[1])] for row in rows]
     assert sum(int(row[1]) for row in rows) == before + number
