@@ -6,6 +6,7 @@ import psycopg
 import pytest
 from psycopg import errors
 
+from nodedb.pgwire.forwarding.home_choice import KEYED_BLOCKS_MIN, UNWATCHED_BLOCKS
 from tests.lib.cluster_process import PATIENT, RECOVERY_SECONDS, query, wait_for
 from tests.lib.forwarding import FORWARDED, await_blocked, in_thread, is_forwarded, roles
 from tests.lib.servers import default_cluster
@@ -110,6 +111,22 @@ def test_a_fast_path_made_here_does_not_keep_a_session_here(gateway, client):
     before = gateway.metric(FORWARDED)
     client.execute("UPDATE t SET n = n WHERE id = %s", (1,), prepare=True)
     assert gateway.metric(FORWARDED) == before + 1
+
+
+@pytest.mark.parametrize(("prepare", "column"), [(True, "id"), (False, "t.id")])
+def test_blocks_stay_while_all_their_statements_go_by_key(gateway, client, prepare, column):
+    def is_block_forwarded(last):
+        before = gateway.metric(FORWARDED)
+        for text in ("BEGIN", f"UPDATE t SET n = n WHERE {column} = 7", last, "COMMIT"):
+            client.execute(text, prepare=prepare)
+        return gateway.metric(FORWARDED) > before
+
+    by_key = "SELECT n FROM t WHERE id = 8"
+    assert all(is_block_forwarded(by_key) for _ in range(KEYED_BLOCKS_MIN))
+    assert not any(is_block_forwarded(by_key) for _ in range(3))
+    assert not is_block_forwarded(READ)
+    # The prediction was wrong once. Watching begins again later, and then finds the same.
+    assert all(is_block_forwarded(READ) for _ in range(UNWATCHED_BLOCKS + KEYED_BLOCKS_MIN + 2))
 
 
 def test_state_goes_along_and_comes_back(gateway, client):

@@ -20,8 +20,10 @@ from bench.application.client import Client, rows_of
 from bench.application.load import placement
 from bench.application.work import KINDS, Choices
 from bench.servers import Server
+from nodedb.pgwire.forwarding.home_choice import KEYED_BLOCKS_MIN
 from tests.e2e.test_console import Browser
 from tests.lib.cluster_process import PATIENT, query, wait_for
+from tests.lib.forwarding import FORWARDED
 from tests.lib.lockstep import relayed_cluster
 
 pytestmark = pytest.mark.distribution("auto")
@@ -171,6 +173,23 @@ def test_a_thousand_rows_take_as_many_as_twenty(shops, name, database):
     counts = [shops.usual_count(client, name, pinned, BATCH) for client in clients]
     print(counts)
     assert max(counts) <= pinned
+
+
+def test_a_block_that_stays_at_its_gateway_keeps_the_bound_of_a_block(shops):
+    def block(number):
+        yield ("BEGIN",)
+        yield ("UPDATE job SET runs = runs + 1 WHERE id = $1", number + 1)
+        yield ("SELECT name FROM customer WHERE id = $1", number + 2)
+        yield ("UPDATE job SET runs = runs + 1 WHERE id = $1", number + 3)
+        yield ("COMMIT",)
+
+    for node, client in zip(shops.cluster.nodes, shops.clients["apart"], strict=True):
+        for number in range(2 * KEYED_BLOCKS_MIN):
+            client.run(block(number))
+        forwarded = node.metric(FORWARDED)
+        counts = sorted(shops.count(client, block(number))[0] for number in range(TRIES_MAX))
+        assert counts[1] <= 5 + 2
+        assert node.metric(FORWARDED) == forwarded
 
 
 def test_the_count_grows_with_a_loop_that_asks_row_by_row(shops):

@@ -40,10 +40,11 @@ class BatchSurvey:
     __slots__ = (
         "has_effects",
         "home",
-        "is_point_read",
+        "is_by_key",
         "lean",
         "may_move",
         "runs_routines",
+        "sole_plan",
         "statements",
     )
 
@@ -56,14 +57,16 @@ class BatchSurvey:
         self.may_move = True
         self.has_effects = False
         self.runs_routines = False
-        self.is_point_read = False
-        """It is one statement, which reads one row by its primary key."""
+        self.is_by_key = True
+        """Each of its queries and DML statements uses one row by its key."""
+        self.sole_plan: PreparedPlan | None = None
+        """The plan of its statement, if it has only one."""
 
     def add(self, session: SessionContext, prepared: PreparedStatement) -> None:
         """Take the execution of a statement into account. Raises what planning it raises."""
         statement = prepared.statement
         self.statements.append(statement)
-        self.is_point_read = False
+        self.sole_plan = None
         if isinstance(statement, Begin):
             modes = statement.modes
             is_read_only = session.settings.is_read_only or modes.read_only or modes.as_of
@@ -77,18 +80,15 @@ class BatchSurvey:
             self.may_move = False
             return
         plan = current_plan(session, prepared) or preparing.plan_by_itself(session, prepared)
-        self.is_point_read = is_plain_point_read(plan) and len(self.statements) == 1
+        self.is_by_key &= plan.is_by_key
+        if len(self.statements) == 1:
+            self.sole_plan = plan
         route = plan.route(session.node.metadata.catalog)
         self.home = self.home or route.home
         self.lean += bool(route.home) - route.is_hashed
         self.may_move &= route.may_move
         self.has_effects |= plan.site is ExecutionSite.EFFECTS
         self.runs_routines |= plan.bound.runs_routines
-
-
-def is_plain_point_read(plan: PreparedPlan) -> bool:
-    """Tell whether a plan reads one row by its primary key, and calls no routine."""
-    return plan.is_point_read and not plan.bound.runs_routines
 
 
 def current_plan(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan | None:

@@ -4,16 +4,18 @@ The choice is only about cost: any process can coordinate any transaction, so in
 runs the batch. A batch leaves if it is plain (``home_batches``), another process leads its home,
 and the session has nothing that is tied to this process (``nodedb.session.state.may_leave``).
 
-Two kinds of work stay although they could leave. A session that mostly uses hashed tables gains
-nothing at one group's leader. A read of one row by its key is one request anyway, which costs that
-leader less than a statement does.
+Three kinds of work stay although they could leave:
+
+* A session that mostly uses hashed tables gains nothing at one group's leader.
+* A read of one row by its key is one request anyway, which costs that leader less than a statement.
+* The same holds for a block whose statements all go by key. A block has to be placed at its first
+  statement, so the gateway predicts it from the blocks that this statement has begun before.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from nodedb.pgwire.forwarding.home_batches import is_plain_point_read
 from nodedb.session import state
 from sql.catalog.derived import derived
 from sql.catalog.descriptor import Table
@@ -28,6 +30,10 @@ if TYPE_CHECKING:
 
 LEAN_MAX: Final = 8
 """After this many statements on one kind of table, a session's earlier habits are forgotten."""
+KEYED_BLOCKS_MIN: Final = 8
+"""A statement's blocks stay once this many in a row have gone by key."""
+UNWATCHED_BLOCKS: Final = 64
+"""After a block that did not, this many of that statement's blocks leave without being watched."""
 
 
 class ExecutorChoice:
@@ -41,16 +47,21 @@ class ExecutorChoice:
         self._homes = homes
         self._lean = 0
         """Below 0, the session has lately used more hashed tables than homes, and so stays."""
+        self._opener: PreparedPlan | None = None
+        """The first statement of the block that is watched for statements that do not go by key."""
+        self._opened_at = 0
+        """When the last block began that was placed by its first statement."""
 
     @property
-    def is_staying(self) -> bool:
-        """Tell whether the session's habits keep it here."""
-        return self._lean < 0
-
-    @property
-    def has_hashed_tables(self) -> bool:
-        """Tell whether the database has any. If not, statements in blocks need not be counted."""
-        return derived(self._session.catalog().snapshot, "has hashed tables", _has_hashed_tables)
+    def counts_block(self) -> bool:
+        """Tell whether the statements of a block that has its place have to be counted."""
+        session = self._session
+        block = session.block
+        if self._watched_opener() is not None:
+            return True
+        if block.forwarded_state == "idle":
+            return self._lean < 0 and block.state == "open" and block.overlay is None
+        return derived(session.catalog().snapshot, "has hashed tables", _has_hashed_tables)
 
     def may_leave(self) -> bool:
         """Tell whether the session may run its next batch in another process."""
@@ -63,23 +74,29 @@ class ExecutorChoice:
             and session.leadership.may_serve
         )
 
-    def count(self, lean: int) -> None:
-        """Note that statements have used this many more homes than hashed tables."""
+    def count(self, lean: int, *, is_by_key: bool) -> None:
+        """Note that statements have used ``lean`` more homes than hashed tables, and how."""
         self._lean = max(-LEAN_MAX, min(self._lean + lean, LEAN_MAX))
+        if not is_by_key and (opener := self._watched_opener()) is not None:
+            opener.keyed_blocks, self._opener = -UNWATCHED_BLOCKS, None
+
+    def count_plan(self, plan: PreparedPlan) -> None:
+        """Count one statement."""
+        route = plan.route(self._session.node.metadata.catalog)
+        self.count(bool(route.home) - route.is_hashed, is_by_key=plan.is_by_key)
 
     def prefers_executor(self, plan: PreparedPlan) -> bool:
         """Tell whether a statement should leave, although it has a fast path here."""
-        session = self._session
-        route = plan.route(session.node.metadata.catalog)
+        home = plan.route(self._session.node.metadata.catalog).home
         if (
-            route.home
+            home
             and self._lean >= 0
-            and not (is_plain_point_read(plan) and session.block.state == "idle")
-            and self._homes.executor_of(route.home)
+            and not self._stays_by_key(plan)
+            and self._homes.executor_of(home)
             and self.may_leave()
         ):
             return True
-        self.count(bool(route.home) - route.is_hashed)
+        self.count_plan(plan)
         return False
 
     def executor_of(self, survey: BatchSurvey) -> int:
@@ -90,17 +107,41 @@ class ExecutorChoice:
             return 0
         elif not self.home:  # A call of a routine alone is taken to use the session's last home.
             self.home = self._homes.home_of(self._session.database_id)
-        if not (self.home and survey.may_move) or self._lean < 0 or self._is_one_request(survey):
+        if not (self.home and survey.may_move) or self._lean < 0:
+            return 0
+        if self._stays_by_key(survey.sole_plan) and self._has_fast_path():
             return 0
         return self._homes.executor_of(self.home)
 
-    def _is_one_request(self, survey: BatchSurvey) -> bool:
-        """Tell whether the fast path here can answer a batch with one request to the leader."""
+    def _stays_by_key(self, plan: PreparedPlan | None) -> bool:
+        """Tell whether a batch, and the rest of its block, probably takes a request for each row.
+
+        ``plan`` is None unless the batch is one statement. A block's first call starts its watch.
+        """
+        block = self._session.block
+        is_by_key = plan is not None and plan.is_by_key
+        if block.state != "open":
+            self._opener = None
+            return plan is not None and is_by_key and plan.is_point_read
+        if block.started_at != self._opened_at:
+            self._opened_at, self._opener = block.started_at, None
+            if plan is not None and is_by_key:
+                plan.keyed_blocks += 1
+                self._opener = plan if plan.keyed_blocks > 0 else None
+        opener = self._opener
+        return is_by_key and opener is not None and opener.keyed_blocks > KEYED_BLOCKS_MIN
+
+    def _watched_opener(self) -> PreparedPlan | None:
+        """Return the first statement of the present block, if that block is watched."""
+        block = self._session.block
+        is_same = block.forwarded_state != "idle" or block.started_at == self._opened_at
+        return self._opener if is_same else None
+
+    def _has_fast_path(self) -> bool:
+        """Tell whether a statement that goes by key can take its fast path here."""
         session = self._session
         return (
-            survey.is_point_read
-            and session.block.state == "idle"
-            and not (session.settings.is_watched or session.settings.is_snapshot)
+            not (session.settings.is_watched or session.settings.is_snapshot)
             and session.node.tracer is None
             and not self._connection.has_fallen_back
         )

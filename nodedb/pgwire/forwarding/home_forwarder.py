@@ -157,23 +157,22 @@ class HomeForwarder:
             or not choice.may_leave()
         ):
             return None
-        choice.count(survey.lean)
+        choice.count(survey.lean, is_by_key=survey.is_by_key)
         return _first_batch(prepared.text, survey)
 
     def _next_at_once(self, prepared: PreparedStatement | None, data: bytes) -> HomeBatch | None:
         session, choice = self._session, self._choice
         if prepared is None:
             text = query_text(data)
-            if text is None or home_batches.may_be_commit(text) or choice.has_hashed_tables:
+            if text is None or home_batches.may_be_commit(text) or choice.counts_block:
                 return None
             return HomeBatch(text, ExecutionSite.EFFECTS, None)
         statement = prepared.statement
-        if statement is not None and is_dml(statement) and choice.has_hashed_tables:
+        if statement is not None and is_dml(statement) and choice.counts_block:
             plan = home_batches.current_plan(session, prepared)
             if plan is None:
                 return None
-            route = plan.route(session.node.metadata.catalog)
-            choice.count(bool(route.home) - route.is_hashed)
+            choice.count_plan(plan)
         return HomeBatch(prepared.text, ExecutionSite.EFFECTS, [statement])
 
     def _end_at_once(self, link: ForwardingLink) -> bool:
@@ -219,9 +218,8 @@ class HomeForwarder:
             return False
         may_leave = choice.may_leave()
         # A block that stays because of the session's habits is surveyed too, to count it.
-        block, byte_count = session.block, decoder.buffered_bytes
-        is_counted = choice.is_staying and block.state == "open" and block.overlay is None
-        if not (may_leave or is_counted) or byte_count > SURVEYED_BYTES_MAX:
+        byte_count = decoder.buffered_bytes
+        if not (may_leave or choice.counts_block) or byte_count > SURVEYED_BYTES_MAX:
             return False
         messages, _ = decoder.peek()
         if not (home_batches.is_whole_batch(messages) and home_batches.executes(messages)):
@@ -253,7 +251,7 @@ class HomeForwarder:
         text = home_batches.text_of(session, messages)
         batch = HomeBatch(text, ExecutionSite.EFFECTS, None)
         if home_batches.is_whole_batch(messages):
-            if self._choice.has_hashed_tables:
+            if self._choice.counts_block:
                 self._count_in_block(messages, text)
             batch.add_whole(self._take_peeked(byte_count), messages)
             if len(text) <= COUNTED_CHARACTERS_MAX and home_batches.may_be_commit(text):
@@ -275,9 +273,12 @@ class HomeForwarder:
 
     def _count_in_block(self, messages: Sequence[m.FrontendMessage], text: str) -> None:
         """Count a batch whose place is decided already."""
-        if len(text) <= COUNTED_CHARACTERS_MAX:
-            survey = home_batches.survey_batch(self._front, messages)
-            self._choice.count(0 if survey is None else survey.lean)
+        is_short = len(text) <= COUNTED_CHARACTERS_MAX
+        survey = home_batches.survey_batch(self._front, messages) if is_short else None
+        if survey is None:
+            self._choice.count(0, is_by_key=False)
+        else:
+            self._choice.count(survey.lean, is_by_key=survey.is_by_key)
 
     def _survey(self, messages: Sequence[m.FrontendMessage], text: str) -> BatchSurvey | None:
         """Begin the client's request with planning it, which may be cancelled or time out."""
@@ -470,7 +471,7 @@ class HomeForwarder:
     def _link_for(self, survey: BatchSurvey) -> ForwardingLink | None:
         """Return the link to a batch's executor, perhaps a new one; None if the batch stays."""
         homes, executor_id = self._homes, self._choice.executor_of(survey)
-        self._choice.count(survey.lean)
+        self._choice.count(survey.lean, is_by_key=survey.is_by_key)
         epoch, link = self._transactions.epoch, self._link
         if not executor_id or not epoch:
             return None

@@ -94,6 +94,19 @@ class ProgramNames(NamedTuple):
     transition_tables: Mapping[str, RowFields]
 
 
+def _is_plain_write(plan: PhysicalPlan) -> bool:
+    """Tell whether a plan writes one row, and can name all its keys before it has read any."""
+    point = plan.point
+    return not (
+        point is None
+        or point.kind == "get"
+        or point.needs_foreign_keys
+        or point.make_row_async is not None
+        or point.key_columns
+        or point.changes_key
+    )
+
+
 class PreparedPlan:
     """A bound and planned query or DML statement."""
 
@@ -113,10 +126,12 @@ class PreparedPlan:
         "columns",
         "counted_vshard",
         "has_waiting_calls",
+        "is_by_key",
         "is_point_read",
         "is_read_only",
         "is_writing",
         "key_relations",
+        "keyed_blocks",
         "lock_relations",
         "materialized",
         "plan",
@@ -147,6 +162,10 @@ class PreparedPlan:
         self.is_point_read = (
             self.is_read_only and plan.point is not None and plan.point.kind == "get"
         )
+        self.is_by_key = not bound.runs_routines and (self.is_point_read or _is_plain_write(plan))
+        """It uses one row, and any process can run it with one request to that row's leader."""
+        self.keyed_blocks = 0
+        """How many blocks in a row it has begun whose statements were all ``is_by_key``."""
         self.has_waiting_calls = False
         """Its point plan has given up in a routine, so fetching a remote row for it is in vain."""
         modifying = isinstance(bound.plan, WithPlan) and any(
