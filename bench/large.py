@@ -20,7 +20,6 @@ Usage: ``python -m bench.large [--name NAME ...] [--scale 0.1 | --size N] [--no-
 
 import argparse
 import contextlib
-import multiprocessing
 import re
 import shutil
 import sys
@@ -28,14 +27,14 @@ import tempfile
 import threading
 import time
 import urllib.request
-from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from multiprocessing.connection import Connection as Pipe
+from functools import partial
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 import psycopg
 
+from bench.bystanders import Errands, bystanders, cpu_ms, timed
 from bench.large_table import ENTRIES, WRITING, Connection, Entry, Work
 from bench.servers import NODEDB, Server, nodedb, postgresql
 from bench.side_by_side import ROOT
@@ -48,6 +47,7 @@ ENDED_SECONDS_MIN: Final = 0.05
 """Work that is over sooner is not cancelled."""
 PAUSE_SECONDS: Final = 0.005
 """Between two reads, and two looks at the memory; health is asked ten times less often."""
+READ: Final = "SELECT v FROM public.bystander WHERE id = %s"
 _HTTP: Final = re.compile(r" http=(http://\S+)")
 _OWN_MEMORY: Final = re.compile(r"RssAnon:\s+(\d+) kB")
 
@@ -81,30 +81,22 @@ class Run(NamedTuple):
     timeout: Ending | None = None
 
 
-def cpu_ms(process_id: int, threads: str = "*") -> float:
-    """Return the time that a process's threads have run, or one of them."""
-    found = Path(f"/proc/{process_id}/task").glob(f"{threads}/schedstat")
-    return sum(int(each.read_text().split()[0]) for each in found) / 1e6
-
-
 def own_bytes(process_id: int) -> int:
     """Return a process's resident memory that is neither shared nor a file's."""
     found = _OWN_MEMORY.search(Path(f"/proc/{process_id}/status").read_text())
     return 0 if found is None else int(found[1]) * 1024
 
 
-def stand_by(server: Server, http: str, worker_id: int, pipe: Pipe) -> None:
-    """Read rows, ask for health and look at the memory until the pipe says to stop."""
-    seen, stop = Seen(), threading.Event()
+def errands_at(server: Server, http: str, worker_id: int) -> tuple[Errands, Seen]:
+    """Return the bystanders' errands: read a row, ask for health and look at the memory."""
+    seen = Seen()
     connection = server.connect()
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
     def read() -> None:
-        loop = server.process_id, str(server.process_id)
-        before, started = cpu_ms(*loop), time.perf_counter()
-        connection.execute("SELECT v FROM public.bystander WHERE id = %s", [1], prepare=True)
-        seen.wait_ms = max(seen.wait_ms, (time.perf_counter() - started) * 1000)
-        seen.held_ms = max(seen.held_ms, cpu_ms(*loop) - before)
+        timing = timed([server], lambda: connection.execute(READ, [1], prepare=True))
+        seen.wait_ms = max(seen.wait_ms, timing.seconds * 1000)
+        seen.held_ms = max(seen.held_ms, timing.held_ms)
 
     def ask() -> None:
         started = time.perf_counter()
@@ -117,44 +109,12 @@ def stand_by(server: Server, http: str, worker_id: int, pipe: Pipe) -> None:
     def look() -> None:
         seen.bytes_max = max(seen.bytes_max, own_bytes(worker_id))
 
-    def repeat(action: Callable[[], None], seconds: float) -> None:
-        action()
-        while not stop.wait(seconds):
-            action()
-
-    actions = [(read, PAUSE_SECONDS), (look, PAUSE_SECONDS)]
-    actions += [(ask, 10 * PAUSE_SECONDS)] if http else []
-    for action, _ in actions * 3:
+    errands: Errands = [(read, PAUSE_SECONDS), (look, PAUSE_SECONDS)]
+    errands += [(ask, 10 * PAUSE_SECONDS)] if http else []
+    for action, _ in errands * 3:
         action()
     seen = Seen()
-    threads = [threading.Thread(target=repeat, args=each) for each in actions]
-    for thread in threads:
-        thread.start()
-    pipe.send(None)
-    pipe.recv()
-    stop.set()
-    for thread in threads:
-        thread.join()
-    pipe.send(seen)
-
-
-@contextlib.contextmanager
-def bystanders(server: Server, http: str, worker_id: int) -> Iterator[Seen]:
-    """Have them at work for the length of a block, in a process that the client cannot hold up."""
-    ours, theirs = multiprocessing.Pipe()
-    process = multiprocessing.get_context("spawn").Process(
-        target=stand_by, args=(server, http, worker_id, theirs), daemon=True
-    )
-    process.start()
-    theirs.close()
-    seen = Seen()
-    ours.recv()
-    try:
-        yield seen
-    finally:
-        ours.send(None)
-        vars(seen).update(vars(ours.recv()))
-        process.join()
+    return errands, seen
 
 
 class Trial:
@@ -169,10 +129,11 @@ class Trial:
         self._set_up()
         with self._connect() as connection:
             worker_id = self._server.process_id if self._http else connection.info.backend_pid
-            with bystanders(self._server, self._http, worker_id) as seen:
+            with bystanders(partial(errands_at, self._server, self._http, worker_id)) as findings:
                 memory, cpu, started = own_bytes(worker_id), cpu_ms(worker_id), time.perf_counter()
                 sqlstate = self._attempt(connection)
                 seconds, cpu = time.perf_counter() - started, cpu_ms(worker_id) - cpu
+        (seen,) = findings
         run = Run(seconds, cpu / 1000, max(seen.bytes_max - memory, 0), seen, sqlstate)
         if sqlstate or not with_ends or seconds < ENDED_SECONDS_MIN:
             return run

@@ -20,20 +20,18 @@ Usage: ``python -m bench.large_commit [--rows 500000] [--shape home hash] [--ste
 """
 
 import argparse
-import contextlib
-import multiprocessing
 import sys
 import tempfile
 import threading
 import time
 from collections.abc import Iterator
-from multiprocessing.connection import Connection as Pipe
+from functools import partial
 from pathlib import Path
 from typing import Final, NamedTuple
 
 import psycopg
 
-from bench.large import cpu_ms
+from bench.bystanders import Errands, bystanders, timed
 from bench.servers import Server
 from bench.side_by_side import ROOT
 from tests.lib.cluster_process import running_cluster
@@ -83,69 +81,36 @@ class Phase(NamedTuple):
     seconds: float
 
 
-def loop_ms(nodes: list[Server]) -> list[float]:
-    """Return the CPU time of each node's event loop."""
-    return [cpu_ms(node.process_id, str(node.process_id)) for node in nodes]
-
-
-def stand_by(nodes: list[Server], pipe: Pipe) -> None:
-    """Read and write the small table at every node until the pipe says to stop."""
+def errands_at(nodes: list[Server]) -> tuple[Errands, list[Wait]]:
+    """Return the bystanders' errands: read and write the small table at every node."""
     waits: list[Wait] = []
-    stop = threading.Event()
 
-    def repeat(connection: psycopg.Connection, statement: str) -> None:
-        while not stop.wait(PAUSE_SECONDS):
-            before, began, sqlstate = loop_ms(nodes), time.monotonic(), ""
+    def run(connection: psycopg.Connection, statement: str) -> None:
+        sqlstate = ""
+
+        def execute() -> None:
+            nonlocal sqlstate
             try:
                 connection.execute(statement.encode(), prepare=True)
             except psycopg.Error as error:
                 sqlstate = error.sqlstate or "lost"
-            seconds = time.monotonic() - began
-            held = max(now - then for now, then in zip(loop_ms(nodes), before, strict=True))
-            waits.append(Wait(statement != READ, began, seconds, held, sqlstate))
 
-    threads = [
-        threading.Thread(target=repeat, args=(node.connect(), statement))
+        timing = timed(nodes, execute)
+        waits.append(Wait(statement != READ, *timing, sqlstate))
+
+    errands: Errands = [
+        (partial(run, node.connect(), statement), PAUSE_SECONDS)
         for place, node in enumerate(nodes)
         for statement in (READ, WRITE.format(place=place))
     ]
-    for thread in threads:
-        thread.start()
-    pipe.send(None)
-    pipe.recv()
-    stop.set()
-    for thread in threads:
-        thread.join()
-    pipe.send(waits)
-
-
-@contextlib.contextmanager
-def bystanders(nodes: list[Server]) -> Iterator[list[Wait]]:
-    """Have them at work for the length of a block. Afterwards the list holds their waits."""
-    ours, theirs = multiprocessing.Pipe()
-    process = multiprocessing.get_context("spawn").Process(
-        target=stand_by, args=(nodes, theirs), daemon=True
-    )
-    process.start()
-    theirs.close()
-    waits: list[Wait] = []
-    ours.recv()
-    try:
-        yield waits
-    finally:
-        ours.send(None)
-        waits += ours.recv()
-        process.join()
+    return errands, waits
 
 
 def wait_until_quiet(nodes: list[Server]) -> None:
     """Wait for the followers, which may apply a commit after its client has the answer."""
-    while True:
-        before = loop_ms(nodes)
-        time.sleep(QUIET_SECONDS)
-        used = max(now - then for now, then in zip(loop_ms(nodes), before, strict=True))
-        if used < QUIET_SHARE * QUIET_SECONDS * 1000:
-            return
+    pause = partial(time.sleep, QUIET_SECONDS)
+    while timed(nodes, pause).held_ms >= QUIET_SHARE * QUIET_SECONDS * 1000:
+        pass
 
 
 def cancel_commit(connection: psycopg.Connection, after_seconds: float) -> tuple[str, float]:
@@ -208,12 +173,12 @@ def run_shape(folder: Path, shape: str, steps: list[str], rows: int) -> int:
                 f"INSERT INTO small SELECT i, 0 FROM generate_series(1, {SMALL_ROWS}) i",
             ):
                 connection.execute(statement.encode())
-        with bystanders(nodes) as waits:
+        with bystanders(partial(errands_at, nodes)) as findings:
             wait_until_quiet(nodes)
             phases = list(run_step(nodes, steps[0], rows, 0.0))
             for step in steps[1:]:
                 phases += run_step(nodes, step, rows, CANCEL_SHARE * phases[1].seconds)
-    return sum(report(shape, phase, waits) for phase in phases)
+    return sum(report(shape, phase, findings[0]) for phase in phases)
 
 
 def _arguments() -> argparse.Namespace:
@@ -221,7 +186,7 @@ def _arguments() -> argparse.Namespace:
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
     parser.add_argument("--rows", type=int, default=500_000, help="of each large commit")
-    parser.add_argument("--shape", nargs="+", choices=SHAPES, default=["home", "hash"])
+    parser.add_argument("--shape", nargs="+", choices=SHAPES, default=list(SHAPES))
     parser.add_argument("--step", nargs="+", choices=STEPS, default=list(STEPS))
     parser.add_argument("--folder", type=Path, default=ROOT / "build", help="where the data lies")
     return parser.parse_args()
