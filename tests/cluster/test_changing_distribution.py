@@ -138,6 +138,21 @@ def test_older_snapshots_read_the_former_storage(connect, start, end, rows):
         past.execute(f"SELECT * FROM t {as_of}")
 
 
+def test_a_serializable_reader_of_the_former_storage_causes_no_write_skew(connect):
+    admin, serial = connect(), connect()
+    admin.execute("""
+        CREATE TABLE t (n int) WITH (distribution = 'home'); INSERT INTO t VALUES (0);
+        CREATE TABLE other (n int)
+    """)
+    serial.execute("BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT FROM other")
+    change(admin, "t", "hash")
+    admin.execute("BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT FROM other; UPDATE t SET n = 1")
+    admin.execute("COMMIT")
+    assert rows_of(serial, "SELECT n FROM t") == [(0,)]
+    with pytest.raises(errors.SerializationFailure):
+        serial.execute("INSERT INTO other VALUES (1); COMMIT")
+
+
 @SIZES
 @BOTH_WAYS
 def test_partitions_follow_their_table(connect, start, end, rows):

@@ -78,6 +78,23 @@ def test_writers_pass_a_change_that_waits_and_a_failed_one_leaves_nothing(tmp_pa
         assert query(node, "SELECT count(*), sum(n) FROM t") == [(ROWS, 10)]
 
 
+def test_the_sweep_spares_a_storage_that_is_being_filled(tmp_path):
+    with running(tmp_path / "store", "--gc-ttl-seconds", "1") as node:
+        make_table(node)
+        make_table(node, 2 * ROWS, "failing")
+        empty, connection = hashed_keys(node), node.connect()
+        reader, statement = held_before_the_swap(node)
+        reader.execute("SELECT count(*) FROM failing")
+        connection.execute("SET lock_timeout = 100")
+        with pytest.raises(errors.LockNotAvailable):
+            connection.execute("ALTER TABLE failing SET (distribution = 'hash')")
+        # This shows that the sweep has run.
+        wait_for(lambda: hashed_keys(node) <= empty + ROWS, WAIT_SECONDS, "cleared storage")
+        reader.execute("COMMIT")
+        ended = statement.end(), query(node, "SELECT count(*) FROM t")
+        assert ended == (None, [(ROWS,)]), "the copy was cleared"
+
+
 def test_a_former_storage_goes_when_no_snapshot_needs_it(tmp_path):
     with running(tmp_path / "store", "--gc-ttl-seconds", "1") as node:
         old, admin = node.connect(), node.connect()
