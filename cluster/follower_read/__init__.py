@@ -24,8 +24,9 @@ Limits and differences: Stale reads and AS OF SYSTEM TIME
   A time in the future is 22023, a write 25006, and a time before the last 48 restarts or changes of
   that leader 72000.
 * A table that was dropped since is not found.
-* After a restart of a standalone node, a time within an earlier large commit (32,768 writes or
-  more) is 72000; the error names the next time that can be read.
+* After a restart of a standalone node, or a change of leader with one data group, a time within an
+  earlier large commit (32,768 writes or more) is 72000; the error names the next time that can be
+  read.
 * Before cluster version 10, with one data group, a time within the commit of a transaction that
   creates and fills a table may show it empty.
 """

@@ -11,7 +11,7 @@ Applying is deterministic, and never fails because of what an entry contains. A 
 data group, commit timestamps increase along the log; with several, they increase for each key.
 Locks, validation, routing and durability are the job of other modules.
 
-A standalone node also stores a long transaction's versions before its commit entry
+With one data group, its leader stores a long transaction's versions before its commit entry
 (``nodedb.kv.staged_rows``).
 
 The keys and bytes of each vshard's newest versions are counted as entries are applied, and the

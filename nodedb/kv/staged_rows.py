@@ -53,6 +53,8 @@ class StagedRows:
     def stage(self, transaction_id: int, timestamp: int) -> Iterator[int]:
         """Store a transaction's chunks step by step, until they are all there or are spoiled."""
         assert not self.timestamp, "one at a time"
+        if transaction_id not in self._chunks.counts:
+            return  # Another leader has dropped them.
         self.transaction_id, self.timestamp = transaction_id, timestamp
         self._save()
         for writes in self._chunks.slices(transaction_id):

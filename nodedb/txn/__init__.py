@@ -54,7 +54,7 @@ The ways to commit
 
 * Standalone and single-group: ``log_commit`` proposes a transaction's entries together.
 * Standalone, long: ``log_commit`` sends chunks first, and ``staging`` puts the rows in place.
-* Single-group, long: ``prepared_rows``. Single-group, DDL with rows: ``catalog_commit``.
+* Single-group, long: ``prepared_rows``, with ``staging`` too. DDL with rows: ``catalog_commit``.
 * Several groups: ``routed_commit`` chooses. It proposes directly if the metadata leader leads all
   participants. Otherwise distributed coordination uses ``last_agent_commit``. Long transactions,
   and those of central coordination with several participants, use ``two_phase_commit``.

@@ -103,7 +103,7 @@ async def _finish(
     before it serves clients. Without a decision this entry is the commit, and fails like one.
     """
     while True:
-        outcome = FinishPrepared(transaction_id, manager.allocate_timestamp())
+        outcome = FinishPrepared(transaction_id, manager.timestamps.close_gap(transaction_id))
         try:
             await propose(manager, outcome)
         except (DiskFull, SerializationFailure, StatementCompletionUnknown):

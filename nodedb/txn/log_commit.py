@@ -38,13 +38,13 @@ from nodedb.kv.log_commands import (
     encode_slice,
     long_writes,
 )
-from nodedb.txn import staging
 from nodedb.txn.large_buffer import KeyBatch, used_up
 from nodedb.txn.prepared_rows import (
     CHUNK_BYTES,
     LONG_BYTES,
-    is_long,
-    send_chunks,
+    comes_in_chunks,
+    drop,
+    send_and_stage,
 )
 from nodedb.txn.timestamps import leader_has_changed
 from sql.errors import DiskFull
@@ -80,7 +80,7 @@ async def commit_standalone(
     catalog_change: Callable[[], bytes | None] | None,
 ) -> int:
     """Commit any transaction of a standalone node. Returns the index of its catalog change."""
-    if transaction.encoded and _comes_in_chunks(running, transaction):
+    if transaction.encoded and _fits_in_chunks(running, transaction):
         return await _commit_standalone_in_chunks(running, transaction, catalog_change)
     return await commit_in_one_batch(running, transaction, catalog_change)
 
@@ -98,9 +98,9 @@ async def commit_in_one_batch(
     return await _decide(running, transaction, change)
 
 
-def _comes_in_chunks(running: RunningTransactions, transaction: Transaction) -> bool:
+def _fits_in_chunks(running: RunningTransactions, transaction: Transaction) -> bool:
     """Tell whether to commit in chunks. That takes more disk space than one entry does."""
-    if not is_long(transaction) and not staging.is_to_be_staged(running, transaction):
+    if not comes_in_chunks(running, transaction):
         return False
     try:
         running.replicator.ensure_free_space(CHUNKS_FACTOR * sum(map(len, transaction.encoded)))
@@ -118,15 +118,13 @@ async def _commit_standalone_in_chunks(
     running.validate(transaction)
     name = running.allocate_timestamp()  # No later start gives it again.
     try:
-        await send_chunks(running, transaction, name)
-        if staging.is_to_be_staged(running, transaction):
-            await staging.stage(running, transaction, name)
+        await send_and_stage(running, transaction, name)
         change = None if catalog_change is None else catalog_change()
         return await _decide(running, transaction, change, name)
     except GeneratorExit:
         raise  # The node is stopping. Its next start drops the chunks.
     except BaseException:
-        staging.abandon(running, name)
+        drop(running, name)  # Behind a decision it changes nothing.
         raise
 
 

@@ -128,6 +128,7 @@ class TransactionManager:
         "let_go",
         "lock_waits",
         "locks",
+        "may_stage",
         "may_write_chunks",
         "memory",
         "moves",
@@ -198,6 +199,8 @@ class TransactionManager:
         self._snapshot_age_seconds_max = snapshot_age_seconds_max
         self.needed_snapshots = young_snapshot
         """Returns a transaction's snapshots that were taken since a monotonic time."""
+        self.may_stage: Callable[[], bool] = lambda: True
+        """Tells whether every node knows that a leader's timestamps may have gaps."""
         self.may_write_chunks: Callable[[], bool] = lambda: True
         """Tells whether every node that may read these rows understands long values."""
         self.exported = ExportedSnapshots()
@@ -319,6 +322,7 @@ class TransactionManager:
         if self.leader_term:
             self.leader_term = 0
             self.finishing_count = 0
+            self.timestamps.gaps.forget()
             if self.coordination.runs_sessions_at_leader:
                 self.end_epoch()
         self.coordination.end_leader_term()

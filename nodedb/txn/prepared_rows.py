@@ -4,8 +4,11 @@ The transaction's writes are first prepared, which makes them durable but invisi
 makes them visible. Two kinds of transactions need that:
 
 * Those that also change the catalog. The metadata group decides in between (``catalog_commit``).
-* Those that have written more than ``LONG_BYTES``. An entry goes to each peer as one message and
-  delays all behind it, so their rows are sent in chunks. The last entry is the decision.
+* Long ones. An entry goes to each peer as one message and delays all behind it, so their rows are
+  sent in chunks. The last entry is the decision.
+
+The leader puts very many rows in place before it prepares them (``staging``), so that the last
+entry holds up no other commit.
 
 A new leader drops what its predecessors left without a decision (``catalog_commit``). A standalone
 node also writes long transactions in chunks (``log_commit``), and drops leftovers when it starts.
@@ -26,6 +29,7 @@ from nodedb.kv.log_commands import (
     encode_long,
 )
 from nodedb.runtime.waiter import Runner
+from nodedb.txn import staging
 from nodedb.txn.timestamps import leader_has_changed
 from sql.errors import DiskFull, SerializationFailure, SqlError, StatementCompletionUnknown
 
@@ -47,9 +51,10 @@ def name_of(manager: RunningTransactions, transaction: Transaction) -> int:
     return manager.leader_term << _ID_BITS | transaction.id
 
 
-def is_long(transaction: Transaction) -> bool:
+def comes_in_chunks(manager: RunningTransactions, transaction: Transaction) -> bool:
     """Tell whether a transaction that ``prepare_commit`` has seen is sent in chunks."""
-    return sum(map(len, transaction.encoded)) > LONG_BYTES
+    is_long = sum(map(len, transaction.encoded)) > LONG_BYTES
+    return is_long or staging.is_to_be_staged(manager, transaction)
 
 
 async def prepare(
@@ -61,22 +66,24 @@ async def prepare(
     """
     leader_term = manager.leader_term
     try:
-        if is_long(transaction):
-            await send_chunks(manager, transaction, transaction_id)
+        if comes_in_chunks(manager, transaction):
+            await send_and_stage(manager, transaction, transaction_id)
         await propose(manager, PreparedRows(transaction_id, tuple(_commands(transaction))))
-    except StatementCompletionUnknown as error:
-        # Even if the entry is applied, no decision will follow, so the rows will be dropped.
-        raise leader_has_changed() from error
-    except BaseException:
+    except GeneratorExit:
+        raise  # The node is stopping. The next leader drops the chunks.
+    except BaseException as error:
         if manager.leader_term == leader_term and transaction_id in manager.group.chunks.counts:
             drop(manager, transaction_id)
+        if isinstance(error, StatementCompletionUnknown):
+            # Even if the entry is applied, no decision will follow, so the rows will be dropped.
+            raise leader_has_changed() from error
         raise
 
 
-async def send_chunks(
+async def send_and_stage(
     manager: RunningTransactions, transaction: Transaction, transaction_id: int
 ) -> None:
-    """Send the encoded rows, one chunk after the other; they leave the buffer as they go."""
+    """Move the encoded rows into the log, chunk by chunk, and stage them if they are many."""
     encoded, transaction.encoded = transaction.encoded, []
     encoded.reverse()
     first = 0
@@ -90,6 +97,8 @@ async def send_chunks(
         manager.check_epoch(transaction)  # A later leader term has dropped what was there.
         transaction.check_cancel()
         first += len(slices)
+    if staging.is_to_be_staged(manager, transaction):
+        await staging.stage(manager, transaction, transaction_id)
 
 
 async def commit_single_group_in_chunks(
@@ -107,9 +116,8 @@ async def commit_single_group_in_chunks(
         # One step from here to the proposal: no other commit comes in between.
         manager.check_epoch(transaction)
         manager.validate(transaction)
-        await propose(
-            manager, FinishPrepared(transaction_id, manager.timestamp_of_long(transaction))
-        )
+        timestamp = manager.timestamp_of_long(transaction, transaction_id)
+        await propose(manager, FinishPrepared(transaction_id, timestamp))
     except (DiskFull, SerializationFailure):
         if manager.leader_term == leader_term:
             drop(manager, transaction_id)
@@ -141,10 +149,11 @@ async def propose(
 
 
 def drop(manager: RunningTransactions, transaction_id: int) -> None:
-    """Drop undecided prepared rows in the background, retrying while the disk is full."""
+    """Drop undecided rows, staged ones too, in the background, retrying while the disk is full."""
     leader_term = manager.leader_term
 
     async def until_done() -> None:
+        await staging.take_back(manager, transaction_id)
         while manager.leader_term == leader_term:
             try:
                 await propose(manager, FinishPrepared(transaction_id, 0))
@@ -153,7 +162,7 @@ def drop(manager: RunningTransactions, transaction_id: int) -> None:
             else:
                 return
 
-    Runner(until_done(), note_dropped).step()
+    Runner(until_done(), _note_dropped).step()
 
 
 def drop_left_over(manager: RunningTransactions) -> None:
@@ -165,7 +174,7 @@ def drop_left_over(manager: RunningTransactions) -> None:
         drop(manager, transaction_id)
 
 
-def note_dropped(error: BaseException | None) -> None:
+def _note_dropped(error: BaseException | None) -> None:
     """Ignore an SqlError. If this node has lost the leadership, the next leader drops the rows."""
     if error is not None and not isinstance(error, SqlError):
         raise error

@@ -45,6 +45,7 @@ class RunningTransactions(Protocol):
     leader_term: int
     lock_waits: LockWaits
     locks: LockTable
+    may_stage: Callable[[], bool]
     may_write_chunks: Callable[[], bool]
     memory: NodeMemory
     moves: Moves

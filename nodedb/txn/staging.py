@@ -1,16 +1,19 @@
-"""A long commit of a standalone node puts its rows in place first, and decides then (ADR 0096).
+"""Where one log orders all commits, a long one puts its rows in place before it decides (ADR 0096).
 
 Until the decision it can be cancelled, and other transactions can commit. They get timestamps that
 were kept free below its own (``nodedb.txn.timestamp_gaps``). ``nodedb.kv.staged_rows`` describes
 what the storage engine holds meanwhile.
+
+In a cluster with one data group only the leader stages. Its followers apply the rows at the
+decision, which delays nobody's commit. A deposed leader stops where it is, and its successor's
+entry about the transaction removes the rows (PROTOCOL rule 121).
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from nodedb.runtime.waiter import Runner
-from nodedb.txn.prepared_rows import drop, note_dropped
+from nodedb.txn.timestamps import leader_has_changed
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -30,32 +33,40 @@ def is_to_be_staged(running: RunningTransactions, transaction: Transaction) -> b
 
     It is not while there is a journal, whose readers take timestamps for the times of commits.
     """
-    return sum(transaction.encoded_counts) >= STAGED_WRITES_MIN and not running.group.journal.is_on
+    is_large = sum(transaction.encoded_counts) >= STAGED_WRITES_MIN
+    return is_large and not running.group.journal.is_on and running.may_stage()
 
 
 async def stage(running: RunningTransactions, transaction: Transaction, name: int) -> None:
-    """Put the rows of a transaction's chunks in place. Raises QueryCanceled (57014)."""
+    """Put the rows of a transaction's chunks in place. Raises 40001 or 57014."""
+
+    def check() -> None:
+        running.check_epoch(transaction)
+        transaction.check_cancel()
+
     staged, gaps = running.group.staged, running.timestamps.gaps
     while (staged.timestamp or gaps.owner) and not running.replicator.applier.is_stopped:
         await running.pause(RETRY_SECONDS)
-        transaction.check_cancel()
+        check()
     if running.group.journal.is_on or running.replicator.applier.is_stopped:
         return
     gaps.forget_below(running.group.watermark)
     timestamp = running.timestamps.open_gap(name)
-    await _run(running, staged.stage(name, timestamp), transaction.check_cancel)
+    await _run(running, staged.stage(name, timestamp), check)
 
 
-def abandon(running: RunningTransactions, name: int) -> None:
-    """Remove an undecided transaction's staged rows and chunks, in the background."""
+async def take_back(running: RunningTransactions, name: int) -> None:
+    """Remove an undecided transaction's staged rows and end its gap. 40001 if the term ends."""
+    leader_term = running.leader_term
 
-    async def take_back() -> None:
-        if running.group.staged.transaction_id == name:
-            await _run(running, running.group.staged.unstage(), lambda: None)
+    def check() -> None:
+        if running.leader_term != leader_term:
+            raise leader_has_changed()
+
+    if running.group.staged.transaction_id == name:
+        await _run(running, running.group.staged.unstage(), check)
+    if running.timestamps.gaps.owner == name:
         running.timestamps.close_gap(name)
-        drop(running, name)  # Behind a decision it changes nothing.
-
-    Runner(take_back(), note_dropped).step()
 
 
 def unstage_left_over(running: RunningTransactions) -> None:

@@ -16,6 +16,7 @@ from collections import Counter
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from cluster.follower_read import Choice, Eventual, ReadRefusal, choose, choose_at
+from nodedb.txn.timestamp_gaps import gap_times_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Collection
@@ -167,6 +168,8 @@ class StaleReads:
         closed = source.usable()
         age = source.age(min(closed, default=0))
         if isinstance(wanted, AsOf):
+            if gap_times_of(self._metadata.cluster).end_around(wanted.timestamp):
+                return Choice(0, refusal=ReadRefusal.NOTHING_CLOSED)  # The leader has the times.
             return choose_at(wanted.timestamp, closed, age=age)
         return choose(wanted, closed, age=age, seen=seen)
 

@@ -2,11 +2,13 @@
 
 While a gap is open all timestamps come from it, so they fall behind the clock. For reads of the
 past, the node remembers in memory when it handed out each one. The metadata group keeps only when
-each gap was open (``GapTimes``), so that a read at such a time is refused after a restart.
+each gap was open (``GapTimes``), so that followers leave a read at such a time to the leader, and a
+later leader or a restarted node refuses it (PROTOCOL rule 122).
 """
 
 from __future__ import annotations
 
+import math
 from array import array
 from bisect import bisect_left
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -43,6 +45,14 @@ class GapTimes(NamedTuple):
             tuple((a, max(until_ms, a + 1) if a == b else b) for a, b in self.spans),
         )
 
+    def end_around(self, timestamp: int) -> int:
+        """Return the last known millisecond of the gap whose time has a timestamp, or 0."""
+        at = physical_ms(timestamp)
+        for first, until in self.spans:
+            if first < at and (at <= until or first == until):
+                return max(at, until)
+        return 0
+
     def text(self) -> str:
         """Return the times as the setting's value, which is written like a time line."""
         return TimeLine(tuple(TimeLineStep(*each) for each in self.spans)).text()
@@ -74,22 +84,31 @@ class TimestampGaps:
     def __init__(self) -> None:
         self.owner = 0
         self._gaps: list[_Gap] = []
-        self._times = self._earlier = GapTimes()
-        self._keep: Callable[[GapTimes], None] = lambda _: None
+        self._times = GapTimes()
+        self._known_after_ms = math.inf
+        self.keep: Callable[[GapTimes], None] = lambda _: None
+        """Records the times in the metadata group."""
 
-    def follow(self, kept: GapTimes, newest: int, keep: Callable[[GapTimes], None]) -> None:
-        """Go on from the gaps before a start, which all ended by ``newest``."""
-        self._times = self._earlier = kept.closed(physical_ms(newest))
-        self._keep = keep
+    def follow(self, kept: GapTimes, newest: int) -> None:
+        """Go on from the gaps of earlier oracles, which all ended by ``newest``."""
+        self._known_after_ms = physical_ms(newest)
+        self._times = kept.closed(physical_ms(newest))
+        if self._times != kept:
+            self.keep(self._times)
 
-    def forgotten_until(self, timestamp: int) -> int:
-        """Return the last millisecond of the gap before the start that has a timestamp, or 0."""
-        at = physical_ms(timestamp)
-        return next((until for first, until in self._earlier.spans if first < at <= until), 0)
+    def forget(self) -> None:
+        """Drop all gaps, even an open one, because this node's oracle has ended."""
+        self.owner, self._gaps, self._known_after_ms = 0, [], math.inf
+
+    def forgotten_until(self, kept: GapTimes, timestamp: int) -> int:
+        """Return the last millisecond of an earlier oracle's gap that has a timestamp, or 0."""
+        if physical_ms(timestamp) > self._known_after_ms:
+            return 0
+        return kept.end_around(timestamp)
 
     def _note(self, times: GapTimes) -> None:
         self._times = times
-        self._keep(times)
+        self.keep(times)
 
     def open(self, owner: int, first: int, count: int) -> int:
         """Begin to give from so many timestamps of the oracle; returns the owner's."""

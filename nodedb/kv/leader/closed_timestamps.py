@@ -26,13 +26,15 @@ _NUMBERED: Final = (RowWrites, LongWrites, FinishPrepared, OneGroupCommit, Outco
 
 
 def commit_bounds(group: DataGroup, in_flight: Iterable[Any]) -> Iterator[int]:
-    """Yield the bounds of what is prepared, and of proposals in flight.
+    """Yield the bounds of what is prepared or staged, and of proposals in flight.
 
     The bound is 0 while rows wait for a catalog change that may be decided already. No timestamp is
     then closed between the two halves of that transaction, so no reader sees only one.
     """
     if group.prepared:
         yield 0
+    if group.staged.timestamp:
+        yield group.staged.timestamp - 1
     for intent in group.records.intents.values():
         yield intent.bound
     for value in in_flight:
@@ -46,6 +48,6 @@ def is_settled(group: DataGroup, in_flight: Iterable[Any], timestamp: int) -> bo
 
     The oracle has handed the timestamp out, or a higher one, so nothing new comes below it.
     """
-    if 0 < group.amid_timestamp <= timestamp or 0 < group.staged.timestamp <= timestamp:
+    if 0 < group.amid_timestamp <= timestamp:
         return False
     return all(bound >= timestamp for bound in commit_bounds(group, in_flight))

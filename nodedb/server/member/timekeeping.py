@@ -60,12 +60,9 @@ class Timekeeping:
         self._starts = ""
         """The oracle starts that the metadata group must record for this node's last oracle."""
         transactions.timestamps.on_reset = self._note_start
-        kept, newest = gap_times_of(metadata.cluster), metadata.timestamp_window - 1
-        transactions.timestamps.gaps.follow(kept, newest, self._keep_gaps)
+        transactions.timestamps.gaps.keep = self._keep_gaps
         if transactions.leader_term:
             self._note_start()
-            if (closed := kept.closed(physical_ms(newest))) != kept:
-                self._keep_gaps(closed)
 
     def run(self) -> None:
         """Call ``step`` now and every ``LOOK_SECONDS`` from now on."""
@@ -100,7 +97,7 @@ class Timekeeping:
             self._propose(Setting(0, ORACLE_STARTS, self._starts))
 
     def _note_start(self) -> None:
-        """Log a new oracle's start before its first window (PROTOCOL rule 87)."""
+        """Log a new oracle's start before its first window (PROTOCOL rule 87); end old gaps."""
         timestamps, now_ms = self._transactions.timestamps, self._line_clock.wall_us() // 1000
         starts, lead_ms = (
             oracle_starts_of(self._metadata.cluster),
@@ -111,6 +108,8 @@ class Timekeeping:
             self._starts = starts.with_start(timestamps.start_oracle()).text()
             command = Setting(0, ORACLE_STARTS, self._starts)
             self._transactions.replicator.propose(METADATA_GROUP, encode_command(command), command)
+        kept = gap_times_of(self._metadata.cluster)
+        timestamps.gaps.follow(kept, self._metadata.timestamp_window - 1)
 
     def _keep_gaps(self, times: GapTimes) -> None:
         """Log the timestamp gaps before any commit takes its timestamp from the newest one."""

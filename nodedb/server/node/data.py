@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import os
 import secrets
+from functools import partial
 from typing import TYPE_CHECKING
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
+from cluster.metadata.data import HOMES_VERSION
 from cluster.metadata.oracle import TimestampOracle, pack_timestamp
 from cluster.raft.message import Configuration
 from nodedb.kv.group import DataGroup
@@ -114,7 +116,8 @@ class NodeData:
             snapshot_age_seconds_max=node_setting(config.variables, "max_snapshot_age") / 1000,
             outcome_of=None if started is None else self.metadata.refusal,
         )
-        self.transactions.may_write_chunks = self._has_long_values
+        self.transactions.may_write_chunks = partial(self._has_version, LONG_VALUES_VERSION)
+        self.transactions.may_stage = partial(self._has_version, HOMES_VERSION)
         self.transactions.scatter_ids()
         self.line_clock = LineClock(clock)
         self.transactions.timestamps.follow(self.line_clock)
@@ -192,9 +195,9 @@ class NodeData:
         self.collections.append(collection)
         collection.schedule_rounds()
 
-    def _has_long_values(self) -> bool:
+    def _has_version(self, version: int) -> bool:
         cluster = self.metadata.cluster
-        return not cluster.cluster_id or cluster.cluster_version >= LONG_VALUES_VERSION
+        return not cluster.cluster_id or cluster.cluster_version >= version
 
     def _line_at(self, clock_ms: int) -> int:
         return self.line_clock.line.at(clock_ms)

@@ -23,6 +23,7 @@ from cluster.metadata.time_line import time_line_of
 from nodedb.session.execution import admission, older_storages
 from nodedb.session.variables.written_times import read_time
 from nodedb.txn.stale_reads import AsOf
+from nodedb.txn.timestamp_gaps import gap_times_of
 from sql.ast import utility as u
 from sql.errors import (
     ActiveSqlTransaction,
@@ -140,10 +141,11 @@ async def _settle(session: SessionContext, time: int) -> int:
         raise InvalidParameterValue(
             f"AS OF SYSTEM TIME: cannot specify timestamp in the future ({asked} > {now})"
         )
-    if until_ms := manager.timestamps.gaps.forgotten_until(timestamp):
+    if until_ms := manager.timestamps.gaps.forgotten_until(gap_times_of(cluster), timestamp):
         raise SnapshotTooOld(
             "snapshot too old",
-            detail="A large commit was under way at that time, and the node has restarted since.",
+            detail="A large commit was under way at that time, and the node has restarted or the"
+            " leader has changed since.",
             hint=f"Read {_shown(session, pack_timestamp(until_ms + 1))} or later.",
         )
     timestamp = manager.timestamps.gaps.read_at(timestamp)

@@ -18,7 +18,7 @@ from nodedb.txn.catalog_commit import commit_single_group_ddl
 from nodedb.txn.coordination.protocol import Coordination
 from nodedb.txn.large_buffer import PAYLOAD
 from nodedb.txn.mvcc_gc import HURRIED_TTL_SECONDS
-from nodedb.txn.prepared_rows import commit_single_group_in_chunks, is_long
+from nodedb.txn.prepared_rows import comes_in_chunks, commit_single_group_in_chunks
 from nodedb.txn.rows.store import StatementStore
 
 if TYPE_CHECKING:
@@ -170,7 +170,7 @@ class SingleGroupCoordination(OneLogCoordination):
 
     async def commit(self, transaction: Transaction) -> None:
         """Commit the rows by one entry, or in chunks if they are long."""
-        if is_long(transaction):
+        if comes_in_chunks(self._manager, transaction):
             await commit_single_group_in_chunks(self._manager, transaction)
         else:
             await log_commit.commit_in_one_batch(self._manager, transaction, None)
