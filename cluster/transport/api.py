@@ -103,8 +103,12 @@ class Stream(Protocol):
     def try_send(self, chunk: bytes) -> bool:
         """Do as ``send`` if that takes no waiting and no error; else return False."""
 
-    async def receive(self) -> bytes | None:
-        """Return the next chunk, or None when the other side finished. Raises StreamBroken."""
+    async def receive(self, take: Callable[[bytes], bool] | None = None) -> bytes | None:
+        """Return the next chunk, or None when the other side finished. Raises StreamBroken.
+
+        While it waits, the stream may offer arriving chunks to ``take``, which spares waking the
+        coroutine. The first chunk that ``take`` does not get, or declines with False, is returned.
+        """
 
     def finish(self) -> None:
         """No more chunks from this side; those sent before still arrive. Idempotent."""

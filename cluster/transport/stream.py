@@ -55,6 +55,7 @@ class StreamEnd:
         "_reader",
         "_received",
         "_send_window",
+        "_take",
         "_writer",
         "broken_by",
         "stream_id",
@@ -70,6 +71,7 @@ class StreamEnd:
         self._chunks: deque[tuple[bytes, int]] = deque()  # chunk and what it took of the window
         self._assembly: list[bytes] = []  # parts of a chunk whose last one is missing
         self._reader: Completion[None] | None = None
+        self._take: Callable[[bytes], bool] | None = None  # of the waiting reader
         self._writer: Completion[None] | None = None
         self._on_broken: Callable[[], None] | None = None
         self._is_finished_here = False
@@ -111,19 +113,19 @@ class StreamEnd:
         self._io.send_part(self, chunk, is_last=True)
         return True
 
-    async def receive(self) -> bytes | None:
-        """Return the next chunk, or None when the other side finished. Raises StreamBroken."""
+    async def receive(self, take: Callable[[bytes], bool] | None = None) -> bytes | None:
+        """Return the next chunk that ``take`` does not, or None at the end. Raises StreamBroken."""
         while not self._chunks:
             if self.broken_by:
                 raise StreamBroken(self.broken_by)
             if self._is_finished_there:
                 return None
             assert self._reader is None, "two coroutines receive from one stream"
-            self._reader = Completion(self._loop)
+            self._reader, self._take = Completion(self._loop), take
             try:
                 await self._reader
             finally:
-                self._reader = None
+                self._reader = self._take = None
         chunk, cost = self._chunks.popleft()
         self._give_back(cost)
         return chunk
@@ -162,8 +164,13 @@ class StreamEnd:
         """Take a part; returns a sentence if the peer broke the protocol, else ""."""
         if self._is_finished_there:
             return "a part of a stream arrived after its end"
-        if not self._received.arrive(part_cost(len(part))):
+        cost = part_cost(len(part))
+        if not self._received.arrive(cost):
             return "a stream was sent beyond its window"
+        take = self._take
+        if take is not None and is_last and not (self._assembly or self._chunks) and take(part):
+            self._give_back(cost)
+            return ""
         self._assembly.append(part)
         if not is_last:
             self._send_credit(self._received.release())

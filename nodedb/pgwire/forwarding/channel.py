@@ -133,13 +133,24 @@ class Channel:
                 self._reader = Waiter()
                 await self._reader
                 continue
-            chunk = await stream.receive()
+            chunk = await stream.receive(self._take)
             if chunk is None:
                 if self._owner is not None:
                     self._owner.on_finished()
                 return
             if self._owner is not None:
                 self._owner.on_chunk(chunk)
+
+    def _take(self, chunk: bytes) -> bool:
+        """Pass a chunk on without waking ``_read``, unless that has to pause."""
+        owner = self._owner
+        if self._is_paused or owner is None:
+            return False
+        try:
+            owner.on_chunk(chunk)
+        except Exception as error:  # noqa: BLE001  it ends this stream, not its connection
+            self._ended(error)
+        return True
 
     async def _write(self, stream: Stream) -> None:
         queue = self._queue

@@ -61,6 +61,7 @@ SURVEYED_BYTES_MAX: Final = 256 * 1024
 """While more input than this waits, batches run here: they are bulk loads."""
 COUNTED_CHARACTERS_MAX: Final = 2048
 """A longer text in a block that has its place already is not parsed or planned here."""
+SURVEYS_MAX: Final = 128
 IDLE_SECONDS: Final = 30.0
 """A session gives its executor up when it has not used it for between one and two such periods."""
 
@@ -85,6 +86,8 @@ class HomeForwarder:
         self._pinned = ""
         """Why the session cannot do without its executor; empty if it can."""
         self._batch: HomeBatch | None = None
+        self._surveys: dict[PreparedPlan, BatchSurvey] = {}
+        """Of the prepared statements that were sent at once."""
         self._is_parked = False
         self._event: Waiter[None] | None = None
         self._idle_timer: Timer | None = None
@@ -111,6 +114,7 @@ class HomeForwarder:
     def let_go(self) -> None:
         """Give the executor up, which then rolls back what is open."""
         link, self._link = self._link, None
+        self._surveys.clear()
         if link is not None:
             self._homes.link_counts[self._executor_id] -= 1
             link.close()
@@ -147,10 +151,15 @@ class HomeForwarder:
 
     def _first_at_once(self, link: ForwardingLink, prepared: PreparedStatement) -> HomeBatch | None:
         session, choice = self._session, self._choice
-        if home_batches.current_plan(session, prepared) is None:
+        plan = home_batches.current_plan(session, prepared)
+        if plan is None:
             return None
-        survey = BatchSurvey()
-        survey.add(session, prepared)
+        survey = self._surveys.get(plan)
+        if survey is None or not survey.may_move:
+            if len(self._surveys) >= SURVEYS_MAX:
+                self._surveys.clear()
+            survey = self._surveys[plan] = BatchSurvey()
+            survey.add(session, prepared)
         if (
             choice.executor_of(survey) != self._executor_id
             or link.epoch != self._transactions.epoch

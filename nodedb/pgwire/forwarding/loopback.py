@@ -66,8 +66,9 @@ class LoopbackStream:
         del chunk
         return False
 
-    async def receive(self) -> bytes | None:
+    async def receive(self, take: Callable[[bytes], bool] | None = None) -> bytes | None:
         """Return the next chunk, or None when the other side finished. Raises StreamBroken."""
+        del take  # It would handle the chunk amid its sender's call.
         while not self._chunks:
             if self._broken_by:
                 raise StreamBroken(self._broken_by)

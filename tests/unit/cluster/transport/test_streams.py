@@ -126,6 +126,38 @@ def test_chunks_keep_their_borders_both_ways(seed: int) -> None:
     assert pair.accepter.session._streams == {}
 
 
+@pytest.mark.parametrize("seed", range(3))
+def test_chunks_that_a_callback_takes_keep_their_order_and_return_their_credit(seed: int) -> None:
+    rng = random.Random(seed)
+    chunks = [rng.randbytes(rng.choice((0, 1, 60_000, 60_000, 65_537))) for _ in range(100)]
+    pair = Pair()
+    received: list[bytes] = []
+    taken: list[bytes] = []
+
+    def take(chunk: bytes) -> bool:
+        if rng.random() < 0.2:
+            return False
+        received.append(chunk)
+        taken.append(chunk)
+        return True
+
+    async def serve(_peer: Peer, _payload: bytes, stream: Any) -> None:
+        while (chunk := await stream.receive(take)) is not None:
+            received.append(chunk)
+
+    async def send_all() -> None:
+        stream = await pair.dialler.session.open_stream(SERVE, b"")
+        for chunk in chunks:
+            await stream.send(chunk)
+        stream.finish()
+
+    pair.accepter.streams[SERVE] = serve
+    pair.start(send_all())
+    pair.settle()
+    assert received == chunks, f"seed {seed}"
+    assert sum(map(len, taken)) > WINDOW_BYTES, f"seed {seed}"
+
+
 def test_a_reader_that_does_not_read_stops_the_sender_at_the_window() -> None:
     pair = Pair()
     sent: list[int] = []

@@ -155,7 +155,7 @@ class FreezableStream:
     def try_send(self, chunk: bytes) -> bool:
         return not self._server.is_frozen and self._stream.try_send(chunk)
 
-    async def receive(self) -> bytes | None:
+    async def receive(self, _take=None) -> bytes | None:
         chunk = await self._stream.receive()
         await self._server.wait_for_thaw()
         return chunk
