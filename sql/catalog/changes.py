@@ -185,6 +185,7 @@ class CatalogOverlay:
 
     __slots__ = (
         "_allocate",
+        "_allocated",
         "_deletes",
         "_is_stale",
         "_newer",
@@ -205,6 +206,7 @@ class CatalogOverlay:
         self.is_outdated: Callable[[], bool] = lambda: False
         """Tells whether the commit relies on something besides the catalog that has changed."""
         self._allocate = allocate
+        self._allocated: set[int] = set()
         self.fetch_ids: Callable[[], None] = lambda: None
         """Called when there is no id left, before that counts."""
         self._puts: dict[int, AnyDescriptor] = {}
@@ -283,7 +285,20 @@ class CatalogOverlay:
                 self.fetch_ids()
                 result = self._allocate()
         self._next_id = max(self._next_id, result + 1)
+        self._allocated.add(result)
         return result
+
+    def has_created(self, descriptor_id: int) -> bool:
+        """Tell whether an object is this transaction's own, so that no other can know of it yet.
+
+        An object that another transaction has just dropped is missing from the base too, which is
+        why the id must come from ``allocate_id``.
+        """
+        return (
+            descriptor_id in self._allocated
+            and descriptor_id in self._puts
+            and self.base.get(descriptor_id) is None
+        )
 
     def mark(self) -> OverlayMark:
         """Remember the current state for ``rollback``."""

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import signal
+import time
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Any
 
 import psycopg
@@ -110,6 +111,61 @@ def test_create_waits_for_an_uncommitted_table_of_the_same_name(clients: list[Cl
     second = b.waits_in("CREATE TABLE contested (id int)")
     a("COMMIT")
     assert isinstance(second.exception(), errors.DuplicateTable)
+
+
+def test_a_block_locks_its_own_table_here_and_older_ones_everywhere(clients: list[Client]) -> None:
+    a, b, c = clients
+    a("CREATE TABLE older (id int PRIMARY KEY)")
+    a("BEGIN; CREATE TABLE younger (id int); ALTER TABLE younger ADD n int REFERENCES older")
+    a("CREATE INDEX wanted ON younger (n); LOCK TABLE younger IN EXCLUSIVE MODE")
+    modes = "SELECT array_agg(mode) FROM pg_locks WHERE relation = 'younger'::regclass"
+    assert {"AccessExclusiveLock", "ExclusiveLock", "ShareLock"} <= set(a(modes))
+    writing, naming = (
+        b.waits_in("INSERT INTO older VALUES (1)"),
+        c.waits_in("CREATE TABLE wanted ()"),
+    )
+    a("COMMIT")
+    assert writing.exception() is None
+    assert isinstance(naming.exception(), errors.DuplicateTable)
+
+
+FIRST_USES = {
+    "SELECT count(*) FROM {0} WHERE n > 0": 50,
+    "WITH i AS (INSERT INTO {0} (n) VALUES (7) ON CONFLICT DO NOTHING RETURNING 1)"
+    " SELECT count(*) FROM i": 0,
+    "WITH u AS (UPDATE {0} SET n = n RETURNING 1) SELECT count(*) FROM u": 50,
+    "SELECT nextval('{0}_id_seq') >= 1000": True,
+    "ALTER TABLE {0} ALTER n TYPE numeric": None,
+}
+
+
+@pytest.mark.parametrize("distribution", ["home", "hash"])
+def test_the_first_users_of_an_altered_new_table_find_all_of_it(
+    clients: list[Client], distribution: str
+) -> None:
+    """They may see the definition before the commit has ended, and no cached lock stops them."""
+
+    def first_answer(client: Client, text: str) -> Any:
+        deadline = time.monotonic() + SECONDS
+        while time.monotonic() < deadline:
+            with suppress(errors.UndefinedTable):
+                return client(text)
+        raise AssertionError(f"no table for {text}")
+
+    for number, (use, expected) in enumerate(FIRST_USES.items()):
+        name, maker = f"fresh_{distribution}_{number}", clients[number % 3]
+        maker(
+            f"BEGIN; CREATE TABLE {name} (id serial PRIMARY KEY, n int)"
+            f" WITH (distribution = '{distribution}');"
+            f"INSERT INTO {name} (n) SELECT generate_series(1, 50);"
+            f"ALTER TABLE {name} ALTER n TYPE bigint; CREATE UNIQUE INDEX ON {name} (n);"
+            f"ALTER SEQUENCE {name}_id_seq RESTART 1000"
+        )
+        users = [each for each in clients if each is not maker]
+        answers = [_THREADS.submit(first_answer, each, use.format(name)) for each in users]
+        maker("COMMIT")
+        assert [each.result() for each in answers] == [expected] * len(users), use
+        assert maker(f"SELECT count(*) FROM {name}") == 50
 
 
 @pytest.mark.parametrize("change", ["DROP TABLE below", "ALTER TABLE below DROP id"])

@@ -53,7 +53,7 @@ PINNED = {
     "delete with cascade": (2, 3, 10),
     "job from a queue": (4, 5, 8),
     "checkout": (8, 9, 15),
-    "migration": (11, 11, 11),
+    "migration": (6, 6, 6),
 }
 """The most round trips for a client of any node, in each of the databases."""
 WITH_ROUTINES = ("user's function", "update with a trigger")
@@ -140,10 +140,10 @@ def statement(text):
 
 
 def promised_at_home(shops, name):
-    """Return the bound that the manual gives; it gives none for DDL."""
+    """Return the bound that the manual gives."""
     client = shops.clients["apart"][0]
     statements = len(client.run(shops.begin(client, name)))
-    bounds = {"read": 1, "write": 3, "block": statements + 2, "ddl": math.inf}
+    bounds = {"read": 1, "write": 3, "block": statements + 2, "ddl": statements + 2}
     return bounds[KINDS[name].form] + (name in WITH_ROUTINES)
 
 
@@ -153,8 +153,7 @@ def test_work_at_home_takes_its_round_trips(shops, name):
         counts = [shops.usual_count(client, name, pinned) for client in shops.clients[database]]
         print(database, counts)
         assert max(counts) <= pinned <= promised_at_home(shops, name), database
-        if KINDS[name].form != "ddl":
-            assert max(counts) == pinned, f"{database}: lower the pinned number"
+        assert max(counts) == pinned, f"{database}: lower the pinned number"
 
 
 @pytest.mark.parametrize("name", KINDS)

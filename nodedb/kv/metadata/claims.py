@@ -63,6 +63,11 @@ class Claim(NamedTuple):
     resource: int | CatalogResource
     mode: int
 
+    @property
+    def object_id(self) -> int:
+        """The id of the locked object, or of the one within which the name is locked."""
+        return self.resource if isinstance(self.resource, int) else self.resource.number
+
 
 def object_resource(descriptor_id: int) -> CatalogResource:
     """Return the resource that stands for a descriptor."""

@@ -304,14 +304,20 @@ class SessionDdlEnvironment:
 
         Raises ``LookAgain`` when it had to wait for it: who held it may have changed what the
         statement has looked up. The lock is held then.
+
+        What this transaction has created is locked in this process only (PROTOCOL rule 53).
         """
         session = self._session
-        transaction = session.block.transaction
+        transaction, overlay = session.block.transaction, session.block.overlay
         assert transaction is not None
         manager = session.node.transactions
         locks = manager.locks
         self._claimed.add(claim)
         if locks.holds(transaction, *claim):
+            return
+        is_own = overlay is not None and overlay.has_created(claim.object_id)
+        if is_own and locks.try_acquire(transaction, *claim):
+            self._taken.add(claim)
             return
         taken = await manager.table_locks.take(
             transaction, *claim, seen_index=self._seen.schema_version

@@ -42,6 +42,24 @@ def test_own_changes_are_visible_and_the_base_untouched(base):
     assert base.schema(5, "s") is None
 
 
+def test_only_what_a_transaction_has_created_is_its_own(base):
+    maker = CatalogOverlay(base)
+    number = maker.allocate_id()
+    assert not maker.has_created(number)
+    maker.put(schema(number))
+    assert maker.has_created(number)
+
+    committed = apply_change(base, maker.changes(), 2)
+    changer, dropper = CatalogOverlay(committed), CatalogOverlay(committed)
+    changer.put(schema(number, "renamed"))
+    assert not changer.has_created(number)
+    dropper.delete(number)
+    changer.rebase(apply_change(committed, dropper.changes(), 3))
+    assert not changer.has_created(number)
+    maker.rebase(committed)
+    assert not maker.has_created(number)
+
+
 def test_rollback_to_a_mark_leaves_no_trace_of_ids(base):
     overlay = CatalogOverlay(base)
     mark = overlay.mark()
