@@ -258,6 +258,24 @@ def test_statements_are_summed_over_the_cluster(page: Page, cluster: ClusterProc
         assert page.evaluate("document.querySelectorAll('tbody tr').length") == 1
 
 
+def test_a_home_is_shown_with_its_group_and_leader(page: Page, cluster: ClusterProcess) -> None:
+    node = cluster.nodes[0]
+    visit(page, node, "groups")
+    assert page.wait_text("td[data-label=Home]", "nodedb") == "nodedb"
+    cells = """[...document.querySelector('td[data-label=Home]').parentElement.cells]
+        .slice(0, 4).map((each) => each.textContent)"""
+
+    def is_as_explained() -> bool:
+        """Groups of a new cluster still change their leaders."""
+        (line,) = query(node, "EXPLAIN VERBOSE TABLE account")[-1]
+        home, vshard, group, leader = page.evaluate(cells)
+        return bool(
+            line == f"Home {home}: vshard={vshard} group={group} {leader.replace(' ', '=')}"
+        )
+
+    wait_for(is_as_explained, 30, "the home that EXPLAIN names")
+
+
 def test_every_table_of_the_groups_has_a_heading(page: Page, cluster: ClusterProcess) -> None:
     visit(page, cluster.nodes[0], "groups")
     assert page.wait_text("section", "every vshard is where it should be").startswith("Moves\n")
