@@ -4,9 +4,11 @@ import contextlib
 import os
 import shlex
 import subprocess
+from functools import partial
 from pathlib import Path
 
 import pytest
+from psycopg.rows import dict_row
 
 from tests.doctor.practice import Doctor
 from tests.lib.cluster_process import READY_SECONDS, http, query, running_cluster, wait_for
@@ -80,10 +82,29 @@ def test_a_default_cluster_is_replaced_node_by_node(
                 node.start()
                 wait_for(lambda n=node: http(n, "/health/ready")[0] == 200, READY_SECONDS, "ready")
                 desk.go_on()
+                check_statistics(cluster.nodes, f"after_{node.port}")
             wait_for(lambda: is_raised(node), READY_SECONDS, "the new version")
             bring_tables_home(node)
             desk.go_on()
         desk.check()
+
+
+def check_statistics(nodes: list[NodeProcess], label: str) -> None:
+    """Have each node count a statement. Nodes of both releases must then show all the calls."""
+    for node in nodes:
+        query(node, f"SELECT 1 AS {label}")
+    text = f"SELECT * FROM nodedb_internal.statements WHERE query LIKE 'SELECT % AS {label}'"
+
+    def shows_all(node: NodeProcess) -> bool:
+        """A node that has just started may be left out at first."""
+        with node.connect() as connection:
+            rows = connection.cursor(row_factory=dict_row).execute(text).fetchall()
+        trips = "absent" if "PYTHONPATH" in node.environment else 0
+        found = [(row["calls"], row.get("mean_round_trips", "absent")) for row in rows]
+        return found == [(len(nodes), trips)]
+
+    for node in nodes:
+        wait_for(partial(shows_all, node), READY_SECONDS, "the calls of all nodes")
 
 
 def bring_tables_home(node: NodeProcess) -> None:
