@@ -164,8 +164,9 @@ class ForwardedSession:
         """Take the end of what the client sends."""
         self.connection.eof()
 
-    def on_broken(self, _reason: str) -> None:
+    def on_broken(self, reason: str) -> None:
         """Take the loss of the gateway, or of the client."""
+        del reason
         self.connection.lost()
 
     def on_room(self) -> None:
@@ -186,6 +187,8 @@ class ForwardedSession:
             return
         if header.state is not None:
             self._sync.take(header.state, {})
+        if header.highest_number:
+            self._node.transactions.follow_number(header.highest_number)
         self._was_idle = block.state == "idle" and header.block is None
         if header.block is not None:
             block.adopt(header.block.started_at, has_snapshot=header.block.has_snapshot)

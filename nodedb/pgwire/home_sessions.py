@@ -2,13 +2,14 @@
 
 A ``HomeSession`` is a forwarded session (``nodedb.pgwire.forwarded_session``) whose transactions
 this process coordinates like those of its own clients. It need not lead anything. It differs from
-the sessions of a single coordinator in three ways:
+the sessions of a single coordinator in these ways:
 
 * It records a request in the home's vshard (``nodedb.txn.home_requests``), and never answers one
   from a record: the gateway does that.
 * It ends with the epoch of its gateway, and with that of this process (PROTOCOL rule 94).
 * What the session acquires here, such as advisory locks, goes back to the gateway when no block is
   open (PROTOCOL rule 95).
+* It tells the gateway its transactions' numbers and its events for the log.
 """
 
 from __future__ import annotations
@@ -18,11 +19,13 @@ from typing import TYPE_CHECKING, Any, Final
 from cluster.transport.api import RemoteError
 from nodedb.pgwire.errors import ConnectionLost
 from nodedb.pgwire.forwarded_session import RECORDED_BYTES_MAX, ForwardedSession
+from nodedb.pgwire.gateway_log import GatewayLog
 from nodedb.runtime.errors import LeaderChanged, SurelyNotCommitted
 from nodedb.session import state
 from nodedb.session.peers import message as f
 from nodedb.session.peers.retry import PAUSE_SECONDS_MIN
 from nodedb.txn.liveness.calls import started
+from nodedb.txn.numbering import IN_PROGRESS
 from sql.errors import SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
@@ -54,6 +57,7 @@ class HomeSessions:
         self._settings = settings
         self._homes = homes
         self._liveness = liveness
+        self._log = GatewayLog()
         liveness.on_fenced.append(self._end_with_gateway)
         liveness.on_end.insert(0, lambda: self.close("the executor's epoch has ended"))
 
@@ -65,7 +69,9 @@ class HomeSessions:
                 raise LeaderChanged
             if (earlier := self.sessions.get(prime.process_id)) is not None:
                 earlier.abort("the session has another executor")
-            session = HomeSession(self._node, self._settings, prime, self._homes, peer.node_id)
+            session = HomeSession(
+                self._node, self._settings, prime, self._homes, peer.node_id, self._log
+            )
         except f.BadFrame as error:
             raise RemoteError("08P01", str(error)) from error
         except SqlError as error:
@@ -104,6 +110,7 @@ class HomeSession(ForwardedSession):
         prime: f.Prime,
         homes: HomeLeaders,
         gateway_id: int,
+        log: GatewayLog,
     ) -> None:
         self.gateway_id = gateway_id
         self.gateway_epoch = prime.epoch
@@ -115,7 +122,58 @@ class HomeSession(ForwardedSession):
         self._may_refuse = False
         """The gateway could run the present batch instead, because nothing was open before it."""
         self._committing: Waiter[int] | None = None
+        self._log = log
+        self._open_number = 0
+        """The transaction number whose outcome the gateway has not been told yet."""
         super().__init__(node, settings, prime)
+
+    async def run(self, stream: Stream) -> None:
+        """Serve the stream to its end."""
+        if self.context.gateway is not None:
+            self.context.on_number = self._tell_number
+            self._log.follow(self.context.process_id, self._send)
+        try:
+            await super().run(stream)
+        finally:
+            self._log_here()
+
+    # What the gateway is told beside the answers
+
+    def _tell_number(self, number: int) -> None:
+        if self._open_number:
+            self._tell_outcome()
+        self._open_number = number
+        self._send(*f.frames(f.NUMBER, f.NumberNews(number, IN_PROGRESS), b""))
+
+    def _tell_outcome(self) -> None:
+        """Tell how the numbered transaction has ended, unless it goes on."""
+        number, transaction = self._open_number, self.context.block.transaction
+        if transaction is None or transaction.number != number or not transaction.is_active:
+            self._open_number = 0
+            status = self._node.transactions.numbers.outcome(number)
+            self._send(*f.frames(f.NUMBER, f.NumberNews(number, status), b""))
+
+    def _log_here(self) -> None:
+        self._log.forget(self.context.process_id, self._send)
+
+    def abort(self, reason: str) -> None:
+        """Give the stream up, and roll back what is open."""
+        self._log_here()
+        super().abort(reason)
+
+    def on_broken(self, reason: str) -> None:
+        """Take the loss of the gateway, or of the client."""
+        self._log_here()
+        super().on_broken(reason)
+
+    def tcp_option(self, process_id: int, name: str) -> str | None:
+        """Return what the client's socket had, unless the variable has changed since."""
+        del process_id
+        gateway = self.context.gateway
+        if gateway is None or name not in gateway.tcp_options:
+            return None
+        value, shown = gateway.tcp_options[name]
+        return shown if self.context.settings.get(name) == value else None
 
     @property
     def is_busy(self) -> bool:
@@ -258,6 +316,8 @@ class HomeSession(ForwardedSession):
     def _tied_state(self) -> tuple[str, f.AcquiredState | None]:
         session = self.context
         session.block.record_request = self._home_request = None
+        if self._open_number:
+            self._tell_outcome()
         if session.channels:
             session.node.notifications.detach(session)  # The gateway listens from now on.
         pinned, acquired = state.tied_state(session)

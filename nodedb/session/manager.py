@@ -293,7 +293,13 @@ class SessionManager(NodeServices[SessionContext]):
         )
         defaults = {} if state is None else known_here(state.defaults)
         opened = self._open(client, defaults, self.forwarded_leadership, front_end)
-        self.forwarded_sessions[prime.process_id] = opened.context
+        session = self.forwarded_sessions[prime.process_id] = opened.context
+        if prime.epoch and (gateway := prime.state.gateway) is not None:
+            settings = session.settings
+            session.gateway = gateway
+            session.statement_statistics = self.forwarded_statistics[gateway.node_id]
+            settings.given_at_start = dict.fromkeys(gateway.given_at_start)
+            settings.client_socket = SocketVariables(front_end, prime.process_id, settings.get)
         return opened
 
     def background_routines(self, process_id: int, interrupts: Interrupts) -> BackgroundCaller:

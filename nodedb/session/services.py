@@ -21,7 +21,7 @@ from nodedb.session.programs.calling import SessionPrograms
 from nodedb.session.statements.admin import backends
 from nodedb.session.statements.admin.alter_system import reload_conf
 from nodedb.session.statements.ddl.ddl import newest_sequence, open_sequence
-from nodedb.session.statements.transaction_control import snapshots
+from nodedb.session.statements.transaction_control import snapshots, status
 from nodedb.session.statements.views import activity_rows, statement_rows, system_rows
 from nodedb.session.statements.views.database_rows import reset_everywhere
 from nodedb.session.statements.views.sizes import stored_bytes
@@ -35,6 +35,7 @@ if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
     from nodedb.session.context.foreign_work import ForeignSide
     from nodedb.session.programs.call_stack import CallStack
+    from nodedb.txn.transaction import Transaction
     from sql.catalog.snapshot import CatalogSnapshot
     from sql.executor.nearest import VectorSource
     from sql.functions.context import ExecutionContext
@@ -246,10 +247,6 @@ class Services:
         holdings.grow(self._session, holdings.ITEM_BYTES + len(payload))
         self._session.node.notifications.notify(self._session, channel, payload)
 
-    def notification_usage(self) -> float:
-        """Return the share of the space for undelivered notifications that is in use."""
-        return self._session.node.notifications.usage
-
     # Facts
 
     def system_rows(self, view: str) -> list[tuple[Datum, ...]]:
@@ -269,18 +266,25 @@ class Services:
         self._before_effect()
         current = self._session.block.ensure_transaction(self._session.query_start)
         self._session.numbered_transaction = current.id
-        return self._session.node.transactions.numbers.number(current)
+        return self._number_of(current)
 
     def assigned_transaction_id(self) -> int | None:
         """Return the transaction's number if it has needed one so far."""
         transaction = self._session.block.transaction
         if transaction is None or not has_transaction_id(self._session):
             return None
-        return self._session.node.transactions.numbers.number(transaction)
+        return self._number_of(transaction)
 
-    def transaction_status(self, number: int) -> str | None:
+    def _number_of(self, transaction: Transaction) -> int:
+        session, is_new = self._session, not transaction.number
+        number = session.node.transactions.numbers.number(transaction)
+        if is_new and session.on_number is not None:
+            session.on_number(number)
+        return number
+
+    async def transaction_status(self, number: int) -> str | None:
         """Return what has become of a transaction, if that is known."""
-        return self._session.node.transactions.status_of(number)
+        return await status.transaction_status(self._session, number)
 
     def snapshot_numbers(self, timestamp: int) -> tuple[int, int, list[int]]:
         """Return xmin, xmax and the running transactions for a statement that reads at a time."""

@@ -31,16 +31,18 @@ from nodedb.session.execution.result_shape import shape_of
 from nodedb.session.peers.message import (
     AcquiredState,
     BlockState,
+    GatewayFacts,
     PreparedState,
     Recorded,
     SessionState,
     SettingsState,
 )
 from nodedb.session.plans.plan_cache import is_dml
-from nodedb.session.variables.newer_variables import known_everywhere
+from nodedb.session.variables.client_socket import TCP_OPTIONS
+from nodedb.session.variables.newer_variables import known_everywhere, known_here
 from sql.ast import utility as u
 from sql.catalog.derived import derived
-from sql.catalog.foreign import UserMapping
+from sql.catalog.foreign import ForeignServer
 from sql.catalog.routines import PYTHON_LANGUAGE, Routine
 from sql.errors import SqlError
 from sql.parser import parse_statements
@@ -88,9 +90,17 @@ class StateSync:
             tuple(session.channels),
             session.sequence_values.export(),
             (session.session_user_id, session.user_id),
+            _gateway_facts(session),
         )
         self._note_all()
         return state
+
+    def export_defaults(self) -> SessionState:
+        """Return the defaults that have changed here, for an executor that has the session."""
+        settings = self._session.settings
+        defaults = known_everywhere(settings.new_defaults, self._session.node.metadata.cluster)
+        settings.new_defaults.clear()
+        return SessionState(defaults=defaults)
 
     def export_changes(self, *, is_in_block: bool = False) -> SessionState | None:
         """Return what changed since the other side saw it, None for nothing.
@@ -126,6 +136,10 @@ class StateSync:
         session = self._session
         if state.settings is not None:
             session.settings.restore(state.settings)
+        if state.defaults is not None:
+            for name, value in known_here(state.defaults).items():
+                session.settings.set_default(name, value)
+            return  # What has changed here is still news to the other side.
         if state.roles is not None:
             roles.continue_as(session, *state.roles)
         for name in state.dropped:
@@ -170,6 +184,7 @@ class StateSync:
         settings = self._session.settings
         self._settings_version = settings.version
         self._committed_version = settings.committed_version
+        settings.new_defaults.clear()
 
     def _note_rest(self) -> None:
         session = self._session
@@ -177,6 +192,14 @@ class StateSync:
             session.prepared.changed.clear()
         self._channels_version = session.channels_version
         self._sequences_version = session.sequence_values.version
+
+
+def _gateway_facts(session: SessionContext) -> GatewayFacts | None:
+    node, settings = session.node, session.settings
+    if node.transactions.coordination.runs_sessions_at_leader:
+        return None
+    options = {name: (settings.get(name), settings.show(name)) for name in TCP_OPTIONS}
+    return GatewayFacts(node.node_id, node.started_us, tuple(settings.given_at_start), options)
 
 
 def without_texts(state: SessionState | None) -> SessionState | None:
@@ -300,8 +323,11 @@ def may_leave(session: SessionContext) -> bool:
 
 
 def _keeps_state_in_processes(snapshot: CatalogSnapshot) -> bool:
-    """Tell whether a database's sessions may have Python interpreters or foreign connections."""
-    return any(True for _ in snapshot.all(UserMapping)) or any(
+    """Tell whether a database's sessions may have Python interpreters, or foreign connections.
+
+    A foreign server's files and addresses are those of the client's node too.
+    """
+    return any(True for _ in snapshot.all(ForeignServer)) or any(
         routine.language == PYTHON_LANGUAGE for routine in snapshot.all(Routine)
     )
 

@@ -472,6 +472,11 @@ class TransactionManager:
         next_id = self._next_id if self.coordination.has_one_log else None
         return self.numbers.status(number, self.epoch, self._active.values(), next_id)
 
+    def follow_number(self, number: int) -> None:
+        """Give the transactions that begin from now on numbers above another process's."""
+        if number > self.numbers.highest and self.epoch:
+            self._next_id = self.numbers.follow(number, self.epoch, self._next_id, self._id_step)
+
     def snapshot_numbers(self, own: Transaction, timestamp: int) -> tuple[int, int, list[int]]:
         """Return xmin, xmax, and the numbers between them that are invisible at a timestamp."""
         if not self.coordination.has_one_log:

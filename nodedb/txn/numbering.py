@@ -2,7 +2,8 @@
 
 A number is ``xid epoch << 32`` plus the transaction's id, whose low 32 bits are its xid. The xid
 epoch is the second in which the process first gave a number in its present epoch. So numbers grow
-across restarts and changes of leader.
+across restarts and changes of leader. A gateway and its executors keep their numbers above each
+other's (``follow``), so the clients of one process see one order.
 """
 
 from __future__ import annotations
@@ -19,6 +20,9 @@ if TYPE_CHECKING:
     from nodedb.txn.transaction import Transaction
 
 ENDED_MAX: Final = 100_000
+IN_PROGRESS: Final = "in progress"
+COMMITTED: Final = "committed"
+ABORTED: Final = "aborted"
 _FIRST_SECOND: Final = 1_700_000_000
 _FROZEN: Final = (1, 2)
 """PostgreSQL's numbers of what is committed for everybody."""
@@ -31,8 +35,13 @@ class TransactionNumbers:
         self._clock = clock
         self._epoch = -1
         self._base = 0
+        self.highest = 0
+        """The highest number that was given here, or that ``follow`` was told of."""
         self._ended: OrderedDict[int, tuple[str | None, int]] = OrderedDict()
-        """By number in the order of their ends: the status, and the newest timestamp then."""
+        """By number in the order of their ends: the status, and the newest timestamp then.
+
+        The forwarded transactions of this process's clients are here from their start.
+        """
 
     def _base_in(self, epoch: int) -> int:
         if epoch != self._epoch:
@@ -44,15 +53,42 @@ class TransactionNumbers:
         """Return a transaction's number. From now on its end will be remembered."""
         if not transaction.number:
             transaction.number = self._base_in(transaction.epoch) + transaction.id
+            self.highest = max(self.highest, transaction.number)
         return transaction.number
+
+    def follow(self, number: int, epoch: int, next_id: int, id_step: int) -> int:
+        """Have later transactions get numbers above another process's. Returns their first id.
+
+        The xid epoch and the xid rise to those of that number and no further, or two processes
+        would drive each other's up.
+        """
+        self.highest = max(self.highest, number)
+        if self._base_in(epoch) + next_id <= number:
+            self._base = ((number >> 32) - (next_id >> 32)) << 32
+            if (lag := number - self._base - next_id) >= 0:
+                return next_id + (lag // id_step + 1) * id_step
+        return next_id
+
+    def note_forwarded(self, number: int, status: str | None) -> None:
+        """Record the status of a client's transaction at another process."""
+        self._remember(number, status, 0)
+
+    def _remember(self, number: int, status: str | None, timestamp: int) -> None:
+        self._ended[number] = status, timestamp
+        if len(self._ended) > ENDED_MAX:
+            self._ended.popitem(last=False)
 
     def note_end(self, transaction: Transaction, timestamp: int, *, is_aborted: bool) -> None:
         """Record a transaction's end. Once it is recorded as aborted, it stays so."""
         if is_aborted or transaction.number not in self._ended:
-            status = "aborted" if is_aborted else "committed"
-            self._ended[transaction.number] = None if transaction.is_unknown else status, timestamp
-            if len(self._ended) > ENDED_MAX:
-                self._ended.popitem(last=False)
+            status = ABORTED if is_aborted else COMMITTED
+            self._remember(
+                transaction.number, None if transaction.is_unknown else status, timestamp
+            )
+
+    def outcome(self, number: int) -> str | None:
+        """Return how a transaction has ended, or None if that is unknown or forgotten."""
+        return self._ended[number][0] if number in self._ended else None
 
     def status(
         self, number: int, epoch: int, running: Iterable[Transaction], next_id: int | None
@@ -61,10 +97,10 @@ class TransactionNumbers:
         if number in self._ended:
             return self._ended[number][0]
         if number in _FROZEN:
-            return "committed"
+            return COMMITTED
         base = self._base_in(epoch)
         if any(number == (each.number or base + each.id) for each in running):
-            return "in progress"
+            return IN_PROGRESS
         if next_id is None:
             raise FeatureNotSupported(
                 "the status of other processes' transactions is not supported "

@@ -109,7 +109,9 @@ class LockWaits:
 
     def log_acquired(self, owner: LockOwner, what: str, waited_ms: float) -> None:
         """Log the end of a long wait."""
-        _LOGGER.info("process %s acquired %s after %.3f ms", owner.deadlock_name, what, waited_ms)
+        name = owner.deadlock_name
+        words = "process %s acquired %s after %.3f ms"
+        _LOGGER.info(words, name, what, waited_ms, extra={"session": int(name)})
 
     def queue(
         self, transaction: Transaction, resource: Hashable, mode: int, purpose: str
@@ -202,6 +204,7 @@ def _log_waiting(request: LockRequest, names: LockNames, waited_ms: float) -> st
         waited_ms,
         ", ".join(holder.deadlock_name for holder in request.lock.holders),
         ", ".join(waiting.owner.deadlock_name for waiting in request.lock.queue),
+        extra={"session": int(request.owner.deadlock_name)},
     )
     return what
 

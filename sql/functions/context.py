@@ -181,18 +181,14 @@ class SessionServices(Protocol):
     def notify(self, channel: str, payload: str) -> None:
         """Queue a notification for commit; 22023 for a channel or payload that cannot be."""
 
-    def notification_usage(self) -> float:
-        """Return the share of the room for undelivered notifications that is in use."""
-
     def system_rows(self, view: str) -> list[tuple[Datum, ...]]:
         """Rows of live system views.
 
-        pg_settings, pg_prepared_statements, pg_cursors, pg_stat_statements,
-        pg_stat_progress_create_index, in the column order of their VirtualTable.
+        pg_settings, pg_prepared_statements and pg_cursors, in the column order of their tables.
         """
 
     async def cluster_rows(self, view: str) -> SequenceOf[Row]:
-        """Rows of live system views that all nodes add to, like pg_stat_activity and pg_locks."""
+        """Rows of live system views for which other nodes may be asked, like pg_locks."""
 
     async def reset_statements(self, user_id: int, database_id: int, query_id: int) -> None:
         """Have all nodes forget what they have counted of such statements; 0 stands for any."""
@@ -203,7 +199,7 @@ class SessionServices(Protocol):
     def assigned_transaction_id(self) -> int | None:
         """Return the transaction's number if it has one (txid_current_if_assigned)."""
 
-    def transaction_status(self, number: int) -> str | None:
+    async def transaction_status(self, number: int) -> str | None:
         """Return what has become of a transaction, if that is known (pg_xact_status); 22023."""
 
     def snapshot_numbers(self, timestamp: int) -> tuple[int, int, list[int]]:

@@ -152,7 +152,7 @@ register("pg_stat_get_snapshot_timestamp()", lambda: None)
 async def _activity(context: ExecutionContext, process_id: int | None) -> list[Row]:
     """Return the rows of pg_stat_activity and pg_stat_ssl, in this function's order."""
     names = _names(context, "pg_stat_activity")
-    tls = {row[0]: row[1:] for row in context.session.system_rows("pg_stat_ssl")}
+    tls = {row[0]: row[1:] for row in await context.cluster_rows("pg_stat_ssl")}
     shown = (
         *("datid", "pid", "usesysid", "application_name", "state", "query", "wait_event_type"),
         *("wait_event", "xact_start", "query_start", "backend_start", "state_change"),
@@ -233,12 +233,12 @@ def _not_in_recovery() -> str:
     )
 
 
-# Files and control data, of the process that is asked.
+# Files and control data, of the client's process.
 
 
-def _server_rows(name: str, *, is_one: bool) -> Callable[[ExecutionContext], Datum]:
-    def rows(context: ExecutionContext) -> Datum:
-        found = context.session.system_rows(name)
+def _server_rows(name: str, *, is_one: bool) -> _Fact:
+    async def rows(context: ExecutionContext) -> Datum:
+        found = await context.session.cluster_rows(name)
         return found[0] if is_one else found
 
     return rows
@@ -250,7 +250,11 @@ for _name in ("checkpoint", "init", "system"):
 register("pg_control_recovery()", lambda: (0, 0, 0, 0, False))
 register("pg_current_logfile()", lambda: None)  # The log goes to stderr.
 register("pg_current_logfile(text)", lambda _format: None)
-register("pg_show_all_settings()", _server_rows("pg_settings", is_one=False), context=True)
+register(
+    "pg_show_all_settings()",
+    lambda context: context.session.system_rows("pg_settings"),
+    context=True,
+)
 # Nothing is archived, and temporary files have no names.
 register("pg_ls_archive_statusdir()", list)
 register("pg_ls_tmpdir()", list)

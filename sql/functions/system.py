@@ -543,8 +543,9 @@ def _notify(context: ExecutionContext, channel: str | None, payload: str | None)
 
 
 @implements("pg_notification_queue_usage()", context=True)
-def _notification_usage(context: ExecutionContext) -> float:
-    return context.session.notification_usage()
+async def _notification_usage(context: ExecutionContext) -> Datum:
+    [(share,)] = await context.session.cluster_rows("notification usage")
+    return share
 
 
 @implements("num_nulls(any)")

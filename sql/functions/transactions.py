@@ -21,8 +21,8 @@ def _assigned_transaction_id(context: ExecutionContext) -> int | None:
 
 
 @implements("txid_status(int8)", "pg_xact_status(xid8)", context=True)
-def _status(context: ExecutionContext, number: int) -> str | None:
-    return context.session.transaction_status(number)
+async def _status(context: ExecutionContext, number: int) -> str | None:
+    return await context.session.transaction_status(number)
 
 
 @implements("txid_current_snapshot()", "pg_current_snapshot()", context=True)

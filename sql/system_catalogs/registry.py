@@ -53,8 +53,6 @@ _SESSION_VIEWS: Final = frozenset(
         "pg_settings",
         "pg_prepared_statements",
         "pg_cursors",
-        "pg_stat_statements",
-        "pg_stat_ssl",
         "nodedb_ddl_audit",
     )
 )
@@ -77,9 +75,10 @@ _CLUSTER_VIEWS: Final = _STATISTICS_VIEWS | frozenset(
     (
         *("pg_locks", "pg_stat_activity", "pg_stat_database", "pg_stat_progress_create_index"),
         *("pg_replication_slots", "pg_stat_replication", "pg_stat_replication_slots"),
+        *("pg_stat_ssl", "pg_stat_statements"),
     )
 )
-"""All nodes add to their rows."""
+"""Other nodes may be asked for their rows."""
 
 
 _COARSE: Final = (

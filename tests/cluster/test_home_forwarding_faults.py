@@ -10,7 +10,7 @@ import psycopg
 import pytest
 
 from tests.lib.cluster_process import RECOVERY_SECONDS, http, query, wait_for
-from tests.lib.forwarding import LOST, home_group, in_thread, is_forwarded, roles
+from tests.lib.forwarding import LOST, home_group, in_thread, is_forwarded, roles, status_at
 from tests.lib.servers import default_cluster
 
 pytestmark = pytest.mark.timeout(180)
@@ -209,3 +209,24 @@ def test_a_lost_block_is_not_repeated_and_tells_its_savepoints_why(cluster, node
         with pytest.raises(psycopg.errors.SerializationFailure):
             nested.execute(statement)
     nested.execute("ROLLBACK")
+
+
+def test_a_gateway_knows_the_status_of_transactions_whose_executor_has_gone(nodes):
+    executor, gateway, _ = nodes
+    clients, numbers = [gateway.connect() for _ in range(4)], []
+    for key, client in enumerate(clients, 1):
+        client.execute("BEGIN")
+        assert is_forwarded(gateway, client, f"UPDATE t SET n = n WHERE id = {key}")
+        numbers.append(client.execute("SELECT txid_current()").fetchone()[0])
+    clients[0].execute("COMMIT")
+    executor.signal(signal.SIGSTOP)  # So neither statement is executed.
+    lost = [in_thread(clients[1], "COMMIT"), in_thread(clients[2], WRITE)]
+    assert [each.result(2 * RECOVERY_SECONDS) for each in lost] == ["40001", "40001"]
+    executor.kill()
+    wait_for(lambda: status_at(gateway, numbers[3]) != "in progress", RECOVERY_SECONDS, "the loss")
+    expected = ["committed", "aborted", "aborted", "aborted"]
+    assert [status_at(gateway, number) for number in numbers] == expected
+    later = gateway.connect()
+    later.execute(f"BEGIN; {WRITE}")
+    text = "SELECT txid_status(%s)"
+    assert [later.execute(text, (each,)).fetchone()[0] for each in numbers] == expected

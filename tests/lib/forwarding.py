@@ -16,7 +16,6 @@ if TYPE_CHECKING:
 
 FORWARDED = "nodedb_forwarded_batches_total"
 LOST = "nodedb_forwarded_batches_lost_total"
-EXECUTING_NODE = "SELECT value FROM [SHOW CLUSTER] WHERE property = 'node_id'"
 
 
 def home_group(cluster: ClusterProcess, table: str = "t") -> int:
@@ -67,3 +66,8 @@ def await_blocked(node: NodeProcess, process_id: int) -> list[int]:
     """Wait until a session waits for a lock, and return those in its way."""
     text = f"SELECT pg_blocking_pids({process_id})"
     return wait_for(lambda: query(node, text)[0][0], RECOVERY_SECONDS, "wait for a lock")
+
+
+def status_at(node: NodeProcess, number: int) -> str | None:
+    """Return what a new session at a node is told about a transaction."""
+    return query(node, f"SELECT txid_status({number})")[0][0]

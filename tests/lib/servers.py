@@ -63,12 +63,6 @@ class AnyNode(SqlServer):
     def __getattr__(self, name: str) -> object:
         return getattr(self._node(self._rotation.position), name)
 
-    def dsn(self, **more: object) -> str:
-        """With a pinned rotation, keep the session's statements at its node too."""
-        if self._rotation.is_pinned:
-            more["options"] = f"-c nodedb.forwarding=off {more.get('options', '')}"
-        return super().dsn(**more)
-
     def metric(self, sample: str) -> float:
         return sum(node.metric(sample) for node in self.cluster.nodes)
 

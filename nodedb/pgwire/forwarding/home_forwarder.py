@@ -15,10 +15,8 @@ Limits and differences: Forwarding to a home's leader
   40001. A write whose answer is above 64 kB may get 40003.
 * A session that declares a cursor ``WITH HOLD`` or makes a temporary replication slot in a
   forwarded block stays at the executor while it has them. It ends with 57P01 if the executor stops.
-* In a forwarded block, functions and ``SHOW`` statements that describe a node describe the
-  executor. ``pg_xact_status`` knows such a block's number only there.
-* ``log_statement`` and its relatives write a forwarded statement to the executor's log.
-* A database that has routines in PL/Python or user mappings forwards nothing.
+* A node's metrics count the statements that it runs. Its log has those of its clients.
+* A database that has routines in PL/Python or foreign servers forwards nothing.
 """
 
 from __future__ import annotations
@@ -32,6 +30,7 @@ from nodedb.pgwire.forwarding.batch import statements_in
 from nodedb.pgwire.forwarding.home_batches import BatchSurvey
 from nodedb.pgwire.forwarding.home_choice import ExecutorChoice
 from nodedb.pgwire.forwarding.home_losses import HomeBatch
+from nodedb.pgwire.forwarding.home_news import ExecutorNews
 from nodedb.pgwire.forwarding.link import ForwardingLink
 from nodedb.pgwire.forwarding.lost_batches import BLOCK_STATES, pinned_lost
 from nodedb.pgwire.forwarding.relaying import pass_on, send_more, take_messages
@@ -79,6 +78,7 @@ class HomeForwarder:
         self._homes = homes
         self._choice = ExecutorChoice(connection, session.context, homes)
         self._transactions = session.context.node.transactions
+        self._news = ExecutorNews(session)
         self._link: ForwardingLink | None = None
         self._executor_id = self._linked_timestamp = 0
         self._is_away = False
@@ -118,6 +118,7 @@ class HomeForwarder:
         if link is not None:
             self._homes.link_counts[self._executor_id] -= 1
             link.close()
+            self._news.lose_executor(is_amid_batch=self._batch is not None)
         if self._idle_timer is not None:
             self._idle_timer.cancel()
             self._idle_timer = None
@@ -321,7 +322,7 @@ class HomeForwarder:
             if type(outcome) is f.BatchEnd:
                 await self._end(link, outcome)
                 return True
-            answer = await self._settle(link, batch, outcome)
+            answer = await self._news.follow_settling(batch, self._settle(link, batch, outcome))
             if not batch.is_first:
                 home_losses.answer_in_block(connection, self._front, batch, answer, link)
                 return False
@@ -438,6 +439,8 @@ class HomeForwarder:
         else:
             is_open = session.block.forwarded_state == "open"
             is_request = is_open and home_batches.only_commits(batch.statements)
+            if session.settings.new_defaults:
+                changes = link.sync.export_defaults()
         name = None
         if is_request:
             request = batch.home_request = self._homes.requests.begin(self._choice.home, link.epoch)
@@ -446,7 +449,10 @@ class HomeForwarder:
         link.may_refuse_answer = batch.site is not ExecutionSite.EFFECTS
         trace = "" if session.trace is None else session.trace.context
         elapsed_ms = self._elapsed_ms(batch)
-        begin = f.BatchBegin(link.batch_number, changes, batch.block, elapsed_ms, None, trace, name)
+        highest = self._transactions.numbers.highest
+        begin = f.BatchBegin(
+            link.batch_number, changes, batch.block, elapsed_ms, None, trace, name, highest
+        )
         self._batch = batch
         link.begin_watch()
         link.send(f.BATCH, begin, b"".join(batch.kept))
@@ -497,6 +503,7 @@ class HomeForwarder:
         link = self._link = ForwardingLink(
             self, self._forwarding, self._session, address, buffers, epoch, self._is_doubted
         )
+        link.on_news = self._news.take
         self._watch_idleness(-1)
         return link
 

@@ -84,6 +84,8 @@ class ForwardingLink:
         self.may_refuse_answer = True
         """False while the batch may commit, whatever becomes of its answer."""
         self.heard_at = float("-inf")
+        self.on_news: Callable[[f.Header | None, bytes], None] = lambda _header, _data: None
+        """Takes the NUMBER and LOG frames, which are no part of an answer."""
         self._owner: LinkOwner | None = owner
         self._clock = forwarding.clock
         self._leadership = session.leadership
@@ -205,6 +207,9 @@ class ForwardingLink:
             self.pong_count += 1
         elif frame.kind in (f.HOLD, f.GO):
             self.is_on_hold = frame.kind == f.HOLD
+        elif frame.kind in f.NEWS:
+            self.on_news(frame.header, frame.data)
+            return
         elif frame.kind == f.PART:
             if not self._is_refused:
                 self._hold(frame.data)

@@ -20,7 +20,9 @@ from cluster.transport.methods import PING, STATUS
 from nodedb.runtime.waiter import Waiter
 from nodedb.session.context.reports import SESSIONS_MAX, TEXTS_BYTES_MAX, PeerAnswer, Subject
 from nodedb.session.peers.calls import begin_call
+from nodedb.session.peers.questions import Questions
 from nodedb.session.peers.signals import Signals
+from nodedb.session.statements.admin import asking
 from nodedb.session.statements.admin.backends import deliver_signal
 from nodedb.session.statements.admin.range_rows import report_load
 from nodedb.session.statements.transaction_control.snapshots import catalog_for_importer
@@ -81,6 +83,7 @@ class Activity:
         """The nodes that did not answer the last ``ask_quickly``, with the time and the reason."""
         transport.on_call(STATUS, self._on_call)
         node.signals = Signals(transport, address_of, lambda signal: deliver_signal(node, signal))
+        node.questions = Questions(transport, address_of, partial(asking.answer, node))
         node.colleagues = self
 
     async def ask(
@@ -248,6 +251,7 @@ _REPORTS: Final[dict[Subject, Callable[[SessionManager, tuple[int, ...]], Awaita
     "settings": lambda node, _: report_settings(node),
     "backups": report_backups,
     "texts": _report_texts,
+    "clients' texts": lambda node, given: report_texts(node, given[0]),
     "replication": lambda node, _: report_replication(node),
     "replication's reset": reset_decoded_here,
 }

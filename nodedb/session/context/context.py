@@ -45,6 +45,7 @@ if TYPE_CHECKING:
     from nodedb.session.context.node_services import FrontEnd
     from nodedb.session.context.prepared import ExplainedFilling, NestedUtility, OpenedPlan
     from nodedb.session.context.replication_progress import SenderProgress
+    from nodedb.session.peers.message import GatewayFacts
     from nodedb.session.plans.plan_cache import PreparedPlan
     from nodedb.txn.leadership import Leadership
     from sql.catalog.descriptor import Table
@@ -73,6 +74,7 @@ class SessionContext:
         "ends_batch",
         "explained",
         "foreign_sides",
+        "gateway",
         "has_on_commit_tables",
         "held_snapshots",
         "in_multi_statement",
@@ -89,6 +91,7 @@ class SessionContext:
         "notifications",
         "numbered_transaction",
         "on_end",
+        "on_number",
         "on_request_end",
         "opened_plans",
         "point_context",
@@ -111,6 +114,7 @@ class SessionContext:
         "session_user_id",
         "settings",
         "state_change",
+        "statement_statistics",
         "tables_in_work",
         "time_slice",
         "timeouts",
@@ -141,6 +145,9 @@ class SessionContext:
         self.client = client
         self.leadership = leadership
         self.remote_front_end = remote_front_end
+        self.gateway: GatewayFacts | None = None
+        """The client's node, if this process is the session's executor."""
+        self.statement_statistics = node.statement_statistics
         self.process_id = client.process_id
         self.database_id = client.database_id
         self.session_user_id = client.user_id
@@ -245,6 +252,8 @@ class SessionContext:
         """Blocks in a row that have failed under ``nodedb.inject_retry_errors``."""
         self.numbered_transaction = 0
         """The last one whose number was asked for."""
+        self.on_number: Callable[[int], None] | None = None
+        """Called with each number that a transaction gets."""
 
         self.services = make_services(self)
         settings.format.clock = self._transaction_start

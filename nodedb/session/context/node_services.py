@@ -61,6 +61,7 @@ if TYPE_CHECKING:
     from nodedb.session.context.cluster_view import ClusterView
     from nodedb.session.context.replication_progress import DecodedCounts
     from nodedb.session.context.reports import Colleagues, LogCounts
+    from nodedb.session.peers.questions import Questions
     from nodedb.session.peers.signals import Signals
     from nodedb.storage.temporary_files import TemporaryFiles
     from nodedb.txn.leadership import Leadership
@@ -149,6 +150,7 @@ class NodeServices(Generic[SessionT]):
         "events",
         "forwarded_leadership",
         "forwarded_sessions",
+        "forwarded_statistics",
         "forwarding",
         "front_end",
         "history",
@@ -164,6 +166,7 @@ class NodeServices(Generic[SessionT]):
         "notifications",
         "plans",
         "propose_metadata",
+        "questions",
         "restart_count",
         "rpc_address",
         "schema_changes",
@@ -219,6 +222,8 @@ class NodeServices(Generic[SessionT]):
         self.sequences = Sequences(transactions)
         self.notifications = NotificationHub(clock)
         self.statement_statistics = StatementStatistics()
+        self.forwarded_statistics: dict[int, StatementStatistics] = defaultdict(StatementStatistics)
+        """By gateway, the counts of the statements that this process has run as an executor."""
         self.tracer = tracer
         self.allocate_id = IdAllocator(metadata.catalog)
         metadata.on_catalog_change.append(self.allocate_id.observe)
@@ -245,6 +250,8 @@ class NodeServices(Generic[SessionT]):
         """Sessions that run statements for clients of other nodes, by process id."""
         self.signals: Signals | None = None
         """The way to sessions of other nodes, to cancel or end them; None without a cluster."""
+        self.questions: Questions | None = None
+        """The way to ask one other process; None without a cluster."""
         self.colleagues: Colleagues | None = None
         """The other processes to ask about sessions and load; None without a cluster."""
         self.config: NodeConfig | None = None

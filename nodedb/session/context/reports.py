@@ -51,6 +51,7 @@ Subject = Literal[
     "events",
     "waits",
     "texts",
+    "clients' texts",
     "backups",
     "settings",
 ]
@@ -293,5 +294,6 @@ _TYPES: Final[dict[Subject, Any]] = {
     "waits": WaitsReport,
     "backups": BackupsReport,
     "texts": list[CountedText],
+    "clients' texts": list[CountedText],
     "settings": list[tuple[str, str | None, bool]],
 }

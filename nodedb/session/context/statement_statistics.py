@@ -12,16 +12,10 @@ from __future__ import annotations
 
 from functools import cached_property
 from operator import attrgetter, mul
-from typing import TYPE_CHECKING, Any, Final, Protocol
-from zlib import crc32
+from typing import Final, Protocol
 
 from nodedb.runtime.latency import BUCKET_COUNT, quantile_ms
 from nodedb.runtime.statement_text import without_passwords
-from sql.functions.system_acl import PG_READ_ALL_STATS
-
-if TYPE_CHECKING:
-    from sql.access.session_catalog import SessionCatalog
-    from sql.types.base import Row
 
 _ARCHIVING: Final = "COPY nodedb_internal.log TO STDOUT"
 ENTRIES_MAX: Final = 5000
@@ -33,13 +27,10 @@ Key = tuple[int, int, str]
 
 
 class Actor(Protocol):
-    """A session, as far as it says for whom is counted, and who may see the texts."""
+    """A session, as far as it says for whom is counted."""
 
     user_id: int
     database_id: int
-
-    def catalog(self) -> SessionCatalog:
-        """Return the catalog as its role sees it."""
 
 
 class StatementCounts:
@@ -194,36 +185,6 @@ class StatementStatistics:
             entry.is_dropped = True
         self._entries.clear()
         self._texts_length = 0
-
-    def rows(self, session: Actor) -> list[Row]:
-        """Return the view's rows; other roles' texts are hidden from ordinary roles."""
-        self._fold()
-        catalog = session.catalog()
-        may_see_all = catalog.is_superuser or PG_READ_ALL_STATS in catalog.roles_of(session.user_id)
-        result: list[Any] = []
-        for (user_id, database_id, text), entry in self._entries.items():
-            if not entry.calls:
-                continue
-            mean = entry.total_ms / entry.calls
-            variance = max(entry.sum_of_squares / entry.calls - mean * mean, 0.0)
-            visible = may_see_all or user_id == session.user_id
-            result.append(
-                (
-                    user_id,
-                    database_id,
-                    crc32(text.encode()),
-                    text if visible else "<insufficient privilege>",
-                    entry.calls,
-                    entry.total_ms,
-                    entry.min_ms,
-                    entry.max_ms,
-                    mean,
-                    variance**0.5,
-                    entry.rows,
-                    entry.percentile_ms(),
-                )
-            )
-        return result
 
 
 def _as_shown(text: str) -> str:

@@ -22,7 +22,7 @@ def counts_for(
     session: SessionContext, text: str, *, has_run: bool = True, is_nested: bool = False
 ) -> StatementCounts:
     """Return where a statement is counted; nobody sees the counts of one that is not tracked."""
-    statistics, snapshot = session.node.statement_statistics, session.node.metadata.catalog
+    statistics, snapshot = session.statement_statistics, session.node.metadata.catalog
     if statistics.snapshot is not snapshot:
         statistics.snapshot = snapshot
         names = (extension.name for extension in snapshot.all(Extension))

@@ -6,9 +6,9 @@ Limits and differences: Transaction numbers
   those that only read.
 * ``pg_xact_status`` knows the last 100,000 transactions that have asked for their number since the
   process started; of others it says NULL.
-* With several data groups each process counts separately: numbers have no common order,
-  ``pg_current_snapshot()`` is refused (0A000), and so is the status of another process's
-  transaction.
+* With several data groups, numbers have an order only among the clients of one process, and
+  ``pg_current_snapshot()`` is refused (0A000). So is the status of a number that neither this
+  process nor the one that gave it remembers.
 """
 
 from __future__ import annotations

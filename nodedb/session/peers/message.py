@@ -25,6 +25,10 @@ From the forwarded session::
     REFUSED   nothing of the batch has happened now; the stream is of no more use
     NOTIFY    notifications for an idle client, the next ones after TAKEN
     PONG      the answer to PING
+    NUMBER    a transaction has got a number, or has ended with it
+    LOG       an event for the gateway's log, or a part of one
+
+NUMBER and LOG go only to a gateway that has sent ``GatewayFacts``; earlier ones do not know them.
 
 The stream's request is a ``Prime``. When the forwarded session finishes the stream in order, the
 session is over; when it breaks, the forwarded session is lost, and with it what it had open. HOLD
@@ -51,6 +55,9 @@ TURN: Final = ord("F")
 TAKEN: Final = ord("K")
 HOLD: Final = ord("H")
 GO: Final = ord("O")
+NUMBER: Final = ord("I")
+LOG: Final = ord("L")
+NEWS: Final = (NUMBER, LOG)
 KINDS: Final = frozenset(
     (
         BATCH,
@@ -68,6 +75,8 @@ KINDS: Final = frozenset(
         NOTIFY,
         TAKEN,
         PONG,
+        NUMBER,
+        LOG,
     )
 )
 
@@ -131,6 +140,17 @@ class BlockState(msgspec.Struct, frozen=True, gc=False, array_like=True):
     has_snapshot: bool
 
 
+class GatewayFacts(msgspec.Struct, frozen=True, gc=False, array_like=True):
+    """What an executor needs to show a session its client's node. It asks for the rest."""
+
+    node_id: int
+    started_us: int
+    given_at_start: tuple[str, ...]
+    """The variables whose default comes from the database, the role or the client."""
+    tcp_options: dict[str, tuple[str, str]]
+    """By name: the variable's value, and what the client's socket has with that value."""
+
+
 class SessionState(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """What changed of a session's state since the other side saw it; None: nothing of that kind."""
 
@@ -141,6 +161,10 @@ class SessionState(msgspec.Struct, frozen=True, gc=False, array_like=True):
     sequences: SequenceState | None = None
     roles: tuple[int, int] | None = None
     """The ids of the session user and the current role. The variables have only their names."""
+    gateway: GatewayFacts | None = None
+    """Only in the request that opens a stream to a home's leader."""
+    defaults: dict[str, str] | None = None
+    """The defaults that have changed at the gateway while the executor had a block."""
 
 
 class Prime(msgspec.Struct, frozen=True, gc=False, array_like=True):
@@ -206,6 +230,8 @@ class BatchBegin(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """W3C ``traceparent`` of the client's request, where that is traced."""
     at_home: tuple[int, int, int] | None = None
     """Home, slot and number of a request to a home's leader (``nodedb.txn.home_requests``)."""
+    highest_number: int = 0
+    """The highest transaction number that the gateway knows of; new ones have to be above it."""
 
 
 class BatchEnd(msgspec.Struct, frozen=True, gc=False, array_like=True):
@@ -253,13 +279,30 @@ class RefusalHeader(msgspec.Struct, frozen=True, gc=False, array_like=True):
     is_unavailable: bool = False
 
 
-Header = BatchBegin | BatchEnd | Cancel | Notifications | RefusalHeader
+class NumberNews(msgspec.Struct, frozen=True, gc=False, array_like=True):
+    """Header of NUMBER: what ``pg_xact_status`` says of a number from now on."""
+
+    number: int
+    status: str | None
+
+
+class LogPart(msgspec.Struct, frozen=True, gc=False, array_like=True):
+    """Header of LOG, whose data are the event's text in UTF-8."""
+
+    logger: str
+    level: int
+    is_last: bool
+
+
+Header = BatchBegin | BatchEnd | Cancel | Notifications | RefusalHeader | NumberNews | LogPart
 _HEADERS: Final[dict[int, msgspec.msgpack.Decoder[Header]]] = {
     BATCH: msgspec.msgpack.Decoder(BatchBegin),
     CANCEL: msgspec.msgpack.Decoder(Cancel),
     END: msgspec.msgpack.Decoder(BatchEnd),
     REFUSED: msgspec.msgpack.Decoder(RefusalHeader),
     NOTIFY: msgspec.msgpack.Decoder(Notifications),
+    NUMBER: msgspec.msgpack.Decoder(NumberNews),
+    LOG: msgspec.msgpack.Decoder(LogPart),
 }
 _prime = msgspec.msgpack.Decoder(Prime)
 _recorded = msgspec.msgpack.Decoder(Recorded)

@@ -164,7 +164,8 @@ class SessionHost(CallStack):
         session = self.session
         if severity == "LOG":
             self.before_effect()
-            _LOGGER.info("session %d: %r", session.process_id, report.message)
+            extra = {"session": session.process_id}
+            _LOGGER.info("session %d: %r", session.process_id, report.message, extra=extra)
         if not session.shows(severity):
             return
         self.before_effect()

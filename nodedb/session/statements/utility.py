@@ -180,7 +180,7 @@ async def execute_utility(  # one case per statement
                 session, statement, in_multi_statement=in_multi_statement
             )
         case u.KillConnection():
-            return cluster_rows.kill_connection(session, statement.address)
+            return await cluster_rows.kill_connection(session, statement.address)
         case u.Rebalance():
             return await rebalancing.rebalance(
                 session, statement, in_multi_statement=in_multi_statement

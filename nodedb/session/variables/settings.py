@@ -139,6 +139,7 @@ class Settings:
         "logs_statements",
         "may_forward",
         "meaning",
+        "new_defaults",
         "on_encoding_change",
         "on_role_change",
         "on_seed",
@@ -229,6 +230,8 @@ class Settings:
         self._reported: dict[str, str] = {}
         self.given_at_start: dict[str, None] = {}
         """The variables whose default comes from the database, the role or the client."""
+        self.new_defaults: dict[str, str] = {}
+        """The defaults that have changed since another process was last given the variables."""
         self.has_changes = False
         """Something was set since the last ``take_changes``; it may still be the same values."""
         self.version = 0
@@ -239,6 +242,7 @@ class Settings:
         """Called with the new seed of random()."""
         for name, value in defaults.items():
             self.set_default(name, value)
+        self.new_defaults.clear()
         for name in _FOLLOWED_AT_START:
             self.refresh(name)
         self._reported = dict(self.reported())
@@ -247,7 +251,7 @@ class Settings:
         """Change what RESET goes back to."""
         variable = self._variable(name)
         key = _key(name)
-        self._defaults[key] = self._checked(variable, value, variable.name)
+        self._defaults[key] = self.new_defaults[key] = self._checked(variable, value, variable.name)
         self.version += 1
         self.refresh(key)
 

@@ -43,5 +43,5 @@ Limits and differences: Statistics views
 * check_postgres' ``checkpoint`` and ``cluster_id`` need ``pg_controldata``, and
   ``hot_standby_delay`` a standby.
 * A transaction's counts appear when it ends. ``pg_ls_waldir()``, ``pg_control_*()`` and
-  ``pg_postmaster_start_time()`` are about the process that answers.
+  ``pg_postmaster_start_time()`` are about the client's process.
 """

@@ -1,8 +1,8 @@
 """The SHOW statements about the node and its cluster, and the rows of ``nodedb_internal``'s views.
 
-Everything but the load of RANGES is asked of the node's ``ClusterView`` in the event-loop iteration
-in which the statement runs, so the figures are live and cost no message; a standalone node is a
-cluster of one. Requests are counted where they are served, so RANGES asks the other nodes
+Everything but the load of RANGES comes from the ``ClusterView`` of the client's node, so the
+figures are live, and cost a message only in a forwarded statement; a standalone node is a cluster
+of one. Requests are counted where they are served, so RANGES asks the other nodes
 (``nodedb.session.context.reports``). Columns stand in ``sql.system_catalogs.cluster_views``. All
 need a superuser or pg_monitor but those of ``_FOR_EVERYBODY``. What is unknown is NULL, not zero.
 """
@@ -16,6 +16,7 @@ from cluster.membership.spreading import lack_of_machines
 from cluster.metadata.settings import SETTINGS, bounds_text
 from nodedb.session.context.api import Result, ResultColumn
 from nodedb.session.context.cluster_view import machines_of
+from nodedb.session.statements.admin.asking import of_clients_node
 from nodedb.session.statements.admin.home_names import home_names
 from nodedb.session.statements.admin.node_reports import may_monitor
 from nodedb.session.statements.admin.range_rows import range_rows
@@ -86,7 +87,7 @@ async def show(session: SessionContext, statement: u.ShowCluster) -> Result:
     if what in ("node", "raft group"):
         _require_monitor(session, what)
         number = _number(what, statement.args[0])
-        rows = _node(session, number) if what == "node" else _raft_group(session, number)
+        rows = await (_node if what == "node" else _raft_group)(session, number)
     elif what == "schedule history":
         rows = await object_rows.history_rows(session, *map(str, statement.args))
     elif what == "node history":
@@ -173,6 +174,7 @@ def _addresses(view: ClusterView) -> dict[int, str]:
 # Nodes
 
 
+@of_clients_node("nodes")
 def _nodes(session: SessionContext) -> list[Row]:
     """List the nodes, then those that were refused lately, each with the reason."""
     view = session.node.cluster
@@ -196,6 +198,7 @@ def _nodes(session: SessionContext) -> list[Row]:
     return rows
 
 
+@of_clients_node("node")
 def _node(session: SessionContext, node_id: int) -> list[Row]:
     view = session.node.cluster
     node = _find_node(view, node_id)
@@ -223,6 +226,7 @@ def _find_node(view: ClusterView, node_id: int) -> NodeStatus:
     raise UndefinedObject(f"node {node_id} does not exist")
 
 
+@of_clients_node("peer health")
 def _peer_health(session: SessionContext) -> list[Row]:
     view = session.node.cluster
     states = {node.node_id: node.state for node in view.nodes()}
@@ -243,6 +247,7 @@ def _peer_health(session: SessionContext) -> list[Row]:
 # Cluster and groups
 
 
+@of_clients_node("cluster")
 def _cluster(session: SessionContext) -> list[Row]:
     view = session.node.cluster
     nodes, groups = machines_of(view.nodes()), view.groups()
@@ -283,6 +288,7 @@ def _is_active(node: NodeStatus) -> bool:
     return node.state == "active" and node.liveness in ("alive", "")
 
 
+@of_clients_node("schema version")
 def _schema_version(session: SessionContext) -> list[Row]:
     node = session.node
     applied = node.transactions.replicator.applied_index(METADATA_GROUP)
@@ -294,6 +300,7 @@ def _schema_version(session: SessionContext) -> list[Row]:
     ]
 
 
+@of_clients_node("raft groups")
 def _raft_groups(session: SessionContext) -> list[Row]:
     view = session.node.cluster
     counts = _vshard_counts(session)
@@ -329,6 +336,7 @@ def _vshard_counts(session: SessionContext) -> dict[int, int]:
     return counts
 
 
+@of_clients_node("raft group")
 def _raft_group(session: SessionContext, group_id: int) -> list[Row]:
     view = session.node.cluster
     vshards = [v for v, owner in enumerate(_groups_of_vshards(session)) if owner == group_id]
@@ -412,6 +420,7 @@ def _settings(session: SessionContext) -> list[Row]:
 _STATES: Final = {"open": "in_transaction", "failed": "failed"}
 
 
+@of_clients_node("connections")
 def _connections(session: SessionContext) -> list[Row]:
     """List who is connected to this node; pg_stat_activity has the sessions of all, and more."""
     sessions = session.node.sessions.values()
@@ -422,16 +431,22 @@ def _connections(session: SessionContext) -> list[Row]:
     ]
 
 
-def kill_connection(session: SessionContext, address: str) -> Result:
+async def kill_connection(session: SessionContext, address: str) -> Result:
     """End the sessions of a client of this node. Errors: 42501, 42704."""
     if not session.catalog().is_superuser:
         raise InsufficientPrivilege("must be superuser to execute KILL CONNECTION")
+    await _kill(session, address)
+    return Result("KILL CONNECTION")
+
+
+@of_clients_node("kill connection")
+def _kill(session: SessionContext, address: str) -> list[Row]:
     found = [each for each in session.node.sessions.values() if each.client.peer == address]
     if not found:
         raise UndefinedObject(f'connection "{address}" does not exist')
     for each in found:
         each.terminate()
-    return Result("KILL CONNECTION")
+    return []
 
 
 _ROWS: Final[dict[str, Callable[[Any], list[Row]]]] = {
@@ -439,15 +454,15 @@ _ROWS: Final[dict[str, Callable[[Any], list[Row]]]] = {
     "outdated_indexes": object_rows.outdated_index_rows,
     "table_distributions": distribution_rows,
     "routing": _routing,
+    "settings": _settings,
+}
+_GATHERED: Final[dict[str, Callable[[Any], Awaitable[list[Row]]]]] = {
     "schema_version": _schema_version,
     "nodes": _nodes,
     "cluster": _cluster,
     "raft_groups": _raft_groups,
     "peer_health": _peer_health,
-    "settings": _settings,
     "connections": _connections,
-}
-_GATHERED: Final[dict[str, Callable[[Any], Awaitable[list[Row]]]]] = {
     "migrations": moving_rows,
     "ranges": range_rows,
     "schedules": object_rows.schedule_rows,
@@ -464,7 +479,7 @@ _GATHERED: Final[dict[str, Callable[[Any], Awaitable[list[Row]]]]] = {
     "statements": summed_text_rows,
     "node_settings": node_setting_rows,
 }
-"""Those for which others are asked."""
+"""Those for which others may be asked."""
 assert {*_ROWS, *_GATHERED} == set(INTERNAL_VIEWS), "no rows"
 SYSTEM_ROWS: Final = tuple((f"{INTERNAL_SCHEMA}.{name}", name) for name in INTERNAL_VIEWS)
 """(name the view asks by, view)."""

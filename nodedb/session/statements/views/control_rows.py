@@ -1,4 +1,4 @@
-"""What ``pg_ls_waldir`` and ``pg_control_*`` say of the process that is asked.
+"""What ``pg_ls_waldir`` and ``pg_control_*`` say of the client's process.
 
 What only PostgreSQL's files have is NULL.
 """
@@ -12,12 +12,13 @@ from typing import TYPE_CHECKING, Final
 from nodedb.derived.feed.lsn import lsn_of
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.session.context.system_identifier import system_identifier
+from nodedb.session.statements.admin.asking import of_clients_node
 from nodedb.session.statements.views.sizes import BLOCK_BYTES
 from nodedb.storage.long_values import CHUNK_BYTES
 from nodedb.storage.wal_format import BLOCK_BYTES as LOG_BLOCK_BYTES
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Awaitable, Callable
 
     from nodedb.session.context.context import SessionContext
     from sql.types.base import Row
@@ -28,6 +29,7 @@ _CATALOG_VERSION: Final = 202209061
 _TIMELINE: Final = 1
 
 
+@of_clients_node("log files")
 def _log_files(session: SessionContext) -> list[Row]:
     """Return name, size and time of change of the log's segments, spare ones included.
 
@@ -49,6 +51,7 @@ def _checkpoint_time(session: SessionContext) -> int:
     return sql_timestamp(microseconds - microseconds % 1_000_000)
 
 
+@of_clients_node("control checkpoint")
 def _checkpoint(session: SessionContext) -> list[Row]:
     lsn = lsn_of(session.node.transactions.replicator.engine_commits.timestamp)
     place = lsn, lsn, None, _TIMELINE, _TIMELINE, False
@@ -57,11 +60,13 @@ def _checkpoint(session: SessionContext) -> list[Row]:
     return [(*place, *numbers, _checkpoint_time(session))]
 
 
+@of_clients_node("control system")
 def _system(session: SessionContext) -> list[Row]:
     versions = _CONTROL_VERSION, _CATALOG_VERSION
     return [(*versions, system_identifier(session), _checkpoint_time(session))]
 
 
+@of_clients_node("control init")
 def _init(session: SessionContext) -> list[Row]:
     names = ("max_identifier_length", "max_index_keys")
     limits = [int(session.settings.get(name)) for name in names]
@@ -70,14 +75,9 @@ def _init(session: SessionContext) -> list[Row]:
     return [(8, *blocks, limits[0] + 1, limits[1], CHUNK_BYTES, None, True, 0)]
 
 
-def _transaction_id(session: SessionContext) -> list[Row]:
-    return [(session.block.ensure_transaction(session.query_start).id,)]
-
-
-CONTROL_VIEWS: Final[dict[str, Callable[[SessionContext], list[Row]]]] = {
+CONTROL_VIEWS: Final[dict[str, Callable[[SessionContext], Awaitable[list[Row]]]]] = {
     "log files": _log_files,
     "control checkpoint": _checkpoint,
     "control system": _system,
     "control init": _init,
-    "transaction id": _transaction_id,
 }

@@ -1,6 +1,7 @@
 """Sums the statement statistics of all nodes.
 
 They are the views of the extension pg_stat_statements, and ``nodedb_internal.statements``.
+``pg_catalog.pg_stat_statements`` has the statements of one process's clients, wherever they ran.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from nodedb.session.context.context import NodeContext, SessionContext
-    from nodedb.session.context.statement_statistics import StatementCounts
+    from nodedb.session.context.statement_statistics import StatementCounts, StatementStatistics
     from sql.types.base import Row
 
 _Parts = list[tuple[int, CountedText]]
@@ -33,13 +34,17 @@ _SLICE_STATEMENTS: Final = 1000
 _NO_TIMES: Final = StatementTimes(0, 0.0, 0.0, 0.0, 0.0)
 
 
+def _all_statistics(node: NodeContext) -> list[StatementStatistics]:
+    return [node.statement_statistics, *node.forwarded_statistics.values()]
+
+
 async def report_statements(node: NodeContext) -> list[CountedStatement]:
     """Return what a node has counted by shape."""
-    top = node.statement_statistics
     found: list[CountedStatement] = []
-    for statistics in (top, top.nested):
+    tops = _all_statistics(node)
+    for statistics in (*tops, *(top.nested for top in tops)):
         for (user_id, database_id, text), entry in statistics.shaped():
-            key = user_id, database_id, statistics is top, entry.query_id
+            key = user_id, database_id, statistics in tops, entry.query_id
             times = _times(entry.planning), _times(entry)
             found.append(CountedStatement(key, text, *times, entry.rows))
             if not len(found) % _SLICE_STATEMENTS:
@@ -97,17 +102,60 @@ def _columns(times: StatementTimes) -> Row:
     return *times[:4], mean, max(times.sum_of_squares / count - mean * mean, 0.0) ** 0.5
 
 
-async def report_texts(node: NodeContext) -> list[CountedText]:
-    """Return what a node has counted of clients' statements, by shape or by text."""
+async def report_texts(node: NodeContext, gateway_id: int = 0) -> list[CountedText]:
+    """Return what a node has counted of clients' statements, by shape or by text.
+
+    With ``gateway_id``, only the clients of that process count.
+    """
+    by_gateway = {**node.forwarded_statistics, node.node_id: node.statement_statistics}
+    called = [
+        entry
+        for node_id, statistics in by_gateway.items()
+        if gateway_id in (0, node_id)
+        for entry in statistics.called()
+    ]
     found = []
     counts_trips = not node.transactions.coordination.runs_sessions_at_leader
-    for (user_id, database_id, text), entry in node.statement_statistics.called():
+    for (user_id, database_id, text), entry in called:
         trips = entry.round_trips if counts_trips else None
         figures = entry.query_id, _times(entry), entry.rows, entry.percentile_ms(), trips
         found.append(CountedText(user_id, database_id, text, *figures))
         if not len(found) % _SLICE_STATEMENTS:
             await let_others_run(node)
     return found
+
+
+async def clients_text_rows(session: SessionContext) -> list[Row]:
+    """Return the rows of ``pg_catalog.pg_stat_statements``.
+
+    What a process has counted is missing once it stops. That is no reason for a warning.
+    """
+    node, catalog = session.node, session.catalog()
+    gateway_id = (session.gateway or node).node_id
+    own = partial(report_texts, gateway_id=gateway_id)
+    if node.transactions.coordination.runs_sessions_at_leader:
+        found = [await own(node)]
+    else:
+        told = await quick_reports(session, "clients' texts", own, (gateway_id,), warns=False)
+        found = [report for report, _ in told if report]
+    counted: dict[tuple[int, int, str], list[CountedText]] = {}
+    for report in found:
+        for each in report:
+            counted.setdefault((each.user_id, each.database_id, each.text), []).append(each)
+        await session.time_slice.checkpoint()
+    may_see_all = catalog.is_superuser or PG_READ_ALL_STATS in catalog.roles_of(session.user_id)
+    return [
+        (
+            user_id,
+            database_id,
+            crc32(text.encode()),
+            text if may_see_all or user_id == session.user_id else "<insufficient privilege>",
+            *_columns(reduce(_sum, (each.times for each in parts))),
+            sum(each.rows for each in parts),
+            max((each.p99_ms for each in parts if each.p99_ms is not None), default=None),
+        )
+        for (user_id, database_id, text), parts in counted.items()
+    ]
 
 
 async def summed_text_rows(session: SessionContext) -> list[Row]:
@@ -188,9 +236,8 @@ def _mean_round_trips(parts: _Parts) -> float | None:
 
 async def report_history(node: NodeContext) -> StatementsHistory:
     """Return how often a node has dropped entries, and since when it counts."""
-    statistics = node.statement_statistics
-    count = statistics.shrink_count + statistics.nested.shrink_count
-    return StatementsHistory(count, statistics.reset_us or node.started_us)
+    count = sum(each.shrink_count + each.nested.shrink_count for each in _all_statistics(node))
+    return StatementsHistory(count, node.statement_statistics.reset_us or node.started_us)
 
 
 async def history_rows(session: SessionContext) -> list[Row]:
@@ -201,8 +248,8 @@ async def history_rows(session: SessionContext) -> list[Row]:
 
 async def reset_here(node: NodeContext, chosen: tuple[int, ...]) -> None:
     """Forget a node's entries of a role, a database and a shape; 0 stands for any."""
-    top = node.statement_statistics
-    for statistics in (top, top.nested):
+    tops = _all_statistics(node)
+    for statistics in (*tops, *(top.nested for top in tops)):
         if any(chosen):
             statistics.forget(*chosen)
         else:

@@ -15,13 +15,18 @@ from typing import TYPE_CHECKING, Any, Final
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.session.context.assignment import may_examine
 from nodedb.session.execution.preparing import plan_restored
+from nodedb.session.statements.admin.asking import of_clients_node
 from nodedb.session.statements.views.activity_rows import activity_rows
 from nodedb.session.statements.views.cluster_rows import SYSTEM_ROWS, view_rows
 from nodedb.session.statements.views.control_rows import CONTROL_VIEWS
 from nodedb.session.statements.views.database_rows import DATABASE_VIEWS
 from nodedb.session.statements.views.lock_rows import blocker_rows, lock_rows
 from nodedb.session.statements.views.replication_rows import decoded_rows, sender_rows, slot_rows
-from nodedb.session.statements.views.statement_rows import history_rows, statement_rows
+from nodedb.session.statements.views.statement_rows import (
+    clients_text_rows,
+    history_rows,
+    statement_rows,
+)
 from nodedb.session.statements.views.table_rows import OBJECT_VIEWS
 from nodedb.session.statements.views.tls_rows import tls_rows
 from nodedb.session.variables.settings import BY_NAME
@@ -42,7 +47,7 @@ def rows(session: SessionContext, view: str) -> list[Row]:
 
 
 async def cluster_rows(session: SessionContext, view: str) -> Sequence[Row]:
-    """Return the rows of a live view that all nodes add to."""
+    """Return the rows of a live view for which other nodes may be asked."""
     return await _CLUSTER_VIEWS[view](session)
 
 
@@ -119,8 +124,13 @@ def _cursors(session: SessionContext) -> list[Row]:
     ]
 
 
-def _statements(session: SessionContext) -> list[Row]:
-    return session.node.statement_statistics.rows(session)
+def _transaction_id(session: SessionContext) -> list[Row]:
+    return [(session.block.ensure_transaction(session.query_start).id,)]
+
+
+@of_clients_node("notification usage")
+def _notification_usage(session: SessionContext) -> list[Row]:
+    return [(session.node.notifications.usage,)]
 
 
 def _channels(session: SessionContext) -> list[Row]:
@@ -132,7 +142,7 @@ async def _index_builds(session: SessionContext) -> list[Row]:
 
 
 def _start_time(session: SessionContext) -> list[Row]:
-    return [(sql_timestamp(session.node.started_us),)]
+    return [(sql_timestamp((session.gateway or session.node).started_us),)]
 
 
 def _ddl_audit(session: SessionContext) -> list[Row]:
@@ -158,12 +168,10 @@ _VIEWS: Final[dict[str, Callable[[Any], list[Row]]]] = {
     "pg_settings": _settings,
     "pg_prepared_statements": _prepared,
     "pg_cursors": _cursors,
-    "pg_stat_statements": _statements,
-    "pg_stat_ssl": tls_rows,
     "pg_listening_channels": _channels,
     "nodedb_ddl_audit": _ddl_audit,
     "start time": _start_time,
-    **CONTROL_VIEWS,
+    "transaction id": _transaction_id,
 }
 _CLUSTER_VIEWS: Final[dict[str, Callable[[Any], Awaitable[Sequence[Row]]]]] = {
     "pg_locks": lock_rows,
@@ -173,6 +181,10 @@ _CLUSTER_VIEWS: Final[dict[str, Callable[[Any], Awaitable[Sequence[Row]]]]] = {
     "pg_stat_progress_create_index": _index_builds,
     "blockers": blocker_rows,
     "pg_stat_activity": activity_rows,
+    "pg_stat_ssl": tls_rows,
+    "pg_stat_statements": clients_text_rows,
+    "notification usage": _notification_usage,
+    **CONTROL_VIEWS,
     **DATABASE_VIEWS,
     **OBJECT_VIEWS,
     "statements": statement_rows,

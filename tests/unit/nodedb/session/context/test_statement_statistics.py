@@ -22,12 +22,11 @@ if TYPE_CHECKING:
 
 
 def make_session() -> Session:
-    catalog = SimpleNamespace(is_superuser=True)
-    return cast("Session", SimpleNamespace(user_id=10, database_id=5, catalog=lambda: catalog))
+    return cast("Session", SimpleNamespace(user_id=10, database_id=5))
 
 
 def texts(statistics: StatementStatistics) -> list[str]:
-    return [str(row[3]) for row in statistics.rows(make_session())]
+    return [key[2] for key, _ in statistics.called()]
 
 
 def test_the_most_called_stay() -> None:
@@ -68,9 +67,7 @@ def test_the_99th_percentile_is_of_what_was_looked_at() -> None:
         if weight:
             entry.note_time(bisect_left(BOUNDS_SECONDS, milliseconds / 1000), weight)
         entry.add(milliseconds, 1)
-        found = statistics.rows(session)[0][-1]
-        assert found is None or isinstance(found, float)
-        return found
+        return entry.percentile_ms()
 
     assert run(400.0, 1) == 400.0
     assert entry.times is None, "a text that came once has no histogram"

@@ -85,6 +85,7 @@ def session(
     catalog = SimpleNamespace(is_superuser=is_superuser, roles_of=lambda _role_id: roles)
     return SimpleNamespace(
         node=node,
+        gateway=None,
         user_id=10,
         catalog=lambda: catalog,
         time_slice=TimeSlice(timers, timers, Interrupts()),
@@ -230,10 +231,12 @@ def test_connections_of_this_node() -> None:
         ("10.0.0.7:5001", "in_transaction"),
         ("10.0.0.8:1", "failed"),
     ]
-    assert cluster_rows.kill_connection(made, "10.0.0.7:5001").tag == "KILL CONNECTION"
+    assert (
+        Task(cluster_rows.kill_connection(made, "10.0.0.7:5001")).result().tag == "KILL CONNECTION"
+    )
     assert ended == [2]
     with pytest.raises(UndefinedObject, match=r'connection "10.0.0.7" does not exist'):
-        cluster_rows.kill_connection(made, "10.0.0.7")
+        Task(cluster_rows.kill_connection(made, "10.0.0.7")).result()
 
 
 # These need a catalog and rows: tests/e2e/test_object_views.py asks the same of them.
