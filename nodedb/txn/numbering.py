@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from nodedb.txn.transaction import Transaction
 
 ENDED_MAX: Final = 100_000
+XID_MASK: Final = 0xFFFF_FFFF
 IN_PROGRESS: Final = "in progress"
 COMMITTED: Final = "committed"
 ABORTED: Final = "aborted"

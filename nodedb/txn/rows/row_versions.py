@@ -17,6 +17,7 @@ from nodedb.kv.row_xmins import xmin_at
 from nodedb.storage.long_values import HasLongValues
 from nodedb.storage.stamps import stamped, xmin_of
 from nodedb.txn.large_buffer import COMMAND, OLDER, PAYLOAD, VSHARD
+from nodedb.txn.numbering import XID_MASK
 from nodedb.txn.rows.row_ids import fetch_rowids
 from nodedb.txn.table_codec import codec_of
 from nodedb.txn.transaction import COMMAND_MAX, COMMAND_STEP
@@ -30,7 +31,6 @@ if TYPE_CHECKING:
     from nodedb.txn.transaction import Transaction
     from sql.catalog.descriptor import Table
 
-_XID_MASK: Final = 0xFFFFFFFF
 _STAMPED_AT_ONCE: Final = 1024
 _AHEAD_MAX: Final = 8192
 _NO_KEY: Final = (ArithmeticError, AttributeError, LookupError, TypeError, ValueError, struct.error)
@@ -40,7 +40,7 @@ _NO_KEY: Final = (ArithmeticError, AttributeError, LookupError, TypeError, Value
 def stamp_rows(transaction: Transaction) -> Iterator[None]:
     """Store the xid in the rows of the tables in ``stamped``; yields so that others can run."""
     prefixes, transaction.stamped = transaction.stamped, frozenset()
-    xid = transaction.id & _XID_MASK
+    xid = transaction.id & XID_MASK
     for at, key in enumerate(list(transaction.writes)):
         if key[: PREFIX.size] in prefixes:
             write = transaction.writes[key]
@@ -72,7 +72,7 @@ class RowVersions:
             if prefix not in transaction.stamped:
                 self._check_cluster()
                 transaction.stamped |= {prefix}
-        return transaction.id & _XID_MASK
+        return transaction.id & XID_MASK
 
     async def xmin(
         self, table: Table, clustering: Values, *, is_newest: bool = False

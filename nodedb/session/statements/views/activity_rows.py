@@ -24,6 +24,7 @@ from nodedb.session.context.reports import SESSIONS_MAX, SLICE_SESSIONS, Activit
 from nodedb.session.context.transaction_id import has_transaction_id
 from nodedb.session.statements.admin.node_reports import let_others_run, reports
 from nodedb.session.statements.views.lock_rows import waits_of
+from nodedb.txn.numbering import XID_MASK
 from sql.access import acl
 from sql.catalog.descriptor import Database, Role
 from sql.types.network import socket_inet
@@ -141,7 +142,7 @@ def _activity(
         wait_event_type=wait[0],
         wait_event=wait[1],
         state=_state(other),
-        backend_xid=transaction.id if transaction is not None and has_id else None,
+        backend_xid=transaction.id & XID_MASK if transaction is not None and has_id else None,
         backend_xmin=_oldest_visible(other),
         query_id=None,
         query=_clipped(other, text_bytes_max),
@@ -194,7 +195,7 @@ def _oldest_visible(session: SessionContext) -> int | None:
     transaction = session.block.transaction
     if transaction is None or not transaction.is_active or not transaction.snapshot:
         return None
-    return transaction.id if session.is_running or transaction.is_snapshot else None
+    return transaction.id & XID_MASK if session.is_running or transaction.is_snapshot else None
 
 
 def wait_event(

@@ -22,6 +22,7 @@ from nodedb.session.context.transaction_id import has_transaction_id
 from nodedb.session.statements.admin.node_reports import reports
 from nodedb.txn.concurrent import interruptible
 from nodedb.txn.global_locks.cached_locks import StandIn
+from nodedb.txn.numbering import XID_MASK
 from nodedb.txn.wait_graph import is_row_key
 from sql.catalog.derived import derived
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Table
@@ -157,7 +158,7 @@ def _own_rows(session: SessionContext) -> Iterator[Row]:
         place = _Place("virtualxid", virtualxid=virtual_transaction(session))
         yield _row(session.node, place, transaction, "ExclusiveLock", is_granted=True)
     if has_transaction_id(session):
-        place = _Place("transactionid", transactionid=transaction.id)
+        place = _Place("transactionid", transactionid=transaction.id & XID_MASK)
         yield _row(session.node, place, transaction, "ExclusiveLock", is_granted=True)
 
 
@@ -188,7 +189,7 @@ def _waiting_rows(node: NodeContext, request: LockRequest, names: LockNames) -> 
     if wait.locktype == "tuple":
         place = row_place
     elif wait.locktype == "transactionid":
-        place = _Place("transactionid", transactionid=wait.other.started)
+        place = _Place("transactionid", transactionid=wait.other.started & XID_MASK)
     assert place is not None, resource
     if wait.tuple_mode and row_place is not None:
         yield _row(node, row_place, owner, wait.tuple_mode, is_granted=True)
