@@ -72,28 +72,42 @@ class LocalSnapshots:
 
         Returns 0 if that takes the oracle. The timestamp may be too old for any other table.
         """
-        age = self._coordinator.now() - self._coordinator.fresh_at
-        if age > AGE_SECONDS_MAX:
+        awaited = self._awaited(tables)
+        if awaited is None:
             return 0
-        awaited: list[tuple[GroupLeader, Pending]] = []
-        home, leader = 0, None
-        for table in tables:
-            if leader is None or table.home != home:
-                home = table.home
-                if not home or (leader := self._leader_of(home)) is None:
-                    return 0
-            for pending in self._in_doubt(leader, table):
-                if pending.asking is None:
-                    return 0
-                awaited.append((leader, pending))
-        if age > RENEW_SECONDS:
-            self._batches.allocate()
         # Later writers ask for their timestamps after this moment, so they need not be seen.
         for leader, pending in awaited:
             while not pending.is_numbered and leader.pending.get(pending.transaction_id) is pending:
                 await interrupts.wait(pending.settled())
         self.count += bool(tables)
         return self._newest.value
+
+    def take_now(self, tables: Sequence[StoredTable]) -> int:
+        """Return the same, or 0 if that takes the oracle or a wait."""
+        if self._awaited(tables) != []:
+            return 0
+        self.count += bool(tables)
+        return self._newest.value
+
+    def _awaited(self, tables: Sequence[StoredTable]) -> list[tuple[GroupLeader, Pending]] | None:
+        """Return the writers whose timestamps are on their way; None if it takes the oracle."""
+        age = self._coordinator.now() - self._coordinator.fresh_at
+        if age > AGE_SECONDS_MAX:
+            return None
+        awaited: list[tuple[GroupLeader, Pending]] = []
+        home, leader = 0, None
+        for table in tables:
+            if leader is None or table.home != home:
+                home = table.home
+                if not home or (leader := self._leader_of(home)) is None:
+                    return None
+            for pending in self._in_doubt(leader, table):
+                if pending.asking is None:
+                    return None
+                awaited.append((leader, pending))
+        if age > RENEW_SECONDS:
+            self._batches.allocate()
+        return awaited
 
     def _leader_of(self, home: int) -> GroupLeader | None:
         """Return a home's leader if it serves in this process, and note its newest commit."""

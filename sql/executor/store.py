@@ -16,10 +16,11 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Iterable, Mapping, Sequence
+    from collections.abc import AsyncGenerator, Iterable, Iterator, Mapping, Sequence
 
     from sql.catalog.descriptor import Table
     from sql.catalog.tokens import TokenQuery, TokenRange
+    from sql.executor.at_once import Allowance, ScanSite
     from sql.executor.lanes import LaneState
     from sql.executor.scan_counts import Scanned
     from sql.types.base import Datum, Row, SqlType
@@ -305,6 +306,20 @@ class Store(Protocol):
 
         ``columns`` as ``scan``. PRIMARY_INDEX_ID is the clustering key.
         """
+
+    def scan_now(
+        self,
+        site: ScanSite,
+        spans: Sequence[KeySpan] | None,
+        limit: int | None,
+        allowance: Allowance,
+    ) -> Iterator[list[Row]]:
+        """Yield and count the batches of a scan, for a compiled plan. Raises instead of waiting."""
+
+    def find_now(
+        self, site: ScanSite, keys: Sequence[tuple[Datum, ...]], allowance: Allowance
+    ) -> dict[tuple[Datum, ...], list[Row]]:
+        """Return and count the rows of each full or prefix key that has any, in the same way."""
 
     async def get_by_index(
         self,

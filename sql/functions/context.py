@@ -369,6 +369,7 @@ class ExecutionContext(ByReference):
     """
 
     __slots__ = (
+        "allowance",
         "cache",
         "catalog",
         "checkpoint",
@@ -415,6 +416,8 @@ class ExecutionContext(ByReference):
         self.cache: dict[object, Any] = {}
         self.may_wait = True
         """False for a point statement: what it has read must hold until it has written."""
+        self.allowance: Any = None
+        """Set while a compiled plan runs (``sql.executor.at_once.Allowance``)."""
         self.relations: tuple[int, ...] = ()
         """What the statement uses: a program that it calls may not alter or drop them."""
         self.synchronous_calls = 0

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from sql.executor.store import TableAccess
     from sql.functions.context import ExecutionContext, MemoryBudget
     from sql.planner.estimate import Guess, GuessKey
+    from sql.planner.whole.plan import WholePlan
     from sql.types.base import Datum, Row
 
 PointKind = Literal["get", "insert", "update", "delete"]
@@ -160,7 +161,7 @@ class PhysicalPlan:
     ``point`` runs a single-row statement without operators; ``awaiting_point`` is the same for
     an INSERT whose row must be awaited (``make_row_async``), and ``point`` then is None.
     ``columnar`` is the plan to take instead where there is an engine for columns. ``route`` stands
-    for ``point`` where the table is partitioned.
+    for ``point`` where the table is partitioned. ``whole`` is its compiled form.
     """
 
     __slots__ = (
@@ -175,6 +176,7 @@ class PhysicalPlan:
         "reach",
         "root",
         "route",
+        "whole",
     )
 
     def __init__(
@@ -196,6 +198,7 @@ class PhysicalPlan:
         self.awaiting_point = point if awaits else None
         self.reach: QueryReach | None = None
         self.route: PointRoute | None = None
+        self.whole: WholePlan | None = None
         self.names = names
 
     def open(self, context: ExecutionContext, pace: Pace | None = None) -> Execution:
@@ -246,6 +249,25 @@ class Execution:
     def close(self) -> None:
         """Release everything; idempotent."""
         self._operator.close()
+
+
+class DoneExecution(Execution):
+    """An execution that a compiled plan has completed. It only hands out the rows."""
+
+    __slots__ = ()
+
+    def __init__(self, rows: list[Row], context: ExecutionContext) -> None:
+        self._context = context
+        self._modify = None
+        self._rest = rows
+
+    async def next_batch(self) -> list[Row]:
+        """Return the next rows, [] at the end."""
+        batch, self._rest = self._rest[:BATCH_ROWS], self._rest[BATCH_ROWS:]
+        return batch
+
+    def close(self) -> None:
+        """Do nothing, because no operator is open."""
 
 
 def _modifying_node(node: PlanNode) -> PlanNode | None:

@@ -19,6 +19,7 @@ from sql.planner.pruning import PRUNING
 from sql.planner.reach import reach_of
 from sql.planner.rules import HANDLERS
 from sql.planner.semijoin import apply_semi_joins
+from sql.planner.whole.plan import WholePlan
 from sql.planner.write_reach import write_reach
 
 if TYPE_CHECKING:
@@ -58,6 +59,8 @@ def plan_statement(
             other.has_hierarchies = bool(planner.hierarchies)
             root = _plan_root(other, bound)
             plan.columnar = PhysicalPlan(bound.kind, bound.columns, root, None, other.names)
+        else:
+            plan.whole = WholePlan(bound, root, tuple(planner.sub_plans.values()))
     except RecursionError:
         raise StatementTooComplex("stack depth limit exceeded") from None
     plan.guesses, plan.avoided = planner.guesses(), avoided

@@ -11,6 +11,7 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.errors import CardinalityViolation
+from sql.executor.at_once import GivesUp
 from sql.executor.lanes import alone
 from sql.executor.node import (
     HASH_ENTRY_BYTES,
@@ -112,6 +113,7 @@ class SubPlan:
         "_names",
         "_types",
         "columns",
+        "compiled",
         "correlated",
         "few",
         "hash_keys",
@@ -150,6 +152,19 @@ class SubPlan:
         """The slots that decide its value, once it is known to run ahead (``SubqueriesAhead``)."""
         self.few = correlated and not is_volatile and not tests_async
         """Whether it is worth asking for the value in one synchronous call first."""
+        self.compiled: Callable[[ExecutionContext], list[Row]] | None = None
+        """Gives its rows while a compiled plan runs (``sql.planner.whole``)."""
+
+    @property
+    def wanted_rows(self) -> int | None:
+        """How many rows decide its value; None if all may."""
+        return _WANTED.get(self.kind)
+
+    def _compiled_rows(self, context: ExecutionContext) -> list[Row]:
+        if self.compiled is None:
+            raise GivesUp
+        context.allowance.spend(1)
+        return self.compiled(context)
 
     def value_now(self, context: ExecutionContext) -> Any:
         """Return a correlated sub-query's value for the current slots if few rows decide it.
@@ -157,13 +172,17 @@ class SubPlan:
         That takes one synchronous call. MISSING: it has to be awaited, by ``evaluate``; also every
         now and then, for others to have their turn.
         """
+        if context.allowance is not None:
+            return self._value_of_rows(self._compiled_rows(context), context)
         context.synchronous_calls += 1
         if context.synchronous_calls > SYNCHRONOUS_CALLS_MAX or INSTRUMENTATION in context.cache:
             return MISSING
+        rows = self.node.few_rows(context, _WANTED.get(self.kind))
+        return MISSING if rows is None else self._value_of_rows(rows, context)
+
+    def _value_of_rows(self, rows: list[Row], context: ExecutionContext) -> Any:
+        """Return the value that some rows decide. A test must not have to be awaited."""
         kind = self.kind
-        rows = self.node.few_rows(context, _WANTED.get(kind))
-        if rows is None:
-            return MISSING
         if kind == "scalar":
             if len(rows) > 1:
                 raise _too_many()
@@ -176,6 +195,8 @@ class SubPlan:
 
     async def evaluate(self, context: ExecutionContext) -> Any:
         """Return the value for the current slots."""
+        if context.allowance is not None:
+            return await self._evaluate_compiled(context)
         if self.correlated:
             if self.few and context.synchronous_calls > SYNCHRONOUS_CALLS_MAX:
                 context.synchronous_calls = 0
@@ -196,6 +217,18 @@ class SubPlan:
             with alone(context):
                 value = context.cache[self] = await getattr(self, self.kind)(context)
         return value
+
+    async def _evaluate_compiled(self, context: ExecutionContext) -> Any:
+        """Do as ``evaluate`` in a compiled plan. Only the sub-queries of a test are awaited."""
+        is_tested = self.kind in {"any", "all"}
+        kept = MISSING if self.correlated else context.cache.get(self, MISSING)
+        if kept is MISSING:
+            kept = self._compiled_rows(context)
+            if not is_tested:
+                kept = self._value_of_rows(kept, context)
+            if not self.correlated:
+                context.cache[self] = kept
+        return await self._test_rows(kept, context, stop=self.kind == "any") if is_tested else kept
 
     async def _evaluate_once(
         self, known: KnownValues, slots: dict[Any, Any], context: ExecutionContext
@@ -222,6 +255,10 @@ class SubPlan:
     async def _hash_rows(self, context: ExecutionContext) -> HashedResult:
         assert self.hash_keys is not None
         result = HashedResult()
+        if context.allowance is not None:
+            if rows := self._compiled_rows(context):
+                result.add(rows, self.hash_keys)
+            return result
         meter = RowMeter(context)
         operator = self.node.open(context)
         try:

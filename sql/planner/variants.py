@@ -13,7 +13,7 @@ from math import log
 from typing import TYPE_CHECKING, Final
 
 from sql.errors import SqlError
-from sql.functions.long_calls import self_contained
+from sql.functions.long_calls import falls_back, self_contained
 from sql.planner.codegen import value_function
 from sql.planner.estimate import SHARE_MIN, ExecutionValues
 from sql.planner.given_values import evaluator
@@ -44,17 +44,9 @@ class Variants:
 
     def choose(self, context: ExecutionContext, catalog: Catalog) -> PhysicalPlan:
         """Return the plan for an execution's values."""
-        try:
-            values = self._compute(context)
-        except SqlError:
+        key = self._key(context)
+        if key is None:
             return self._generic  # It is for the execution to fail, if it comes to that.
-        shares = []
-        at = 0
-        for guess in self._generic.guesses.values():
-            count = len(guess.expressions)
-            shares.append(guess.measure(values[at : at + count]))
-            at += count
-        key = _magnitudes(shares)
         plan = self._plans.get(key)
         if plan is None:
             plan = self_contained(plan_for_values, self._bound, catalog, context, self._generic)
@@ -62,6 +54,25 @@ class Variants:
             if len(self._plans) > VARIANTS_MAX:
                 self._plans.pop(next(iter(self._plans)))
         return plan
+
+    @falls_back()
+    def known(self, context: ExecutionContext) -> PhysicalPlan | None:
+        """Return the same if that takes neither planning nor long."""
+        key = self._key(context)
+        return None if key is None else self._plans.get(key)
+
+    def _key(self, context: ExecutionContext) -> tuple[int, ...] | None:
+        try:
+            values = self._compute(context)
+        except SqlError:
+            return None
+        shares = []
+        at = 0
+        for guess in self._generic.guesses.values():
+            count = len(guess.expressions)
+            shares.append(guess.measure(values[at : at + count]))
+            at += count
+        return _magnitudes(shares)
 
 
 def plan_for_values(

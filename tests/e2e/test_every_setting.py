@@ -185,6 +185,7 @@ ELSEWHERE: Final = {
     "track_functions": "../oracle/corpus/218_table_statistics.sql",
     "default_table_access_method": "../oracle/corpus/243_access_methods.sql",
     "nodedb.columns": "test_columns.py",
+    "nodedb.compiled_plans": "../unit/nodedb/session/execution/test_compiled.py",
     "nodedb.distribution": "../cluster/test_homes.py",
     "nodedb.forwarding": "../cluster/test_home_forwarding.py",
     "nodedb.home": "../cluster/test_homes.py",

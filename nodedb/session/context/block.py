@@ -512,6 +512,13 @@ class TransactionBlock:
             self._finish(committed=True)
         return self._commit_waiter
 
+    def end_reading(self) -> None:
+        """Commit an implicit transaction that has only read. No request has to be recorded."""
+        assert self.transaction is not None
+        waiter = self._manager.commit_rows(self.transaction)
+        assert waiter is None
+        self._finish(committed=True)
+
     def finish_commit(self, failure: BaseException | None) -> None:
         """End the block whose rows are decided. Raises what the commit failed with.
 

@@ -4,11 +4,21 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from nodedb.session.execution import admission, as_of, plan_log, point, preparing, restart, rows
+from nodedb.session.execution import (
+    admission,
+    as_of,
+    compiled,
+    plan_log,
+    point,
+    preparing,
+    restart,
+    rows,
+)
 from sql.executor.explain import count_rows
 from sql.executor.instead import RuleNode
 from sql.functions.long_calls import TakesLong
 from sql.planner.codegen import value_function
+from sql.planner.physical import DoneExecution
 
 if TYPE_CHECKING:
     from nodedb.session.context.api import Result
@@ -36,7 +46,7 @@ async def run(session: SessionContext, portal: Portal) -> Result:
                 portal.position = len(result.rows) + 1
                 return result
             preparing.plan(session, prepared)
-        context = await open_portal(session, portal, reads="planned")
+        context = await open_portal(session, portal, reads="planned", is_whole=True)
         if portal.is_simple_query and prepared.plan is not None:
             root = prepared.plan.plan.root
             if isinstance(root, RuleNode) and root.selected:
@@ -65,10 +75,12 @@ async def open_portal(
     *,
     explained: ExplainedFilling | None = None,
     reads: admission.SnapshotUse = "any",
+    is_whole: bool = False,
 ) -> ExecutionContext:
     """Begin executing a portal's plan, or that of ``source``, a statement much the same.
 
-    Or another one, if its tables changed while it waited for them.
+    Or another one, if its tables changed while it waited for them. With ``is_whole`` all rows are
+    wanted now, so a compiled plan may compute them.
     """
     source = source or portal.prepared
     plan = source.plan
@@ -94,7 +106,10 @@ async def open_portal(
     if explained is not None:
         count_rows(context)
         explained.opened = suited, context
-    portal.execution = suited.open(context, portal.pace)
+    found = compiled.rows_if_due(session, plan, suited, context) if is_whole else None
+    portal.execution = (
+        suited.open(context, portal.pace) if found is None else DoneExecution(found, context)
+    )
     portal.snapshot, portal.opened_at = context.store.timestamp, session.work_start
     return context
 

@@ -15,10 +15,12 @@ from typing import TYPE_CHECKING
 
 from nodedb.session.execution import as_of
 from nodedb.session.fast_path.base import FastBegin, FastCommit, FastRollback, FastStatement
+from nodedb.session.fast_path.compiled import FastCompiled
 from nodedb.session.fast_path.local import FastChange, FastInsert, FastRead, FastWrite
 from nodedb.session.fast_path.partition_reads import FastPartitionRead
 from nodedb.session.fast_path.partition_writes import PartitionWrite
 from nodedb.session.fast_path.routed import RoutedRead, RoutedWrite
+from nodedb.session.plans.execution_site import ExecutionSite
 from sql.ast.utility import Begin, CommitStatement, Rollback
 
 if TYPE_CHECKING:
@@ -57,6 +59,10 @@ def fast_path_of(session: Session, prepared: PreparedStatement) -> FastStatement
     if route is not None and plan.checked_privileges:
         kind = _write_class(route.sample.kind, locks_at_leaders=locks_at_leaders)
         return PartitionWrite(session, prepared, plan, kind)
+    if plan.has_run_compiled and point is None and plan.checked_privileges:
+        # A function such as ``txid_current`` leaves more to commit than a reader does.
+        is_plain = plan.site is not ExecutionSite.EFFECTS or plan.bound.runs_routines
+        return FastCompiled(session, prepared, plan) if plan.is_read_only and is_plain else None
     if point is None or point.needs_foreign_keys or not plan.checked_privileges:
         return None
     if point.kind == "get" and not plan.is_point_read:

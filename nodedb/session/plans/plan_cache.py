@@ -50,7 +50,7 @@ from sql.catalog.descriptor import Sequence as SequenceDescriptor
 from sql.catalog.descriptor import Table, View, is_materialized
 from sql.ddl.options import WRITER_NODE
 from sql.errors import ReadOnlySqlTransaction, SqlSyntaxError
-from sql.functions.long_calls import self_contained
+from sql.functions.long_calls import TakesLong, self_contained
 from sql.parser import parse_statements
 from sql.parser.normalize import NumberShapes
 from sql.parser.rules import STANDARD
@@ -70,6 +70,7 @@ if TYPE_CHECKING:
     from sql.functions.programs import RowFields
     from sql.parser.rules import Rules
     from sql.planner.physical import PointPlan
+    from sql.planner.whole.plan import WholePlan
     from sql.types.base import SqlType
 
 ENTRIES_MAX: Final = 2048
@@ -81,6 +82,7 @@ SHORT_TEXT_BYTES_MAX: Final = 4096
 """Going through the tree of such a text keeps nobody waiting."""
 CACHED_TEXT_BYTES_MAX: Final = 512 * 1024
 """Of all texts of one cache: what is kept for a text takes up to two hundred times as much."""
+_GENERIC: Final = "force_generic_plan"
 
 PlanKey = tuple[object, ...]
 T = TypeVar("T")
@@ -125,6 +127,7 @@ class PreparedPlan:
         "checked_relations",
         "columns",
         "counted_vshard",
+        "has_run_compiled",
         "has_waiting_calls",
         "is_by_key",
         "is_point_read",
@@ -166,6 +169,8 @@ class PreparedPlan:
         """It uses one row, and any process can run it with one request to that row's leader."""
         self.keyed_blocks = 0
         """How many blocks in a row it has begun whose statements were all ``is_by_key``."""
+        self.has_run_compiled = False
+        """A compiled plan has done an execution, so the fast path may try that too."""
         self.has_waiting_calls = False
         """Its point plan has given up in a routine, so fetching a remote row for it is in vain."""
         modifying = isinstance(bound.plan, WithPlan) and any(
@@ -190,11 +195,24 @@ class PreparedPlan:
 
     def suited(self, context: ExecutionContext, catalog: SessionCatalog, mode: str) -> PhysicalPlan:
         """Return the plan for an execution's values, as ``plan_cache_mode`` wants it."""
-        if self._variants is None or mode == "force_generic_plan":
+        if self._variants is None or mode == _GENERIC:
             return self.plan
         if mode == "force_custom_plan":
             return self_contained(plan_for_values, self.bound, catalog, context, self.plan)
         return self._variants.choose(context, catalog)
+
+    def compiled_for(
+        self, context: ExecutionContext, setting: Callable[[str], str]
+    ) -> WholePlan | None:
+        """Return the compiled form of ``suited``, if that exists and is not pausing."""
+        plan: PhysicalPlan | None = self.plan
+        if self._variants is not None and (mode := setting("plan_cache_mode")) != _GENERIC:
+            try:
+                plan = self._variants.known(context) if mode == "auto" else None
+            except TakesLong:
+                return None
+        whole = None if plan is None else plan.whole
+        return None if whole is None or whole.run is None or whole.pause else whole
 
     @property
     def site(self) -> ExecutionSite:

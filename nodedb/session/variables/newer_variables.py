@@ -53,6 +53,7 @@ _NEWER: Final = frozenset(
 _SINCE: Final = {
     **dict.fromkeys(_NEWER, VARIABLES_VERSION),
     "nodedb.run_as_owner": 10,
+    "nodedb.compiled_plans": HOMES_VERSION,
     **dict.fromkeys(("nodedb.distribution", "nodedb.forwarding", "nodedb.home"), HOMES_VERSION),
 }
 """The cluster version from which all nodes know a variable."""

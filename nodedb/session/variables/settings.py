@@ -117,6 +117,7 @@ class Settings:
         "client_min_messages",
         "client_socket",
         "committed_version",
+        "compiled_plans",
         "explain_min_duration_ms",
         "format",
         "given_at_start",
@@ -174,6 +175,7 @@ class Settings:
         self.is_snapshot = False
         self.is_serializable = False
         self.injects_errors = False
+        self.compiled_plans = "auto"
         self.may_forward = True
         self.on_role_change: Callable[[], None] = lambda: None
         self.on_encoding_change: Callable[[str], None] = lambda _name: None
@@ -815,6 +817,7 @@ EFFECTS: Final[dict[str, Callable[[Settings, str], None]]] = {
     "client_min_messages": lambda s, v: setattr(
         s, "client_min_messages", "notice" if v == "info" else v
     ),
+    "nodedb.compiled_plans": lambda s, v: setattr(s, "compiled_plans", v),
     "nodedb.forwarding": lambda s, v: setattr(s, "may_forward", v == "on"),
     "nodedb.inject_retry_errors": _set_injection,
     "nodedb.as_of_system_time": _set_as_of,

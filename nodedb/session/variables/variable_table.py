@@ -2888,6 +2888,18 @@ VARIABLES: Final = (
         "Lets workers compute large queries on columnar copies of their tables; always: small ones too.",
     ),
     (
+        "nodedb.compiled_plans",
+        "enum",
+        "auto",
+        "",
+        "",
+        "",
+        "auto/always/never",
+        "user",
+        "nodedb",
+        "Runs a short statement as one generated function: after a few executions, from the first, or never.",
+    ),
+    (
         "nodedb.distribution",
         "enum",
         "auto",

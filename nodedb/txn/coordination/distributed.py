@@ -81,6 +81,20 @@ class DistributedCoordination(RoutedCoordination):
         await self.catch_up(interrupts)
         return False
 
+    def catch_up_now(self, transaction: Transaction, tables: Sequence[Table] | None) -> bool | None:
+        """Take the snapshot from an oracle in this process, or as the leader of the tables."""
+        router, participants = self.router, self.participants_of(transaction)
+        if router.batches.renew():
+            return False
+        if tables is None or not participants.id:
+            return None
+        if not self._manager.checks.leads_snapshot_tables:
+            tables = ()
+        if timestamp := router.snapshots.take_now(tables):
+            participants.snapshot = timestamp
+            return True
+        return None
+
     def local_snapshot_count(self) -> int:
         """Return how many snapshots this process has taken as the leader of a home."""
         return self.router.snapshots.count

@@ -59,6 +59,11 @@ class Coordination(CoordinationFacts):
         await self.catch_up(interrupts)
         return False
 
+    def catch_up_now(self, transaction: Transaction, tables: Sequence[Table] | None) -> bool | None:
+        """Do as ``catch_up_in`` (without tables, as ``catch_up``); None if that has to wait."""
+        del transaction, tables
+        return None
+
     def local_snapshot_count(self) -> int:
         """Return how often ``catch_up_in`` has taken a snapshot without the oracle."""
         return 0

@@ -11,7 +11,7 @@ from math import inf
 from typing import TYPE_CHECKING, Any
 
 from nodedb.txn.local_groups import NotLocal
-from nodedb.txn.rows import row_locks, row_reads, row_writes
+from nodedb.txn.rows import row_locks, row_reads, row_writes, short_reads
 from nodedb.txn.rows.early_locks import EarlyRowLocks
 from nodedb.txn.rows.row_versions import RowVersions
 from nodedb.txn.rows.row_view import RowView
@@ -48,6 +48,9 @@ class StatementStore(RowView):
     """Implements ``sql.executor.store.Store``. It adds no state to the view."""
 
     __slots__ = ()
+
+    scan_now = short_reads.scan_now
+    find_now = short_reads.find_now
 
     @property
     def row_facts(self) -> RowVersions:

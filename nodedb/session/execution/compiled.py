@@ -1,0 +1,128 @@
+"""Runs a statement by its compiled plan (``sql.planner.whole``), or finds that operators must.
+
+A portal, the fast path and a program's statement all come here. ``attempt`` either does the whole
+statement in one synchronous call, or leaves no trace of it but locks and read sets, which the
+operators would take as well.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from nodedb.session.execution import admission
+from nodedb.session.execution.older_storages import older_storages
+from nodedb.session.plans.execution_site import ExecutionSite
+from nodedb.txn.local_groups import NotLocal
+from sql.errors import SqlError
+from sql.executor.at_once import Allowance
+from sql.executor.node import SLOTS
+from sql.functions.long_calls import falls_back
+
+if TYPE_CHECKING:
+    from nodedb.session.context.context import SessionContext
+    from nodedb.session.plans.plan_cache import PreparedPlan
+    from nodedb.txn.rows.store import StatementStore
+    from nodedb.txn.transaction import Transaction
+    from sql.functions.context import ExecutionContext
+    from sql.planner.physical import PhysicalPlan
+    from sql.planner.whole.plan import WholePlan
+    from sql.types.base import Row
+
+MEMORY_BYTES_MIN: Final = 16 << 20
+"""A compiled plan meters no rows. Under a lower ``query_memory_limit`` they might matter."""
+
+
+def is_allowed(session: SessionContext) -> bool:
+    """Tell whether the session's settings let compiled plans run."""
+    settings = session.settings
+    return (
+        settings.compiled_plans != "never"
+        and settings.query_memory_bytes >= MEMORY_BYTES_MIN
+        and settings.explain_min_duration_ms < 0
+    )
+
+
+def rows_if_due(
+    session: SessionContext, plan: PreparedPlan, suited: PhysicalPlan, context: ExecutionContext
+) -> list[Row] | None:
+    """Count an admitted execution, and do it by the compiled plan if that is due and succeeds."""
+    whole = suited.whole
+    if whole is None or not is_allowed(session):
+        return None
+    if not whole.is_due(is_forced=session.settings.compiled_plans == "always"):
+        return None
+    rows = attempt(session, whole, context)
+    plan.has_run_compiled |= rows is not None
+    return rows
+
+
+def attempt(
+    session: SessionContext, whole: WholePlan, context: ExecutionContext
+) -> list[Row] | None:
+    """Return the rows of a plan that is compiled; None if it gave up, or met an error."""
+    transaction = context.store.transaction
+    counts, notice_count = transaction.counts.copy(), len(session.notices)
+    cache, may_wait, used_bytes = context.cache, context.may_wait, context.memory.used_bytes
+    context.cache = {**cache, SLOTS: {}}
+    context.may_wait, context.allowance = False, Allowance()
+    try:
+        rows = _run(whole, context)
+    except (SqlError, NotLocal):
+        transaction.counts = counts
+        del session.notices[notice_count:]
+        whole.note_miss()
+        return None
+    finally:
+        context.cache, context.may_wait, context.allowance = cache, may_wait, None
+        context.memory.used_bytes = used_bytes
+    whole.note_success()
+    return rows
+
+
+@falls_back()
+def _run(whole: WholePlan, context: ExecutionContext) -> list[Row]:
+    assert whole.run is not None
+    return whole.run(context)
+
+
+def admit_now(
+    session: SessionContext,
+    plan: PreparedPlan,
+    transaction: Transaction,
+) -> StatementStore | None:
+    """Do what ``admission.new_context`` does for a query; None if that would have to wait.
+
+    The caller knows that the plan is current, and that this node may serve.
+    """
+    block, manager = session.block, session.node.transactions
+    if block.is_placed or session.reads_newest or plan.materialized or plan.plan.reach:
+        return None
+    if transaction.is_snapshot and (
+        block.first_catalog is not session.node.metadata.catalog or older_storages(session)
+    ):
+        return None  # The snapshot may need another plan.
+    mode, locks = admission.table_mode(plan), manager.locks
+    for relation_id in plan.lock_relations:
+        if not locks.try_acquire(transaction, relation_id, mode):
+            return None
+    is_partial: bool | None = False
+    if manager.coordination.needs_catch_up and plan.site is not ExecutionSite.HERE:
+        is_partial = _catch_up_now(session, plan, transaction)
+        if is_partial is None:
+            return None
+    if transaction.is_snapshot and transaction.catalog is None:
+        transaction.catalog = session.node.metadata.catalog
+    store = manager.statement_store(transaction)
+    if store.routed is not None:
+        store.routed.is_partial = is_partial
+    return store
+
+
+def _catch_up_now(
+    session: SessionContext, plan: PreparedPlan, transaction: Transaction
+) -> bool | None:
+    """Make the next snapshot recent. True: only for the plan's tables. None: it takes a request."""
+    if transaction.is_snapshot and transaction.snapshot:
+        return False
+    tables = None if transaction.is_snapshot else plan.snapshot_tables(session.catalog)
+    return session.node.transactions.coordination.catch_up_now(transaction, tables)

@@ -1,0 +1,78 @@
+"""The fast path's statements that have a compiled plan (``sql.planner.whole``).
+
+Only the general path compiles. A statement comes here once its compiled plan has run there.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from nodedb.session.execution import compiled
+from nodedb.session.fast_path.base import FastStatement
+from nodedb.session.plans.counted_vshard import NO_TABLE
+from sql.errors import SqlError
+
+if TYPE_CHECKING:
+    from nodedb.session.context.api import FastPathOutcome
+    from nodedb.session.context.context import SessionContext as Session
+    from nodedb.session.context.prepared import PreparedStatement
+    from nodedb.session.plans.plan_cache import PreparedPlan
+    from nodedb.txn.transaction import Transaction
+    from sql.types.base import Datum, Row
+
+
+class FastCompiled(FastStatement):
+    """A query, in a block or outside."""
+
+    __slots__ = ()
+
+    plan: PreparedPlan
+
+    def __init__(self, session: Session, prepared: PreparedStatement, plan: PreparedPlan) -> None:
+        super().__init__(session, prepared, plan)
+        self.columns = session.result_columns(plan)
+        self.manager = session.node.transactions
+
+    def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
+        """Admit the statement, run its plan, and end its transaction if it is alone in one."""
+        session, plan = self.session, self.plan
+        block = session.block
+        if not (self.is_current() and self.leadership.may_serve and compiled.is_allowed(session)):
+            return None
+        is_alone = block.state == "idle"
+        if not is_alone and self.usable_transaction(block) is None:
+            return None
+        now = self.start_clock()
+        session.catalog()  # This drops the reusable context if it has another catalog.
+        context = self.context_for(parameters, now, now if is_alone else block.started_at)
+        whole = plan.compiled_for(context, session.settings.get)
+        if whole is None:
+            return None
+        transaction = block.ensure_transaction(now)
+        try:
+            context.store = compiled.admit_now(session, plan, transaction)
+        except SqlError:
+            context.store = None
+        rows = None if context.store is None else compiled.attempt(session, whole, context)
+        context.store = None
+        if rows is not None:
+            block.has_snapshot = True
+            return self._end(transaction, rows, is_alone=is_alone)
+        if is_alone:
+            transaction.is_active = False  # It is not counted: the statement runs again.
+            block.abandon()
+        return None
+
+    def _end(self, transaction: Transaction, rows: list[Row], *, is_alone: bool) -> FastPathOutcome:
+        """End a statement whose plan has run. Raises 40001 in a block that can no longer commit."""
+        self.rows, self.tag = rows, f"SELECT {len(rows)}"
+        if is_alone:
+            self.session.block.end_reading()
+        else:
+            self.manager.end_statement(transaction)
+        self._note(len(rows))
+        return True
+
+    def _vshard(self) -> int:
+        vshard = self.plan.counted_vshard
+        return -1 if vshard == NO_TABLE else vshard

@@ -1,0 +1,208 @@
+"""The reads of compiled plans, which are done in the calling step or not at all.
+
+A scan gives the same batches as the cursors of ``row_reads``, and counts them in the same way.
+Everything here raises NotLocal for rows that take a request or a wait, HasLongValues for values
+outside their rows, and GivesUp beyond the execution's allowance.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, cast
+
+from nodedb.kv.keys import HEADER_BYTES
+from nodedb.storage.key_codec import prefix_end
+from nodedb.txn.local_groups import NotLocal
+from nodedb.txn.rows.scan import BATCH_BYTES, BATCH_ROWS, FIRST_BATCH_ROWS
+from nodedb.txn.table_codec import codec_of
+from sql.catalog.descriptor import PRIMARY_INDEX_ID
+from sql.executor.at_once import ROW_BYTES
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from nodedb.kv.group import Item
+    from nodedb.txn.rows.row_view import RowView
+    from nodedb.txn.table_codec import Values
+    from sql.executor.at_once import Allowance, ScanSite
+    from sql.executor.store import KeySpan
+    from sql.types.base import Row
+
+_UNCACHED_COST: Final = 8
+"""A row of a scan without bounds counts so often, because operators find it in the row cache."""
+_EMPTY_READ_COST: Final = 256
+"""Of a read that has met only deleted rows, or has sorted a part of the write buffer."""
+
+
+class SiteReader:
+    """Turns the keys of one ``ScanSite`` into bytes, and what is stored under them into rows."""
+
+    __slots__ = ("codec", "decode", "entries", "index", "key_count", "needs_keys", "space")
+
+    def __init__(self, site: ScanSite) -> None:
+        codec = self.codec = codec_of(site.table)
+        is_clustered = site.index_id == PRIMARY_INDEX_ID
+        index = self.index = None if is_clustered else codec.index_by_id[site.index_id]
+        self.space = codec.rows if index is None else index.entries
+        self.decode = codec.batch_decoder(site.columns)
+        self.entries = None if index is None else index.reader(codec, site.columns)
+        """Set if the index has all the columns that are needed."""
+        self.needs_keys = self.entries is not None and self.entries.of_values is None
+        self.key_count = -1
+        """So many values without a NULL are the whole key of at most one entry."""
+        if index is None:
+            self.key_count = len(site.table.clustering_key)
+        elif index.is_unique:
+            self.key_count = len(index.own_columns)
+
+    def whole_key(self, values: Values) -> bytes:
+        """Encode ``key_count`` values."""
+        index = self.index
+        return self.space.key(values) if index is None else index.entry_key(values, ())[0]
+
+    def of_items(self, view: RowView, items: list[Item], allowance: Allowance) -> list[Row]:
+        """Return the rows of some keys with their payloads."""
+        if self.entries is not None:
+            allowance.spend(len(items))
+            return self.entries.of_entries(items)
+        return self.of_values(view, [payload for _, payload in items], 0, allowance)
+
+    def of_values(
+        self, view: RowView, values: list[bytes], skipped: int, allowance: Allowance
+    ) -> list[Row]:
+        """Return the rows of some stored values, unless it ``needs_keys``."""
+        if self.entries is not None:
+            assert self.entries.of_values is not None
+            allowance.spend(len(values))
+            return self.entries.of_values(values, skipped)
+        if self.index is not None:
+            codec = self.codec
+            keys = list(map(codec.rows.key, codec.decode_clusterings(values, skipped)))
+            found, skipped = view.read_payloads(keys)
+            assert None not in found, "an index entry without its row"
+            values = cast("list[bytes]", found)
+        allowance.spend(len(values) + sum(map(len, values)) // ROW_BYTES)
+        return self.decode(values, skipped)
+
+
+def _prepare(site: ScanSite) -> SiteReader:
+    reader = site.prepared = SiteReader(site)
+    return reader
+
+
+def _home_view(store: RowView, reader: SiteReader) -> RowView:
+    view = store.at_home(store.codec_of(reader.codec.table).rows.prefix)
+    if view is None:
+        raise NotLocal
+    return view
+
+
+def scan_now(
+    store: RowView,
+    site: ScanSite,
+    spans: Sequence[KeySpan] | None,
+    limit: int | None,
+    allowance: Allowance,
+) -> Iterator[list[Row]]:
+    """Yield the rows of some spans (None: all) in batches; ``limit`` is the size of the first."""
+    if not spans and spans is not None:
+        return
+    reader: SiteReader = site.prepared or _prepare(site)
+    view = store if store.routed is None else _home_view(store, reader)
+    if spans is not None and len(spans) == 1:
+        values, last, has_first, has_last = spans[0]
+        is_key = values is last and len(values) == reader.key_count and has_first and has_last
+        if is_key and None not in values:
+            key = reader.whole_key(values)
+            payload = view.read_payload(key)
+            store.count_scan(site.scanned, 1, payload is not None)
+            if payload is None:
+                allowance.spend(1)
+            else:
+                yield reader.of_items(view, [(key, payload)], allowance)
+            return
+    allowance.spend(1 if spans is None else len(spans))
+    size = min(limit or FIRST_BATCH_ROWS, BATCH_ROWS)
+    keys = None if spans is None or reader.index is not None else reader.space.whole_keys(spans)
+    if keys is None:
+        ranges = reader.space.ranges(spans)
+        batches = _of_ranges(view, reader, ranges, size, allowance, reverse=site.reverse)
+    else:
+        keys.sort(reverse=site.reverse)
+        batches = _of_keys(view, reader, keys, size, allowance)
+    is_cached = spans is None and limit is None and not site.reverse
+    scans = 1
+    for rows in batches:
+        if is_cached:
+            allowance.spend(len(rows) * (_UNCACHED_COST - 1))
+        store.count_scan(site.scanned, scans, len(rows))
+        scans = 0
+        yield rows
+    if scans:
+        store.count_scan(site.scanned, 1, 0)
+
+
+def _of_keys(
+    view: RowView, reader: SiteReader, keys: list[bytes], size: int, allowance: Allowance
+) -> Iterator[list[Row]]:
+    """Yield the clustered rows that some keys have."""
+    while keys:
+        payloads, skipped = view.read_payloads(keys[:size])
+        keys, size = keys[size:], size * 4
+        if present := [payload for payload in payloads if payload is not None]:
+            yield reader.of_values(view, present, skipped, allowance)
+
+
+def _of_ranges(
+    view: RowView,
+    reader: SiteReader,
+    ranges: list[tuple[bytes, bytes]],
+    size: int,
+    allowance: Allowance,
+    *,
+    reverse: bool = False,
+) -> Iterator[list[Row]]:
+    """Yield the rows of some ranges of keys."""
+    start, end = ranges[0]
+    is_plain = len(ranges) == 1 and not view.transaction.writes and view.reads is None
+    if is_plain and start < end and not (reverse or reader.needs_keys):
+        values, bound = view.group.scan_values(start, end, view.timestamp, size, BATCH_BYTES)
+        if values:
+            yield reader.of_values(view, values, HEADER_BYTES, allowance)
+            size *= 4
+        if bound is None:
+            return
+        ranges = [(bound, end)]
+    source = view.scan_keys(ranges, reverse=reverse, limit=size)
+    while not source.is_done:
+        if items := source.some_items():
+            yield reader.of_items(view, items, allowance)
+        elif not source.is_done:
+            allowance.spend(_EMPTY_READ_COST)
+
+
+def find_now(
+    store: RowView, site: ScanSite, keys: Sequence[Values], allowance: Allowance
+) -> dict[Values, list[Row]]:
+    """Return the rows of each full or prefix key that has any. Each key counts as a scan."""
+    wanted = [key for key in dict.fromkeys(keys) if None not in key]
+    if not wanted:
+        return {}
+    allowance.spend(len(wanted))
+    reader: SiteReader = site.prepared or _prepare(site)
+    view = store if store.routed is None else _home_view(store, reader)
+    found: dict[Values, list[Row]] = {}
+    if len(wanted[0]) == reader.key_count:
+        encoded = list(map(reader.whole_key, wanted))
+        payloads = list(map(view.read_payload, encoded))
+        items = [item for item in zip(encoded, payloads, strict=True) if item[1] is not None]
+        rows = reader.of_items(view, cast("list[Item]", items), allowance) if items else []
+        present = (key for key, each in zip(wanted, payloads, strict=True) if each is not None)
+        found = {key: [row] for key, row in zip(present, rows, strict=True)}
+    else:
+        for key in wanted:
+            start = reader.space.partial(key)
+            ranges = [(start, prefix_end(start))]
+            for rows in _of_ranges(view, reader, ranges, FIRST_BATCH_ROWS, allowance):
+                found.setdefault(key, []).extend(rows)
+    store.count_scan(site.scanned, len(wanted), sum(map(len, found.values())))
+    return found

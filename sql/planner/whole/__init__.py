@@ -1,0 +1,34 @@
+"""Compiled plans: a whole physical plan as one generated, synchronous function (ADR 0114).
+
+The function calls the same generated loops as the operators, on the same batches, so it gives the
+same rows in the same order. But it has no generators, meters or checkpoints, which cost a short
+statement more than its rows do. ``SELECT a FROM t WHERE b = $1 ORDER BY a`` becomes about this::
+
+    def run(context):
+        t1 = []
+        for t2 in store.scan_now(c0, c1(context), None, allowance):
+            t1 += c2(t2, context)
+        return c3(t1, c4(t1, context))
+
+``plan.WholePlan`` decides when a plan is compiled and tried, ``writer.PlanWriter`` holds the text,
+and each class of node has an *emitter* in ``plan.EMITTERS``. ``steps`` has what the text calls. A
+plan with a node of any other class is left to operators.
+
+**Giving up.** The function never waits. It raises ``GivesUp`` (``sql.executor.at_once``) when it
+would have to, or when its allowance of rows is used up. Its caller
+(``nodedb.session.execution.compiled``) treats that and every other error alike: it takes back what
+was done, and operators run the statement from the start. So only operators report errors.
+
+**How a write plugs in.**
+
+* Its emitter goes into ``EMITTERS``. ``writer.rows(child)`` gives the name of the list of its input
+  rows, and ``writer.invoke`` calls the node's generated loops. Being a ``codegen.Writer``, the
+  writer also emits expressions in line. The emitter yields the rows of RETURNING, and leaves the
+  count under ``(AFFECTED, node)`` or a key of its own in ``context.cache``.
+* It takes locks only if they are free, and else gives up. The general path then waits for them.
+* ``nodedb.session.execution.compiled.attempt`` takes back counters, notices and the cache. A write
+  adds its mark in the write buffer there. What cannot be taken back, such as a value drawn from a
+  sequence, has to be kept for the operators; ``plan.may_repeat`` refuses such calls until then.
+* ``nodedb.session.fast_path.compiled.FastCompiled`` admits a statement without a coroutine. A
+  subclass for writes overrides ``_end`` with ``_commit``, which returns the commit's waiter.
+"""

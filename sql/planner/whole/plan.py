@@ -1,0 +1,110 @@
+"""A physical plan's compiled form: when it is made, and when it is worth trying."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from sql.executor.scan import StageNode, TableScanNode
+from sql.planner.walk import called_functions
+from sql.planner.whole.queries import QUERY_EMITTERS
+from sql.planner.whole.writer import NotCompilable, PlanWriter
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from sql.binder.bound import BoundStatement
+    from sql.executor.node import PlanNode
+    from sql.functions.context import ExecutionContext
+    from sql.functions.registry import Function
+    from sql.planner.subplan import SubPlan
+    from sql.planner.whole.writer import Emitter
+    from sql.types.base import Row
+
+EMITTERS: Final[dict[type, Emitter]] = {**QUERY_EMITTERS}
+"""By a node's exact class, so that a subclass with other behaviour is never mistaken for it."""
+FIRST_EXECUTIONS: Final = 3
+"""Operators run so many, because compiling costs as much as a few executions save."""
+COST_MAX: Final = 2000.0
+"""A plan whose estimate is higher is not expected to be short."""
+_PAUSE_DOUBLINGS_MAX: Final = 10
+
+
+class WholePlan:
+    """What all sessions share of one plan's compiled form.
+
+    ``run(context)`` returns all rows. It needs ``context.allowance``, and may raise anything.
+    """
+
+    __slots__ = (
+        "_bound",
+        "_is_refused",
+        "_misses",
+        "_root",
+        "_sub_plans",
+        "pause",
+        "run",
+        "source",
+    )
+
+    def __init__(self, bound: BoundStatement, root: PlanNode, sub_plans: Sequence[SubPlan]) -> None:
+        self._bound = bound
+        self._root = root
+        self._sub_plans = sub_plans
+        self._is_refused = False
+        self._misses = 0
+        self.pause = FIRST_EXECUTIONS
+        """How many executions operators take before the function is tried (again)."""
+        self.run: Callable[[ExecutionContext], list[Row]] | None = None
+        self.source = ""
+
+    def is_due(self, *, is_forced: bool) -> bool:
+        """Tell whether this execution should try ``run``, which is compiled if need be."""
+        if self._is_refused:
+            return False
+        if is_forced:
+            self.pause = 0
+        elif self.pause:
+            self.pause -= 1
+            return False
+        elif self._root.total_cost > COST_MAX:
+            return False
+        if self.run is None:
+            try:
+                self._compile()
+            except NotCompilable:
+                self._is_refused = True
+        return self.run is not None
+
+    def note_success(self) -> None:
+        """Note that ``run`` has done an execution."""
+        self._misses = 0
+
+    def note_miss(self) -> None:
+        """Note that ``run`` has given up. Each time in a row doubles the pause that follows."""
+        self.pause = 1 << self._misses
+        self._misses = min(self._misses + 1, _PAUSE_DOUBLINGS_MAX)
+
+    def _compile(self) -> None:
+        if not all(map(may_repeat, called_functions(self._bound.plan))):
+            raise NotCompilable
+        compiled = PlanWriter(EMITTERS).function(self._root)
+        for sub_plan in self._sub_plans:
+            sub_plan.compiled = _compile_subquery(sub_plan)
+        self.run, self.source = compiled.call, compiled.source
+
+
+def may_repeat(function: Function) -> bool:
+    """Tell whether a call never waits, and can be made again by operators without being noticed.
+
+    A routine that is not volatile may try either, and then gives up (``context.may_wait``).
+    """
+    return function.volatility != "volatile" and not function.is_async
+
+
+def _compile_subquery(sub_plan: SubPlan) -> Callable[[ExecutionContext], list[Row]]:
+    writer, wanted, node = PlanWriter(EMITTERS), sub_plan.wanted_rows, sub_plan.node
+    while type(node) is StageNode and not node.filters:
+        node = node.children[0]
+    if wanted and sub_plan.few and type(node) is TableScanNode and not node.filters:
+        writer.first_rows[node] = wanted
+    return writer.function(sub_plan.node, str(wanted or "")).call

@@ -1,0 +1,258 @@
+"""The emitters of the nodes of queries. Each does what its node's ``run`` does for few rows."""
+
+# ruff: noqa: SLF001  an emitter is a second form of its operator
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from sql.catalog.descriptor import PRIMARY_INDEX_ID
+from sql.executor.aggregate import AggregateNode
+from sql.executor.at_once import ROWS_MAX, ScanSite
+from sql.executor.hash_join import HashJoinNode
+from sql.executor.join import (
+    DependentJoinNode,
+    IndexJoinNode,
+    JoinNode,
+    NestedLoopNode,
+    StoredRowFinder,
+)
+from sql.executor.lookup import LookupNode
+from sql.executor.scan import (
+    EmptyNode,
+    FunctionScanNode,
+    OneRowNode,
+    OneTimeFilterNode,
+    ProjectSetNode,
+    StageNode,
+    TableScanNode,
+    ValuesNode,
+)
+from sql.executor.scan_counts import by_index
+from sql.executor.set_operations import AppendNode, DistinctNode, UniqueNode, unseen_rows
+from sql.executor.sort import LimitNode, SortNode
+from sql.planner.whole import steps
+from sql.planner.whole.writer import Flow, NotCompilable
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+    from typing import Any
+
+    from sql.planner.whole.writer import Emitter, PlanWriter
+
+_VALUES_MAX: Final = 64
+"""Of a VALUES list that is not constant: each row is a call in the text."""
+
+# Leaves
+
+
+def _one_row(writer: PlanWriter, node: OneRowNode) -> Iterator[Flow]:
+    yield writer.staged(node, Flow("[()]"))
+
+
+def _empty(_writer: PlanWriter, _node: EmptyNode) -> Iterator[Flow]:
+    yield Flow("[]")
+
+
+def _values(writer: PlanWriter, node: ValuesNode) -> Iterator[Flow]:
+    if len(node._rows) > (ROWS_MAX if node._are_constant else _VALUES_MAX):
+        raise NotCompilable
+    writer.line(f"allowance.spend({len(node._rows):d})")
+    if node._are_constant:
+        rows = f"list({writer.constant(node._rows)})"
+    else:
+        calls = [writer.apply(make, "context", is_async=is_async) for make, is_async in node._rows]
+        rows = f"[{', '.join(calls)}]"
+    yield writer.staged(node, Flow(rows))
+
+
+def _function_scan(writer: PlanWriter, node: FunctionScanNode) -> Iterator[Flow]:
+    rows = writer.apply(steps.function_rows, writer.constant(node), "context")
+    yield writer.staged(node, Flow(rows))
+
+
+def _table_scan(writer: PlanWriter, node: TableScanNode) -> Iterator[Flow]:
+    site = ScanSite(node.table, node.index_id, node.columns, node.scanned(), reverse=node.reverse)
+    spans = "None"
+    if node.spans is not None:
+        spans = writer.apply(node.spans, "context", is_async=node.spans_async)
+    hint = node.limit_hint
+    first = str(writer.first_rows.get(node)) if hint is None else writer.bound(hint)
+    batch, name = writer.temp(), writer.constant(site)
+    with writer.block(f"for {batch} in store.scan_now({name}, {spans}, {first}, allowance):"):
+        yield writer.staged(node, Flow(batch, is_repeated=True))
+
+
+# Nodes that pass batches on
+
+
+def _stage(writer: PlanWriter, node: StageNode) -> Iterator[Flow]:
+    with writer.batches(node.children[0]) as flow:
+        if node.widens:
+            stage = f"lambda rows: {writer.stage(node, 'rows')}"
+            rows = writer.local(writer.apply(steps.widened, stage, flow.rows, "allowance"))
+            yield flow._replace(rows=rows)
+        else:
+            yield writer.staged(node, flow)
+
+
+def _lookup(writer: PlanWriter, node: LookupNode) -> Iterator[Flow]:
+    """Repeat the scan: the allowance ends long before it would pay to keep all rows."""
+    with writer.batches(node.children[0]) as flow:
+        yield writer.staged(node, flow)
+
+
+def _one_time_filter(writer: PlanWriter, node: OneTimeFilterNode) -> Iterator[Flow]:
+    test = writer.apply(node._condition, "()", "context", is_async=node._is_async)
+    with writer.block(f"if {test}:"), writer.batches(node.children[0]) as flow:
+        yield flow
+
+
+def _project_set(writer: PlanWriter, node: ProjectSetNode) -> Iterator[Flow]:
+    with writer.batches(node.children[0]) as flow:
+        rows = writer.apply(steps.set_rows, writer.constant(node), flow.rows, "context")
+        yield writer.staged(node, flow._replace(rows=rows))
+
+
+def _distinct(writer: PlanWriter, node: DistinctNode) -> Iterator[Flow]:
+    yield from _first_of_keys(writer, node, unseen_rows, "{}")
+
+
+def _unique(writer: PlanWriter, node: UniqueNode) -> Iterator[Flow]:
+    yield from _first_of_keys(writer, node, steps.first_of_runs, "[None]")
+
+
+def _first_of_keys(
+    writer: PlanWriter, node: DistinctNode, choose: Callable[..., Any], nothing_seen: str
+) -> Iterator[Flow]:
+    seen = writer.local(nothing_seen)
+    with writer.batches(node.children[0]) as flow:
+        keys = writer.invoke(node._keys, flow.rows, "context")
+        yield flow._replace(rows=writer.local(writer.apply(choose, flow.rows, keys, seen)))
+
+
+# Nodes that collect their input
+
+
+def _append(writer: PlanWriter, node: AppendNode) -> Iterator[Flow]:
+    parts = [f"*{writer.rows(child)}" for child in node.children]
+    yield Flow(writer.local(f"[{', '.join(parts)}]"))
+
+
+def _sort(writer: PlanWriter, node: SortNode) -> Iterator[Flow]:
+    rows = writer.rows(node.children[0])
+    keys = writer.local(writer.invoke(node._keys, rows, "context"))
+    order = writer.apply(node._positions, keys)
+    if node.bound is not None:
+        order = f"{order}[:{writer.bound(node.bound)}]"
+    writer.line(f"if len({rows}) > 1: {rows} = [{rows}[at] for at in {order}]")
+    yield Flow(rows)
+
+
+def _limit(writer: PlanWriter, node: LimitNode) -> Iterator[Flow]:
+    if node._ties is not None:
+        raise NotCompilable
+    bounds, limit, skip = node.bounds, writer.temp(), writer.temp()
+    evaluate = bounds.evaluate if bounds.is_async else bounds.evaluate_now
+    writer.line(f"{limit}, {skip} = {writer.apply(evaluate, 'context', is_async=bounds.is_async)}")
+    last = writer.local(f"None if {limit} is None else {limit} + {skip}")
+    with writer.block(f"if {limit} != 0:"):
+        writer.limits[bounds.needed] = last
+        rows = writer.rows(node.children[0], last)
+        yield Flow(writer.local(f"{rows}[{skip}:{last}]"))
+
+
+def _aggregate(writer: PlanWriter, node: AggregateNode) -> Iterator[Flow]:
+    if len(node._loops) != 1 or node._has_direct:
+        raise NotCompilable
+    rows, groups = writer.rows(node.children[0]), writer.local("{}")
+    create = writer.apply(node._creator, "context")
+    accumulate = writer.invoke(node._loops[0], rows, "context", groups, create)
+    writer.line(f"if {rows}: {accumulate}" if node._grouped[0] else accumulate)
+    if node._growing:
+        slots = writer.constant(node._growing)
+        writer.line(writer.apply(steps.spend_on_states, slots, rows, "context"))
+    groupings = writer.constant(node._grouping_values[0])
+    finished = writer.apply(node._finish_now, f"{groups}.values()", groupings, "context")
+    yield Flow(writer.local(finished))
+
+
+# Joins
+
+
+def _probe(writer: PlanWriter, node: JoinNode, left: Flow, table: str) -> Flow:
+    if node.kind in {"right", "full"}:
+        raise NotCompilable
+    batches = writer.apply(node.probe.call, left.rows, "context", table, "None")
+    collect = steps.joined_by_subqueries if node.probe.is_async else steps.joined
+    rows = writer.apply(collect, batches, "allowance", is_async=node.probe.is_async)
+    return left._replace(rows=writer.local(rows))
+
+
+def _has_partners(node: JoinNode, table: str) -> str:
+    """Return the head of the block that is left out if the right side makes the join empty."""
+    return f"if {table}:" if node.kind in {"inner", "semi"} else "if True:"
+
+
+def _nested_loop(writer: PlanWriter, node: NestedLoopNode) -> Iterator[Flow]:
+    right = writer.rows(node.children[1])
+    with writer.block(_has_partners(node, right)), writer.batches(node.children[0]) as left:
+        pairs = f"len({left.rows}) * len({right})"
+        writer.line(f"allowance.spend({pairs} // {steps.PAIRS_PER_ROW:d})")
+        yield _probe(writer, node, left, right)
+
+
+def _hash_join(writer: PlanWriter, node: HashJoinNode) -> Iterator[Flow]:
+    right, table = writer.rows(node.children[1]), writer.local("{}")
+    writer.line(writer.invoke(node._build, right, "context", table))
+    with writer.block(_has_partners(node, table)), writer.batches(node.children[0]) as left:
+        yield _probe(writer, node, left, table)
+
+
+def _dependent_join(writer: PlanWriter, node: DependentJoinNode) -> Iterator[Flow]:
+    writer.uses_slots = True
+    with writer.batches(node.children[0]) as left:
+        matches, row = writer.local("[]"), writer.temp()
+        with writer.block(f"for {row} in {left.rows}:"):
+            for column_id, at in node._parameters:
+                writer.line(f"o[{column_id:d}] = {row}[{at:d}]")
+            writer.line(f"{matches}.append({writer.rows(node.children[1])})")
+        yield _probe(writer, node, left, matches)
+
+
+def _index_join(writer: PlanWriter, node: IndexJoinNode) -> Iterator[Flow]:
+    finder, right = node._finder, node.children[1]
+    if type(finder) is not StoredRowFinder or type(right) is not TableScanNode:
+        raise NotCompilable
+    table, index_id = finder._access.table, finder._index_id or PRIMARY_INDEX_ID
+    site = writer.constant(ScanSite(table, index_id, finder._columns, by_index(table, index_id)))
+    with writer.batches(node.children[0]) as left:
+        keys = writer.local(writer.invoke(node._keys, left.rows, "context"))
+        found = writer.local(f"store.find_now({site}, {keys}, allowance)")
+        if right.stage is not None:
+            staged = writer.stage(right, "rows")
+            writer.line(f"for key, rows in {found}.items(): {found}[key] = {staged}")
+        yield _probe(writer, node, left, f"[{found}.get(key, ()) for key in {keys}]")
+
+
+QUERY_EMITTERS: Final[dict[type, Emitter]] = {
+    OneRowNode: _one_row,
+    EmptyNode: _empty,
+    ValuesNode: _values,
+    FunctionScanNode: _function_scan,
+    TableScanNode: _table_scan,
+    StageNode: _stage,
+    LookupNode: _lookup,
+    OneTimeFilterNode: _one_time_filter,
+    ProjectSetNode: _project_set,
+    DistinctNode: _distinct,
+    UniqueNode: _unique,
+    AppendNode: _append,
+    SortNode: _sort,
+    LimitNode: _limit,
+    AggregateNode: _aggregate,
+    NestedLoopNode: _nested_loop,
+    HashJoinNode: _hash_join,
+    DependentJoinNode: _dependent_join,
+    IndexJoinNode: _index_join,
+}

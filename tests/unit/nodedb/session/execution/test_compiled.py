@@ -1,0 +1,214 @@
+"""A compiled plan gives what operators give: in a portal, on the fast path, and in a program."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+from sql.executor.at_once import ROWS_MAX
+from sql.planner.whole.plan import FIRST_EXECUTIONS
+from tests.unit.nodedb.session.session_world import Sessions, User
+
+if TYPE_CHECKING:
+    from nodedb.session.plans.plan_cache import PreparedPlan
+
+SCHEMA = f"""
+CREATE TABLE customer (id int PRIMARY KEY, email text UNIQUE, points int);
+CREATE TABLE orders (id int PRIMARY KEY, customer int, day int, total numeric);
+CREATE INDEX ON orders (customer, day);
+CREATE TABLE item (orders int, line int, sku text, PRIMARY KEY (orders, line));
+CREATE TABLE tag (name text, points int);
+INSERT INTO customer SELECT n, nullif(n, 9) || '@x', nullif(n % 4, 0) FROM generate_series(1, 400) n;
+INSERT INTO orders SELECT n, n % 300, n % 7, n * 1.5 FROM generate_series(1, {2 * ROWS_MAX}) n;
+INSERT INTO item SELECT n / 3, n % 3, 's' || n % 5 FROM generate_series(1, 900) n;
+INSERT INTO tag VALUES ('a', 1), ('b', 1), ('c', NULL), ('d', 3);
+"""
+QUERIES = (
+    "SELECT $1::int + 1, 'a' || $1",
+    "SELECT id, points FROM customer WHERE email = $1::int || '@x'",
+    "SELECT id FROM customer WHERE email IS NULL AND $1 > 0",
+    "SELECT day, total FROM orders WHERE customer = $1 ORDER BY total DESC",
+    "SELECT day FROM orders WHERE customer = $1",
+    "SELECT id FROM orders WHERE customer = $1 ORDER BY day DESC LIMIT 2",
+    "SELECT id FROM customer WHERE id >= $1 ORDER BY id LIMIT 5 OFFSET 2",
+    "SELECT id FROM customer WHERE id >= $1 AND points = 3 ORDER BY id LIMIT 30",
+    "SELECT id FROM customer WHERE id < 40 ORDER BY id DESC LIMIT $1",
+    "SELECT id, points FROM customer WHERE id BETWEEN $1 AND $1 + 30 ORDER BY points",
+    "SELECT id FROM customer WHERE id BETWEEN $1 AND $1 + 30 ORDER BY points DESC LIMIT 9",
+    "SELECT email FROM customer WHERE id = ANY (ARRAY[$1, 3, 3, NULL, 7000]::int[])",
+    "SELECT email, total FROM orders o JOIN customer c ON c.id = customer WHERE o.id = $1",
+    "SELECT o.id, sku FROM orders o LEFT JOIN item ON orders = o.id WHERE customer = $1",
+    "SELECT c.id, name FROM customer c LEFT JOIN tag USING (points) WHERE id IN ($1, 4, 7)",
+    "SELECT a.name, b.name FROM tag a JOIN tag b ON a.points < b.points + $1",
+    "SELECT id FROM orders o WHERE customer = $1 AND EXISTS (SELECT FROM item WHERE orders = o.id)",
+    "SELECT id FROM orders o WHERE customer = $1"
+    " AND NOT EXISTS (SELECT FROM item WHERE orders = o.id)",
+    "SELECT id, (SELECT count(*) FROM orders WHERE customer = c.id) FROM customer c"
+    " WHERE id IN ($1, 2, 399)",
+    "SELECT (SELECT email FROM customer WHERE id = $1), ARRAY(SELECT name FROM tag),"
+    " $1 IN (SELECT points FROM tag), $1 > ALL (SELECT points FROM tag WHERE points > 0)",
+    "SELECT c.id, o.id FROM customer c, LATERAL (SELECT id FROM orders WHERE customer = c.id"
+    " ORDER BY day DESC LIMIT 3) o WHERE c.id IN ($1, 8)",
+    "SELECT count(*), sum(total), string_agg(day::text, ',') FROM orders WHERE customer = $1",
+    "SELECT points, count(*) FROM customer WHERE id < $1 + 9 GROUP BY points HAVING count(*) > 1",
+    "SELECT max(id) + $1 FROM orders",
+    "SELECT DISTINCT points FROM customer WHERE id < $1 + 9",
+    "SELECT DISTINCT ON (points) id FROM customer WHERE id < $1 + 9 ORDER BY points, id DESC",
+    "SELECT name FROM tag WHERE $1 > 4 UNION ALL SELECT email FROM customer WHERE id = $1",
+    "SELECT * FROM unnest(ARRAY[$1::int, 2], ARRAY['a']) WITH ORDINALITY",
+    "SELECT generate_series(1, $1), v FROM (VALUES (1), ($1)) t (v)",
+)
+VALUES = ("5", "0", None, "299")
+CHANGES = (
+    "DELETE FROM orders WHERE id IN (905, 1505); INSERT INTO orders VALUES (9000, 5, 3, 1);"
+    " UPDATE customer SET points = 3, email = email || '!' WHERE id IN (5, 6)"
+)
+
+
+@pytest.fixture(scope="module")
+def shop() -> Sessions:
+    sessions = Sessions()
+    sessions.user().run(SCHEMA)
+    return sessions
+
+
+def _user(sessions: Sessions, mode: str) -> User:
+    user = sessions.user()
+    user.run(f"SET nodedb.compiled_plans = {mode}")
+    return user
+
+
+def _plan(user: User) -> PreparedPlan:
+    plan = user.context.prepared["q"].plan
+    assert plan is not None
+    return plan
+
+
+def _in_portal(user: User, value: str | None) -> Any:
+    rows = user.execute(value, name="q")
+    user.sync()
+    return rows
+
+
+def _on_fast_path(user: User, value: str | None) -> Any:
+    """Return the rows, or None if the statement falls back."""
+    fast = user.session.fast_path("q")
+    if fast is None or fast.run([None if value is None else value.encode()], ()) is None:
+        return None
+    assert fast.tag == f"SELECT {len(fast.rows)}"
+    return list(fast.rows)
+
+
+def _counted(user: User, run: Any, value: str | None) -> tuple[Any, dict[Any, int]]:
+    """Return a statement's rows, and what it adds to the statistics of tables."""
+
+    def counts() -> dict[Any, int]:
+        block = user.context.block
+        if block.transaction is not None:
+            return dict(block.transaction.counts)
+        return {key: tally.count for key, tally in block.statistics.tallies.items()}
+
+    before = counts()
+    rows = run(user, value)
+    return rows, {k: n - before.get(k, 0) for k, n in counts().items() if n != before.get(k, 0)}
+
+
+@pytest.mark.parametrize("block", ["", "BEGIN", "BEGIN ISOLATION LEVEL SERIALIZABLE"])
+@pytest.mark.parametrize("query", QUERIES)
+def test_rows_and_statistics_are_those_of_operators(shop: Sessions, query: str, block: str) -> None:
+    user = _user(shop, "never")
+    try:
+        if block:
+            user.run(f"{block}; {CHANGES}")
+        user.prepare(query, "q")
+        expected = [_counted(user, _in_portal, value) for value in VALUES]
+        assert _on_fast_path(user, VALUES[0]) is None
+        user.run("SET nodedb.compiled_plans = always")
+        assert [_counted(user, _in_portal, value) for value in VALUES] == expected
+        _in_portal(user, VALUES[0])
+        assert _counted(user, _on_fast_path, VALUES[0]) == expected[0]
+        assert user.status == ("T" if block else "I")
+    finally:
+        user.close()
+
+
+def test_the_first_executions_are_not_compiled(shop: Sessions) -> None:
+    user = _user(shop, "auto")
+    user.prepare("SELECT id + 1000 FROM orders WHERE customer = $1", "q")
+    for _ in range(FIRST_EXECUTIONS):
+        expected = _in_portal(user, "5")
+        assert _on_fast_path(user, "5") is None
+    assert _in_portal(user, "5") == expected
+    assert _on_fast_path(user, "5") == expected
+
+
+def test_a_long_execution_is_left_to_operators_and_counted_once(shop: Sessions) -> None:
+    user = _user(shop, "never")
+    user.prepare("SELECT count(*) FROM orders WHERE id <= $1", "q")
+    expected = _counted(user, _in_portal, "2000")
+    user.run("SET nodedb.compiled_plans = always")
+    assert _in_portal(user, "5") == [(5,)]
+    commits = user.context.block.statistics.commits
+    assert _counted(user, _on_fast_path, "2000") == (None, {})
+    assert (user.status, user.context.block.statistics.commits) == ("I", commits)
+    assert _counted(user, _in_portal, "2000") == expected
+
+
+def test_a_plan_that_keeps_giving_up_is_seldom_tried(shop: Sessions) -> None:
+    user = _user(shop, "always")
+    user.prepare("SELECT count(*) FROM generate_series(1, $1)", "q")
+    _in_portal(user, "1")
+    user.run("SET nodedb.compiled_plans = auto")
+    whole = _plan(user).plan.whole
+    assert whole is not None
+    run, tries = whole.run, []
+    whole.run = lambda context: tries.append(1) or run(context)
+    for _ in range(40):
+        assert _in_portal(user, "1100") == [(1100,)]
+    assert len(tries) == 6
+
+
+def test_operators_report_errors_and_notices_come_once(shop: Sessions) -> None:
+    user = _user(shop, "always")
+    user.prepare("SELECT to_tsquery('english', name), 1 / $1 FROM tag WHERE name = 'a'", "q")
+    _in_portal(user, "1")
+    (notice,) = user.notices
+    assert _on_fast_path(user, "0") is None
+    assert user.notices == []
+    assert user.execute_fails("0", name="q") == "22012 division by zero"
+    assert user.notices == [notice]
+
+
+def test_volatile_calls_are_never_made_twice(shop: Sessions) -> None:
+    user = _user(shop, "always")
+    user.prepare("SELECT random() < 2 FROM tag WHERE points = $1", "q")
+    assert _in_portal(user, "3") == [(True,)]
+    assert not _plan(user).has_run_compiled
+
+
+def test_a_locked_table_is_waited_for(shop: Sessions) -> None:
+    user, other = _user(shop, "always"), shop.user()
+    user.prepare("SELECT name FROM tag WHERE points = $1", "q")
+    assert _in_portal(user, "3") == [("d",)]
+    other.run("BEGIN; LOCK tag")
+    assert _on_fast_path(user, "3") is None
+    other.run("COMMIT")
+    user.run("BEGIN")
+    assert _on_fast_path(user, "3") == [("d",)]
+    assert other.fails("BEGIN; LOCK tag NOWAIT").startswith("55P03")
+    user.close()
+    other.close()
+
+
+def test_serializable_transactions_validate_compiled_reads() -> None:
+    sessions = Sessions()
+    user, other = _user(sessions, "always"), sessions.user()
+    user.run("CREATE TABLE t (a int PRIMARY KEY, b int); CREATE INDEX ON t (b)")
+    user.prepare("SELECT a FROM t WHERE b = $1", "q")
+    _in_portal(user, "1")
+    user.run("BEGIN ISOLATION LEVEL SERIALIZABLE")
+    assert _on_fast_path(user, "1") == []
+    other.run("INSERT INTO t VALUES (1, 1)")
+    assert _on_fast_path(user, "1") == []
+    assert user.fails("INSERT INTO t VALUES (2, 2); COMMIT").startswith("40001")
