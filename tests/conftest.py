@@ -54,6 +54,11 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         choices=distributions.NAMES,
         help="the distribution of new tables, except in tests that choose one",
     )
+    group.addoption(
+        "--compiled-plans",
+        choices=("always", "never"),
+        help="nodedb.compiled_plans of the servers that the fixture `serve` starts",
+    )
     group.addoption("--share", type=_share, metavar="NUMBER/COUNT", help="run one share of them")
 
 
@@ -94,9 +99,13 @@ def pytest_collection_finish() -> None:
 @pytest.fixture(scope="session")
 def serve(pytestconfig: pytest.Config) -> servers.Serve:
     """``with serve(directory, *flags) as server`` runs a node, or with ``--cluster`` three."""
+    start: servers.Serve = servers.standalone
     if pytestconfig.option.cluster:
-        return functools.partial(servers.clustered, _ROTATION)
-    return servers.standalone
+        start = functools.partial(servers.clustered, _ROTATION)
+    if not (mode := pytestconfig.option.compiled_plans):
+        return start
+    forced = "--set", f"nodedb.compiled_plans={mode}"
+    return lambda directory, *flags, **options: start(directory, *flags, *forced, **options)
 
 
 @pytest.hookimpl(tryfirst=True)

@@ -242,7 +242,9 @@ class Session:
             if is_last and not multiple and isinstance(statement.statement, _FAST_PATH_STATEMENTS):
                 self._simple.remember(prepared)
             if is_dml(statement.statement) and block.state != "failed":
-                preparing.plan_sent(session, prepared)
+                plan = preparing.plan_sent(session, prepared)
+                if is_last and not multiple and plan.has_run_compiled:
+                    self._simple.remember(prepared)
         portal.is_simple_query = True
         if multiple or portal.prepared.plan is None:
             result = await running.run(session, portal, in_multi_statement=multiple)

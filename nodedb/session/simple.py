@@ -170,7 +170,7 @@ class SimpleQueries:
         return None if parameters is None else (fast_path, parameters)
 
     def remember(self, prepared: PreparedStatement) -> None:
-        """Keep the fast path of a simple query without literals: BEGIN, COMMIT."""
+        """Keep the fast path of a simple query without literals, such as BEGIN."""
         fast_path = fast_path_of(self._session, prepared)
         if fast_path is not None:
             if len(self._fast_paths) >= FAST_PATHS_MAX:

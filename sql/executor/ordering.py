@@ -20,6 +20,8 @@ from sql.types.collated import CollationKey
 
 RUN_ROWS: Final = 16_384
 _SAMPLES_PER_RUN: Final = 64
+_FEW_ROWS: Final = 128
+"""Comparing so many keys whole takes less than picking their columns does."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,6 +36,11 @@ class SortSpec:
 def sorted_positions(keys: Sequence[tuple[Any, ...]], specs: Sequence[SortSpec]) -> list[int]:
     """Return row numbers in sorted order; stable. ``keys`` has one tuple of raw datums per row."""
     numbers = range(len(keys))
+    if 1 < len(keys) <= _FEW_ROWS and len(keys[0]) == len(specs) > 0 and _are_alike(specs):
+        try:
+            return sorted(numbers, key=keys.__getitem__, reverse=specs[0].descending)
+        except TypeError:
+            pass  # A NULL has met a value.
     order = list(numbers[:RUN_ROWS])
     while len(order) < len(keys):
         order += numbers[len(order) : len(order) + RUN_ROWS]
@@ -56,6 +63,12 @@ def sorted_positions(keys: Sequence[tuple[Any, ...]], specs: Sequence[SortSpec])
         else:
             order = _sorted_in_runs(order, column.__getitem__)
     return order
+
+
+def _are_alike(specs: Sequence[SortSpec]) -> bool:
+    """Tell whether all keys have their natural order, and one direction."""
+    is_descending = specs[0].descending
+    return not [spec for spec in specs if spec.to_key or spec.descending != is_descending]
 
 
 def _zipped(columns: list[list[Any]]) -> list[tuple[Any, ...]]:

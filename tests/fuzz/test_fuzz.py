@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.fuzz.compiled import differences
 from tests.fuzz.reduce import reduce_text
 from tests.fuzz.sql_known import EXPECTED, OPEN
 from tests.fuzz.sql_run import run_sql
@@ -52,6 +53,12 @@ def test_messages(target: Target) -> None:
 
 def test_sql(node: NodeProcess, tmp_path: Path) -> None:
     compare(node, tmp_path, Limits(seconds=2 * SHORT_SECONDS, count=300))
+
+
+@pytest.mark.slow
+def test_compiled_plans_answer_as_operators_do(tmp_path: Path) -> None:
+    with running(tmp_path / "store", "--set", "autovacuum=off") as node:
+        assert list(differences(node, SEED, range(300))) == []
 
 
 def test_sql_with_next_to_no_memory(tmp_path: Path) -> None:

@@ -14,11 +14,17 @@ _AVOIDED: Final = {
     "spill": (),
     "columns": (),
     "rows": (),
+    "compiled": (),
 }
-_COLUMNS: Final = {"columns": "always", "rows": "off"}
+_VARIABLES: Final = {
+    "columns": "nodedb.columns=always",
+    "rows": "nodedb.columns=off",
+    "compiled": "nodedb.compiled_plans=always",
+}
 FORCES: Final = tuple(_AVOIDED)
 """``hash``, ``nested`` and ``index`` are how tables are joined; ``spill`` has operators put what
-they hold into temporary files; ``columns`` has workers compute all they can, ``rows`` nothing."""
+they hold into temporary files; ``columns`` has workers compute all they can, ``rows`` nothing;
+``compiled`` compiles each plan at its first execution."""
 
 
 def program(force: str) -> tuple[str, ...]:
@@ -28,7 +34,7 @@ def program(force: str) -> tuple[str, ...]:
 
 def flags(force: str) -> list[str]:
     """Return the flags of ``nodedb start``."""
-    if force in _COLUMNS:
-        return ["--set", f"nodedb.columns={_COLUMNS[force]}"]
+    if force in _VARIABLES:
+        return ["--set", _VARIABLES[force]]
     methods = _AVOIDED[force] if force else ()
     return [part for name in methods for part in ("--set", f"enable_{name}=off")]

@@ -57,14 +57,20 @@ def rows_if_due(
 
 
 def attempt(
-    session: SessionContext, whole: WholePlan, context: ExecutionContext
+    session: SessionContext,
+    whole: WholePlan,
+    context: ExecutionContext,
+    allowance: Allowance | None = None,
 ) -> list[Row] | None:
-    """Return the rows of a plan that is compiled; None if it gave up, or met an error."""
+    """Return the rows of a plan that is compiled; None if it gave up, or met an error.
+
+    ``allowance`` is that of a compiled plan which has called this one's routine.
+    """
     transaction = context.store.transaction
     counts, notice_count = transaction.counts.copy(), len(session.notices)
     cache, may_wait, used_bytes = context.cache, context.may_wait, context.memory.used_bytes
     context.cache = {**cache, SLOTS: {}}
-    context.may_wait, context.allowance = False, Allowance()
+    context.may_wait, context.allowance = False, allowance or Allowance()
     try:
         rows = _run(whole, context)
     except (SqlError, NotLocal):
@@ -85,6 +91,22 @@ def _run(whole: WholePlan, context: ExecutionContext) -> list[Row]:
     return whole.run(context)
 
 
+def lock_now(session: SessionContext, plan: PreparedPlan, transaction: Transaction) -> bool:
+    """Lock a plan's tables; False if that has to wait, or admission has more to look at."""
+    block = session.block
+    if block.is_placed or session.reads_newest or plan.materialized or plan.plan.reach:
+        return False
+    if transaction.is_snapshot and (
+        block.first_catalog is not session.node.metadata.catalog or older_storages(session)
+    ):
+        return False  # The snapshot may need another plan.
+    mode, locks = admission.table_mode(plan), session.node.transactions.locks
+    for relation_id in plan.lock_relations:
+        if not locks.try_acquire(transaction, relation_id, mode):
+            return False
+    return True
+
+
 def admit_now(
     session: SessionContext,
     plan: PreparedPlan,
@@ -94,17 +116,9 @@ def admit_now(
 
     The caller knows that the plan is current, and that this node may serve.
     """
-    block, manager = session.block, session.node.transactions
-    if block.is_placed or session.reads_newest or plan.materialized or plan.plan.reach:
+    manager = session.node.transactions
+    if not lock_now(session, plan, transaction):
         return None
-    if transaction.is_snapshot and (
-        block.first_catalog is not session.node.metadata.catalog or older_storages(session)
-    ):
-        return None  # The snapshot may need another plan.
-    mode, locks = admission.table_mode(plan), manager.locks
-    for relation_id in plan.lock_relations:
-        if not locks.try_acquire(transaction, relation_id, mode):
-            return None
     is_partial: bool | None = False
     if manager.coordination.needs_catch_up and plan.site is not ExecutionSite.HERE:
         is_partial = _catch_up_now(session, plan, transaction)

@@ -35,7 +35,8 @@ async def run(session: SessionContext, portal: Portal) -> Result:
     if not portal.finished:
         prepared = portal.prepared
         plan = await enter_statement(session, prepared)
-        if (plan.plan.point or plan.plan.route) and session.settings.explain_min_duration_ms < 0:
+        is_point = (plan.plan.point or plan.plan.route) and not plan.prefers_compiled
+        if is_point and session.settings.explain_min_duration_ms < 0:
             try:
                 result = await point.run(session, plan, portal.parameters)
             except TakesLong:

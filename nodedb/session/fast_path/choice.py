@@ -59,7 +59,11 @@ def fast_path_of(session: Session, prepared: PreparedStatement) -> FastStatement
     if route is not None and plan.checked_privileges:
         kind = _write_class(route.sample.kind, locks_at_leaders=locks_at_leaders)
         return PartitionWrite(session, prepared, plan, kind)
-    if plan.has_run_compiled and point is None and plan.checked_privileges:
+    if (
+        (point is None or plan.prefers_compiled)
+        and plan.has_run_compiled
+        and plan.checked_privileges
+    ):
         # A function such as ``txid_current`` leaves more to commit than a reader does.
         is_plain = plan.site is not ExecutionSite.EFFECTS or plan.bound.runs_routines
         return FastCompiled(session, prepared, plan) if plan.is_read_only and is_plain else None

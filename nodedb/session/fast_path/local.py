@@ -75,6 +75,10 @@ class FastRead(FastStatement):
             self._note(1)
         return True
 
+    def is_outdated(self) -> bool:
+        """Tell whether a newly made statement would run where this one falls back."""
+        return FastStatement.is_outdated(self) or bool(self.plan and self.plan.prefers_compiled)
+
     @falls_back()
     def _read(self, context: Any, transaction: Transaction | None) -> Row | None:
         point = self.point

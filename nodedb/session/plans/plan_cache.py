@@ -201,6 +201,11 @@ class PreparedPlan:
             return self_contained(plan_for_values, self.bound, catalog, context, self.plan)
         return self._variants.choose(context, catalog)
 
+    @property
+    def prefers_compiled(self) -> bool:
+        """Tell whether its routines read rows, which they can under a compiled plan only."""
+        return self.has_run_compiled and self.has_waiting_calls and self.is_read_only
+
     def compiled_for(
         self, context: ExecutionContext, setting: Callable[[str], str]
     ) -> WholePlan | None:

@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
     from nodedb.session.context.prepared import Portal
     from nodedb.txn.rows.store import StatementStore
+    from sql.executor.at_once import Allowance
     from sql.functions.context import ExecutionContext
     from sql.functions.programs import TriggerCall
     from sql.types.base import Datum, Row
@@ -168,6 +169,11 @@ class CallStack:
         owner = self._snapshot_owner()
         store = owner.store or owner.caller.store
         return 0 if store is None or store.is_partial else store.timestamp
+
+    def caller_allowance(self) -> Allowance | None:
+        """Return the allowance of the compiled plan that has called a program not volatile."""
+        allowance: Allowance | None = self._snapshot_owner().caller.allowance
+        return allowance
 
     def caller_store(self) -> StatementStore:
         """Return the rows as the statement sees them that has called a program not volatile."""

@@ -12,7 +12,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.kv.locks.table import ACCESS_SHARE
-from nodedb.session.execution import constraints, point, preparing
+from nodedb.session.execution import compiled, constraints, point, preparing
 from nodedb.storage.long_values import HasLongValues
 from nodedb.txn.local_groups import NotLocal
 from nodedb.txn.table_codec import codec_of
@@ -24,7 +24,7 @@ from sql.executor.pace import Pace, paced
 from sql.executor.scan_counts import by_index
 from sql.functions.long_calls import TakesLong
 from sql.planner.codegen import value_function
-from sql.planner.physical import Execution
+from sql.planner.physical import DoneExecution, Execution
 from sql.programs.host import StatementOutcome
 
 if TYPE_CHECKING:
@@ -32,13 +32,14 @@ if TYPE_CHECKING:
 
     from nodedb.session.context.context import SessionContext
     from nodedb.session.plans.plan_cache import PreparedPlan
+    from nodedb.session.programs.call_stack import CallStack
     from sql.binder.bound import BoundStatement
     from sql.executor.node import PlanNode
     from sql.functions.context import ExecutionContext
     from sql.functions.programs import RowFields
     from sql.planner.physical import PhysicalPlan, PointPlan
     from sql.programs.host import RowReceiver
-    from sql.types.base import Row
+    from sql.types.base import Datum, Row
 
 _FALLBACKS_MAX: Final = 4
 """A write of one row that has needed operators so often in a row always gets them."""
@@ -97,6 +98,40 @@ class NestedPlan:
             return ()
         is_wanted = plan.condition is None or plan.condition(row, context)
         return (plan.project(row, context),) if is_wanted else ()
+
+    def query_at_once(self, stack: CallStack, values: tuple[Datum, ...]) -> list[Row] | None:
+        """Run a query's compiled plan without a command or a coroutine; None if it takes more."""
+        session, plan = self._session, self.plan
+        transaction, is_volatile = session.block.transaction, stack.activations[-1].is_volatile
+        if (
+            transaction is None
+            or transaction.epoch != session.node.transactions.epoch
+            or self.shared_snapshot
+            or not (plan.checked_privileges and session.leadership.may_serve)
+            or not compiled.is_allowed(session)
+            or session.catalog() is not stack.context.catalog
+        ):
+            return None
+        allowance = None if is_volatile or stack.in_subtransaction else stack.caller_allowance()
+        if allowance is None:
+            stack.before_effect()  # Only a compiled caller has a snapshot to share without that.
+        context = session.make_context(values, None)
+        whole = plan.compiled_for(context, session.settings.get)
+        if whole is None:
+            return None
+        session.block.has_snapshot = True
+        if not is_volatile:
+            if not (stack.shared_snapshot() and compiled.lock_now(session, plan, transaction)):
+                return None
+            context.store = stack.caller_store()
+            return compiled.attempt(session, whole, context, allowance)
+        session.block.ensure_transaction(session.query_start)  # It learns the isolation level.
+        transaction.enter_nested()
+        try:
+            context.store = compiled.admit_now(session, plan, transaction)
+            return None if context.store is None else compiled.attempt(session, whole, context)
+        finally:
+            transaction.leave_nested()
 
     async def run(
         self, context: ExecutionContext, limit: int, take: RowReceiver | None
@@ -159,8 +194,12 @@ class NestedPlan:
     ) -> StatementOutcome:
         suited = preparing.suited_plan(self._session, self.plan, context)
         stops = limit > 0 and not self.plan.is_writing
-        root = self._paced_root(suited, limit) if stops else suited.root
-        execution = Execution(suited, context, root)
+        execution: Execution
+        if (found := compiled.rows_if_due(self._session, self.plan, suited, context)) is not None:
+            execution = DoneExecution(found, context)
+        else:
+            root = self._paced_root(suited, limit) if stops else suited.root
+            execution = Execution(suited, context, root)
         rows: list[Row] = []
         count = 0
         try:

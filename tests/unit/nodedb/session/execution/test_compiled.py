@@ -212,3 +212,43 @@ def test_serializable_transactions_validate_compiled_reads() -> None:
     other.run("INSERT INTO t VALUES (1, 1)")
     assert _on_fast_path(user, "1") == []
     assert user.fails("INSERT INTO t VALUES (2, 2); COMMIT").startswith("40001")
+
+
+ROUTINES = """
+CREATE TABLE t (a int PRIMARY KEY, b int); CREATE INDEX ON t (b);
+INSERT INTO t VALUES (1, 1), (2, 1);
+CREATE FUNCTION seen(x int) RETURNS bigint LANGUAGE plpgsql STABLE AS
+$$ BEGIN RETURN (SELECT count(*) FROM t WHERE b = x); END $$;
+CREATE FUNCTION grow(x int) RETURNS text LANGUAGE plpgsql AS $$
+DECLARE last int; BEGIN
+  INSERT INTO t VALUES (x, 1);
+  SELECT a INTO last FROM t WHERE b = 1 ORDER BY a DESC;
+  RETURN last || ' ' || seen(1);
+END $$
+"""
+
+
+@pytest.mark.parametrize("mode", ["always", "never"])
+def test_programs_see_what_their_volatility_says(mode: str) -> None:
+    user = _user(Sessions(), mode)
+    user.run(ROUTINES)
+    rows = user.run("SELECT grow(n), seen(1) FROM generate_series(3, 6) n")
+    assert rows == [(f"{n} {n}", 2) for n in range(3, 7)]
+
+
+def test_a_stable_routine_reads_under_a_compiled_caller() -> None:
+    user = _user(Sessions(), "always")
+    user.run(ROUTINES)
+    user.prepare("SELECT seen(b) FROM t WHERE a = $1", "q")
+    for _ in range(2):
+        assert _in_portal(user, "1") == [(2,)]
+    user.run("INSERT INTO t VALUES (3, 1)")
+    assert _on_fast_path(user, "1") == [(3,)]
+
+
+def test_a_simple_query_without_literals_gets_a_fast_path(shop: Sessions) -> None:
+    user, text = _user(shop, "always"), "SELECT count(*) FROM tag"
+    assert user.run(text) == user.run(text) == [(4,)]
+    fast, parameters = user.session.query_fast_path(text)
+    assert fast.run_with(parameters) is True
+    assert fast.rows == [(4,)]
