@@ -11,12 +11,14 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
 from sql.binder.tree import children, walk
-from sql.types.catalog import BOOL
+from sql.types.catalog import BOOL, is_row
 
 if TYPE_CHECKING:
     from collections.abc import Container, Sequence
 
     from sql.catalog.descriptor import View
+    from sql.functions.registry import Operator
+    from sql.types.base import SqlType
 
 _SILENT: Final = (b.ColumnVar, b.BoolExpr, b.NullTestExpr, b.BooleanTestExpr)
 _FALSE: Final = ("f", "n", "of", "0")
@@ -38,11 +40,15 @@ def is_leakproof(condition: Any, own: Container[int] | None = None) -> bool:
     match condition:
         case b.CallExpr() if condition.function.is_leakproof:
             is_silent = True
-        case b.CallExpr() | b.ScalarArrayExpr():
-            operator = condition.operator
-            is_silent = operator is not None and bool(
-                operator.comparison or operator.function.is_leakproof
-            )
+        case b.CallExpr():
+            is_silent = _is_silent(condition.operator, condition.args[0])
+        case b.ScalarArrayExpr():
+            is_silent = _is_silent(condition.operator, condition.left)
+        case b.DistinctExpr():
+            is_silent = _is_silent(condition.equals, condition.left)
+        case b.RowCompareExpr():
+            operators = (*condition.equals, *condition.less)
+            is_silent = all(map(_is_silent, operators, condition.left * 2))
         case b.SubqueryExpr():
             is_silent = own is not None and not _reads(condition.plan, own)
         case b.CastExpr():
@@ -50,6 +56,22 @@ def is_leakproof(condition: Any, own: Container[int] | None = None) -> bool:
         case _:
             is_silent = isinstance(condition, _SILENT)
     return is_silent and all(is_leakproof(each, own) for each in children(condition))
+
+
+def _is_silent(operator: Operator | None, operand: b.BoundExpr) -> bool:
+    """Tell whether an operator has no error and no effect, whatever the values are."""
+    if operator is None:
+        return False
+    if operator.function.is_leakproof or (operator.is_builtin and operator.name == "^@"):
+        return True
+    # Rows fail at a field without a comparison only if the fields before it are equal.
+    return bool(operator.comparison) and not _has_rows(operand.type)
+
+
+def _has_rows(sql_type: SqlType) -> bool:
+    base = sql_type.base
+    inner = base.element or base.member or base.subtype
+    return is_row(base) or (inner is not None and _has_rows(inner))
 
 
 def _reads(tree: Any, own: Container[int] | None) -> bool:

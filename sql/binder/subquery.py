@@ -31,6 +31,7 @@ from sql.binder.bound import (
 from sql.binder.comparison import compare_rows
 from sql.binder.cte import forbid_recursion
 from sql.binder.dispatch import HANDLERS, bind
+from sql.binder.labels import without_label
 from sql.binder.operators import EQUALS
 from sql.binder.state import var_of
 from sql.errors import DatatypeMismatch, FeatureNotSupported, SqlSyntaxError, UndefinedObject
@@ -131,7 +132,7 @@ def _hashable_pairs(
     for part in parts:
         if not isinstance(part, CallExpr) or part.operator is None or len(part.args) != 2:
             return ()
-        outer, inner = part.args
+        outer, inner = part.args[0], without_label(part.args[1])
         if part.operator.comparison != "=" or type(inner) is not ColumnVar:
             return ()
         if inner.id not in ids:

@@ -155,13 +155,14 @@ def _timestamp_to_utc(timestamp: int, context: ExecutionContext) -> int:
     return timestamp - session_zone(context).offset_at_local(timestamp) * USECS_PER_SECOND
 
 
-def _to_utc(type_name: str, value: int, context: ExecutionContext) -> int:
+def comparable_instant(type_name: str, value: int, context: ExecutionContext) -> int:
+    """Return the instant of a date, timestamp or timestamptz without overflow, for comparing."""
     if type_name == "date":
         comparable = date_to_comparable(value)
         # Beyond the range of timestamps no zone matters, and the conversion would overflow.
         if abs(comparable) > TIMESTAMP_INFINITY - USECS_PER_DAY:
             return comparable
-        return _timestamp_to_utc(comparable, context)
+        return min(_timestamp_to_utc(comparable, context), TIMESTAMP_INFINITY - 1)
     return _timestamp_to_utc(value, context) if type_name == "timestamp" else value
 
 
@@ -174,7 +175,9 @@ def _with_key(
 def _with_zone(
     left: str, right: str, test: Callable[[Any, Any], bool]
 ) -> Callable[[ExecutionContext, int, int], bool]:
-    return lambda context, a, b: test(_to_utc(left, a, context), _to_utc(right, b, context))
+    return lambda context, a, b: test(
+        comparable_instant(left, a, context), comparable_instant(right, b, context)
+    )
 
 
 def _with_compare(

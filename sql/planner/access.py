@@ -4,7 +4,8 @@ A path takes the longest prefix of an index's keys fixed by equality (or IN list
 then one range on the next key, or on the next ones where rows are compared. Conditions that the
 spans fulfil exactly are taken from the filter; how a text begins, a network or a row's bound only
 narrows. Values may be constants, parameters, outer columns or anything else that does not depend on
-the table; they are computed when the scan starts.
+the table; they are computed when the scan starts. They may be of any type of the column's family:
+integers, floats and texts have one form of key each, and ``mixed_times`` converts times.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
+from sql.binder.labels import without_label
 from sql.catalog.descriptor import Index, IndexKey, Table
 from sql.catalog.key_orders import is_outdated, key_equality, ordered_type
 from sql.functions.builtin import REGISTRY
@@ -21,9 +23,10 @@ from sql.functions.registry import Function
 from sql.functions.tables import SIGNATURE_BY_KEY
 from sql.planner.codegen import is_hashable
 from sql.planner.collated import collated_column, column_of, plain_column
+from sql.planner.mixed_times import Restated, are_mixed, is_wider, restated, restated_list
 from sql.planner.prefixes import PREFIXES
 from sql.planner.walk import is_volatile, used_columns
-from sql.types.base import NO_TYPMOD, SqlType
+from sql.types.base import SqlType
 from sql.types.catalog import INET, INT4, is_row
 from sql.types.collated import is_collated
 from sql.types.compare import compatible, has_one_form
@@ -171,10 +174,7 @@ def _own_column(expression: Any, own: set[int], operator: Any) -> b.ColumnVar | 
         if column is None or column in own or plain_column(column) not in own:
             return None
         return b.ColumnVar(column, expression.type)
-    if type(expression) is b.CastExpr and expression.method == "relabel":
-        is_same = expression.typmod == NO_TYPMOD
-        if is_same and compatible(expression.operand.type, expression.type):
-            expression = expression.operand
+    expression = without_label(expression)
     return expression if type(expression) is b.ColumnVar and expression.id in own else None
 
 
@@ -199,7 +199,10 @@ def _sargable(condition: Any, own: set[int]) -> list[Sargable] | None:
     if kind is b.ScalarArrayExpr and condition.use_any and condition.operator.comparison == "=":
         left = _own_column(condition.left, own, condition.operator)
         operator = condition.operator
-        if left is not None and _is_value(condition.array, own):  # noqa: SIM102
+        if left is not None and _is_value(condition.array, own):
+            if are_mixed(operator.left, operator.right):
+                array = restated_list(left.type, operator.right, condition.array)
+                return [Sargable(left.id, "in", (array,), condition)]
             if (
                 operator.left is not None
                 and compatible(operator.left, operator.right)
@@ -225,19 +228,27 @@ def _sargable_call(condition: b.CallExpr, own: set[int]) -> list[Sargable] | Non
             return _network_range(condition, left_column, right, own)
         if operator.name in {">>", ">>="} and right_column is not None:
             return _network_range(condition, right_column, left, own)
-    if not _has_same_fields(left.type, right.type):
+    if operator.comparison not in _FLIPPED:
         return None
-    comparison = operator.comparison
-    if (
-        comparison not in _FLIPPED
-        or operator.left is None
-        or not compatible(operator.left, operator.right)
+    for column, comparison, value in (
+        (left_column, operator.comparison, right),
+        (right_column, _FLIPPED[operator.comparison], left),
     ):
-        return None
-    if left_column is not None and _is_value(right, own):
-        return [Sargable(left_column.id, comparison, (right,), condition)]
-    if right_column is not None and _is_value(left, own):
-        return [Sargable(right_column.id, _FLIPPED[comparison], (left,), condition)]
+        if column is not None and _is_value(value, own):
+            found = _for_keys(column, operator, comparison, value)
+            if found is not None:
+                values = (found.value,)
+                return [Sargable(column.id, found.comparison, values, condition, found.is_exact)]
+    return None
+
+
+def _for_keys(column: b.ColumnVar, operator: Any, comparison: str, value: Any) -> Restated | None:
+    """Return a comparison as one with a value that the column's keys can be made of."""
+    if are_mixed(operator.left, operator.right):
+        return restated(column.type, comparison, value)
+    is_alike = operator.left is not None and compatible(operator.left, operator.right)
+    if is_alike and _has_same_fields(column.type, value.type):
+        return Restated(comparison, value)
     return None
 
 
@@ -247,26 +258,28 @@ def _row_range(condition: b.RowCompareExpr, own: set[int]) -> list[Sargable] | N
     if _own_column(condition.left[0], own, condition.equals[0]) is None:
         sides, comparison = (condition.right, condition.left), _FLIPPED[comparison]
     columns: list[int] = []
+    values: list[Any] = []
+    is_whole = False
     for left, right, operator in zip(*sides, condition.equals, strict=True):
         column = _own_column(left, own, operator)
-        if (
-            column is None
-            or operator.left is None
-            or not compatible(operator.left, operator.right)
-            or not _has_same_fields(left.type, right.type)
-            or not _is_value(right, own)
-        ):
+        if column is None or not _is_value(right, own):
+            break
+        found = _for_keys(column, operator, comparison[0] + "=", right)
+        if found is None:
             break
         columns.append(column.id)
+        values.append(found.value)
+        if are_mixed(column.type, right.type) and is_wider(right.type, column.type):
+            break  # The bound need not equal the value, so later columns say nothing.
+    else:
+        is_whole = True
     if not columns:
         return None
-    values = tuple(sides[1][: len(columns)])
-    # Where later columns are NULL, or no part of the index, more rows are found than wanted.
-    row = tuple(columns) if len(columns) == len(condition.left) else ()
-    values = values if row else values[:1]
-    if not row:
+    if not is_whole:
         comparison = comparison[0] + "="
-    return [Sargable(columns[0], comparison, values, condition, exact=False, row=row)]
+    # Where later columns are NULL, or no part of the index, more rows are found than wanted.
+    row = tuple(columns)
+    return [Sargable(columns[0], comparison, tuple(values), condition, exact=False, row=row)]
 
 
 def _text_range(

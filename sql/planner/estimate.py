@@ -9,12 +9,14 @@ Source: PostgreSQL docs, "Row Estimation Examples" and "Statistics Used by the P
 
 from __future__ import annotations
 
+from enum import Enum
 from math import prod
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from sql.binder import bound as b
 from sql.errors import SqlError
 from sql.planner.histogram import Histogram
+from sql.planner.mixed_times import are_mixed, as_written, restated
 from sql.planner.prefixes import PREFIXES, text_after
 from sql.planner.walk import called_functions, has_subquery, same_expression, used_columns
 from sql.types.base import NO_TYPMOD
@@ -46,6 +48,8 @@ VIRTUAL_DISTINCT: Final = 10.0
 SHARE_MIN: Final = 1e-6
 GUESSES_MAX: Final = 16
 """What values decide is looked at before each execution."""
+OUTCOMES_MAX: Final = 48
+"""Guesses of outcomes come on top of those."""
 CPU_TUPLE: Final = 0.01
 CPU_OPERATOR: Final = 0.0025
 PAGE: Final = 1.0
@@ -59,6 +63,20 @@ class Guess(NamedTuple):
 
     expressions: tuple[Any, ...]
     measure: Measure
+
+
+class Outcome(Enum):
+    """What a value means to a condition around it; each has a share of its own magnitude."""
+
+    TRUE = 1.0
+    """Or any value of another type."""
+    FALSE = 1e-2
+    NULL = 1e-4
+
+    @classmethod
+    def of(cls, value: Datum) -> Outcome:
+        """Return a value's outcome."""
+        return cls.NULL if value is None else cls.FALSE if value is False else cls.TRUE
 
 
 class ExecutionValues(NamedTuple):
@@ -95,6 +113,7 @@ class ColumnOrigins:
         self._virtual: dict[int, float] = {}
         """Different values of system tables' columns."""
         self.guesses: dict[GuessKey, Guess] = {}
+        self._outcomes = 0
         self.groups: list[KnownGroup] = []
 
     @property
@@ -189,7 +208,7 @@ class ColumnOrigins:
         if not all(map(is_evaluable, expressions)):
             return default
         if self.values is None:
-            key = (purpose, *map(id, expressions))
+            key = (purpose, *(id(as_written(each)) for each in expressions))
             self._guess(key, Guess(tuple(expressions), measure))
             return default
         try:
@@ -209,8 +228,25 @@ class ColumnOrigins:
             return False
         return key in self.values.measured and bool(self.values.evaluate(expression) == value)
 
+    def outcome(self, written: Any, expression: Any) -> Outcome | None:
+        """Return an expression's outcome in every execution that the plan is for, if it has one.
+
+        ``written`` is the part of the bound statement that it stands for.
+        """
+        key = ("outcome", id(written))
+        if self.values is None:
+            if self._outcomes < OUTCOMES_MAX and key not in self.guesses:
+                self._outcomes += 1
+                self.guesses[key] = Guess((expression,), lambda given: Outcome.of(given[0]).value)
+            return None
+        try:
+            is_measured = key in self.values.measured
+            return Outcome.of(self.values.evaluate(expression)) if is_measured else None
+        except SqlError:
+            return None  # It is for the execution to fail, if it comes to that.
+
     def _guess(self, key: GuessKey, guess: Guess) -> None:
-        if len(self.guesses) < GUESSES_MAX:
+        if len(self.guesses) < GUESSES_MAX + self._outcomes:
             self.guesses.setdefault(key, guess)
 
     def distinct(self, expression: Any) -> float:
@@ -441,6 +477,8 @@ def _bound(condition: Any) -> tuple[b.ColumnVar, str, Any] | None:
         left, right, comparison = right, left, _FLIPPED[comparison]
     if not isinstance(left, b.ColumnVar) or isinstance(right, b.ColumnVar):
         return None
+    if are_mixed(left.type, right.type):
+        return left, comparison, restated(left.type, comparison, right).value
     if not compatible(left.type, right.type):
         return None
     return left, comparison, right
@@ -492,7 +530,7 @@ def _null_share(condition: b.NullTestExpr, origins: ColumnOrigins) -> float:
 
 
 def _in_list(condition: b.ScalarArrayExpr, origins: ColumnOrigins) -> float:
-    each = 1.0 / origins.distinct(condition.left)
+    each = 1.0 / origins.distinct(unlabelled(condition.left))
     array = condition.array
     while type(array) is b.CastExpr and array.method in {"relabel", "array"}:
         array = array.operand  # Of as many elements.
@@ -564,6 +602,8 @@ def _equal_share(left: Any, right: Any, origins: ColumnOrigins) -> float:
     if isinstance(right, b.ColumnVar):
         return 1.0 / max(origins.distinct(left), origins.distinct(right))
     usual = 1.0 / origins.distinct(left)
+    if are_mixed(left.type, right.type):
+        right = restated(left.type, "=", right).value
     if statistics is None or not statistics.most_common or not compatible(left.type, right.type):
         return usual
     share = _equal_measure(left, origins)

@@ -10,6 +10,7 @@ from sql.executor.narrowing import Narrowing
 from sql.executor.wrappers import ForeignLock, ForeignQuery, server_of, wrapper_of
 from sql.planner import estimate as est
 from sql.planner.codegen import value_function
+from sql.planner.mixed_times import are_mixed
 from sql.planner.plan import code
 from sql.planner.walk import conjuncts, used_columns
 from sql.types.catalog import BOOL
@@ -131,8 +132,10 @@ def plan_narrowing(
         wrapper = table_wrapper(planner.catalog, query.table)
         for key, condition in zip(keys, conditions, strict=True):
             own, given = (key.right, key.left) if side else (key.left, key.right)
-            column, array = est.unlabelled(given), given.type.array
+            column, array = est.unlabelled(given), given.type.base.array
             if key.null_safe or type(column) is not b.ColumnVar or array is None:
+                continue
+            if are_mixed(condition.operator.left, condition.operator.right):
                 continue
             slot = b.ColumnVar(planner.new_column_id(), array)
             test = b.ScalarArrayExpr(condition.operator, own, slot, use_any=True, type=BOOL)

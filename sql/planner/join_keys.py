@@ -6,17 +6,21 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
+from sql.binder.labels import without_label
 from sql.catalog.descriptor import Index
 from sql.executor.scan import TableScanNode, VirtualScanNode
 from sql.planner import estimate as est
 from sql.planner.access import hashed_type, index_keys, usable_indexes
 from sql.planner.loops import JoinKey
+from sql.planner.mixed_times import are_mixed, is_wider, restated
 from sql.planner.walk import is_volatile, used_columns
+from sql.types.compare import compatible
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sql.executor.node import PlanNode
+    from sql.types.base import SqlType
 
 KEY_COST: Final = 0.1
 """Cost of looking up one key, in units of sequential pages."""
@@ -68,18 +72,31 @@ def equality_sides(condition: Any, left: set[int], right: set[int]) -> JoinKey |
         operator, sides = condition.operator, condition.args
     else:
         return None
-    key_type = hashed_type(operator, *sides)
-    if key_type is None or is_volatile(sides):
+    is_mixed = operator.comparison == "=" and are_mixed(operator.left, operator.right)
+    key_type = None if is_mixed else hashed_type(operator, *sides)
+    if (key_type is None and not is_mixed) or is_volatile(sides):
         return None
     used = used_columns(sides[0]), used_columns(sides[1])
     if not used[0] or not used[1]:
         return None
     both = left | right
     if used[0] & both <= left and used[1] & both <= right and used[0] & left and used[1] & right:
-        return JoinKey(sides[0], sides[1], key_type, null_safe)
-    if used[1] & both <= left and used[0] & both <= right and used[1] & left and used[0] & right:
-        return JoinKey(sides[1], sides[0], key_type, null_safe)
-    return None
+        one, other = map(without_label, sides)
+    elif used[1] & both <= left and used[0] & both <= right and used[1] & left and used[0] & right:
+        other, one = map(without_label, sides)
+    else:
+        return None
+    if key_type is None:
+        return _key_of_times(one, other, null_safe=null_safe)
+    return JoinKey(one, other, key_type, null_safe)
+
+
+def _key_of_times(left: Any, right: Any, *, null_safe: bool) -> JoinKey:
+    """Convert the left side where one value comes of it: an index may have the right one."""
+    converted = restated(right.type, "=", left)
+    if is_wider(right.type, left.type) or (converted.comparison == "=" and not null_safe):
+        return JoinKey(converted.value, right, right.type.base, null_safe)
+    return JoinKey(left, restated(left.type, "=", right).value, left.type.base, null_safe)
 
 
 def behind_guard(plan: Any) -> Any:
@@ -121,6 +138,11 @@ def find_virtual_lookup(
     return None
 
 
+def _finds(key: JoinKey, own: SqlType) -> bool:
+    """Tell whether the left side's values are keys of a column: a family has one form of them."""
+    return compatible(key.type, own) and compatible(key.left.type, own)
+
+
 def find_lookup(
     scan: b.TableScan, keys: Sequence[JoinKey], origins: est.ColumnOrigins
 ) -> Lookup | None:
@@ -137,7 +159,7 @@ def find_lookup(
             if key.equal_column in by_column:
                 column, own = key.equal_column, by_column[key.equal_column].right.type
             join_key = by_column.get(column)
-            if join_key is None or join_key.type is not own or join_key.left.type is not own:
+            if join_key is None or not _finds(join_key, own):
                 break
             columns.append(column)
         if columns and (best is None or len(columns) > len(best[1])):

@@ -45,6 +45,7 @@ from sql.planner.loops import (
     probe_function,
     unmatched_function,
 )
+from sql.planner.mixed_times import are_mixed
 from sql.planner.plan import ANY_ORDER, NOTHING, Planner, Want, code
 from sql.planner.rules_search import plan_searched_side
 from sql.planner.system_probes import probe_system_tables
@@ -481,9 +482,12 @@ def _join_rows(
 
 def _oriented(condition: Any, key: JoinKey) -> Any:
     """Write an equality with the left input's side first, as EXPLAIN does."""
-    if not isinstance(condition, b.CallExpr) or condition.args[0] is key.left:
+    if not isinstance(condition, b.CallExpr):
         return condition
-    return replace(condition, args=(key.left, key.right))
+    one, other = condition.args
+    if are_mixed(one.type, other.type) or used_columns(one) == used_columns(key.left):
+        return condition
+    return replace(condition, args=(other, one))
 
 
 def _both(conditions: list[Any]) -> Any:

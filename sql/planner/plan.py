@@ -55,7 +55,7 @@ from sql.planner.walk import (
 )
 from sql.planner.xmins import reading_xmins
 from sql.types.catalog import ANY as _ANY_TYPE
-from sql.types.compare import hash_key, sort_key
+from sql.types.compare import compatible, hash_key, sort_key
 
 if TYPE_CHECKING:
     from sql.catalog.catalog import Catalog
@@ -619,7 +619,9 @@ def _hash_functions(expression: b.SubqueryExpr) -> list[Callable[[Any], Any] | N
         return None
     keys = []
     for left, variable, operator in expression.equalities:
-        if hashed_type(operator, left, variable) is None or left.type is not variable.type:
+        if hashed_type(operator, left, variable) is None or not compatible(
+            left.type, variable.type
+        ):
             return None
         keys.append(hash_key(variable.type))
     return keys

@@ -11,13 +11,11 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
-from sql.functions.builtin import REGISTRY
-from sql.functions.registry import Function
-from sql.functions.tables import SIGNATURE_BY_KEY
+from sql.binder.labels import is_label
+from sql.planner.mixed_times import are_mixed, restated, restated_list
 from sql.planner.value_sets import NOT_NULL, ONLY_NULL, ValueSet
 from sql.planner.walk import has_subquery, is_volatile, used_columns
-from sql.types.base import NO_TYPMOD
-from sql.types.catalog import BOOL, DATE, RECORD, TIMESTAMP, TIMESTAMPTZ, is_row
+from sql.types.catalog import BOOL, RECORD, is_row
 from sql.types.compare import compatible, sort_key
 
 if TYPE_CHECKING:
@@ -35,8 +33,6 @@ UNKNOWN: Final = object()
 ALL_ROWS: Final[list[Case]] = [{}]
 _FLIPPED: Final = {"=": "=", "<>": "<>", "<": ">", ">": "<", "<=": ">=", ">=": "<="}
 _NEGATED: Final = {"=": "<>", "<>": "=", "<": ">=", ">": "<=", "<=": ">", ">=": "<"}
-_TIMES: Final = (DATE, TIMESTAMP, TIMESTAMPTZ)
-_DAY_US: Final = 86_400_000_000
 
 
 class RestrictionReader:
@@ -105,10 +101,8 @@ class RestrictionReader:
 
     def _subject(self, expression: Any) -> int | None:
         found = self._subject_of(expression)
-        if found is None and type(expression) is b.CastExpr and expression.method == "relabel":
-            operand = expression.operand
-            if expression.typmod == NO_TYPMOD and compatible(operand.type, expression.type):
-                return self._subject(operand)
+        if found is None and type(expression) is b.CastExpr and is_label(expression):
+            return self._subject(expression.operand)
         return found
 
     def _fixed(self, expression: Any, values: ValueSet) -> Restriction | None:
@@ -133,15 +127,13 @@ class RestrictionReader:
         subject = self._subject(left) if comparison else None
         if subject is None or not self._is_value(right):
             return None
-        own, other, slack = left.type.base, right.type.base, 0
-        if not _is_alike(own, other):
-            if own not in _TIMES or other not in _TIMES or self._passes_null or comparison == "<>":
-                return None
-            right = _converted(right, own)
-            if _TIMES.index(own) < _TIMES.index(other):
-                # The value is cut to a day, or read on a clock that is put forward and back.
-                slack = _DAY_US if own is TIMESTAMP else int(other is TIMESTAMPTZ)
-                comparison = comparison[0] + "=" if comparison != "=" else comparison
+        own = left.type.base
+        if are_mixed(own, right.type) and not self._passes_null and comparison != "<>":
+            comparison, right, _ = restated(own, comparison, right)
+            if comparison == "in":
+                return self._in_array(subject, own, "=", right, is_any=True)
+        elif not _is_alike(own, right.type.base):
+            return None
         place, order = self._place(subject, right), sort_key(own)
         passes_null = self._passes_null
 
@@ -151,7 +143,7 @@ class RestrictionReader:
                 return [{subject: NOT_NULL}] if not passes_null else ALL_ROWS
             if value is None:
                 return ALL_ROWS if passes_null else []
-            found = _widened(comparison, value, slack) if slack else _set(comparison, value, order)
+            found = _set(comparison, value, order)
             return [{subject: found._replace(has_null=True) if passes_null else found}]
 
         return cases
@@ -162,10 +154,18 @@ class RestrictionReader:
         element = condition.array.type.base.element
         if subject is None or element is None or not self._is_value(condition.array):
             return None
-        if not _is_alike(condition.left.type.base, element.base):
+        own, array, is_any = condition.left.type.base, condition.array, condition.use_any != negated
+        if are_mixed(own, element) and comparison == "=" and is_any and not self._passes_null:
+            array = restated_list(own, element, array)
+        elif not _is_alike(own, element.base):
             return None
-        place, order = self._place(subject, condition.array), sort_key(condition.left.type)
-        is_any, passes_null = condition.use_any != negated, self._passes_null
+        return self._in_array(subject, own, comparison, array, is_any=is_any)
+
+    def _in_array(
+        self, subject: int, own: SqlType, comparison: str, expression: Any, *, is_any: bool
+    ) -> Restriction:
+        place, order = self._place(subject, expression), sort_key(own)
+        passes_null = self._passes_null
 
         def cases(values: Sequence[Any]) -> list[Case]:
             array = values[place]
@@ -191,12 +191,6 @@ def _is_alike(one: SqlType, other: SqlType) -> bool:
     return compatible(one, other) and one is not RECORD
 
 
-def _converted(value: Any, target: SqlType) -> b.CallExpr:
-    function = REGISTRY.by_oid[SIGNATURE_BY_KEY[f"{target.name}({value.type.base.name})"].oid]
-    assert isinstance(function, Function)
-    return b.CallExpr(function, (value,), target)
-
-
 def _set(comparison: str, value: Datum, order: Callable[[Datum], Any] | None) -> ValueSet:
     key = value if order is None else order(value)
     if comparison == "=":
@@ -207,11 +201,6 @@ def _set(comparison: str, value: Datum, order: Callable[[Datum], Any] | None) ->
         return ValueSet(excluded=frozenset((key,)))
     end = key, len(comparison) == 2
     return ValueSet(high=end) if comparison[0] == "<" else ValueSet(low=end)
-
-
-def _widened(comparison: str, value: Any, slack: int) -> ValueSet:
-    low = None if comparison == "<=" else (value - slack, True)
-    return ValueSet(None, low, None if comparison == ">=" else (value + slack, True))
 
 
 def _set_of_list(

@@ -20,6 +20,7 @@ from sql.planner.codegen import value_function
 from sql.planner.effects import may_run_ahead
 from sql.planner.lazy_parts import LazyParts, PartRequest
 from sql.planner.members import member_plan, member_scan
+from sql.planner.mixed_times import as_written
 from sql.planner.plan import HierarchyFacts, code, sort_specs
 from sql.planner.pruning import Pruner
 from sql.planner.restrictions import UNKNOWN
@@ -83,10 +84,11 @@ def _with_lists(planner: Planner, scan: b.HierarchyScan, conditions: list[Any]) 
         result.append(condition)
         found = in_subquery(planner, condition, leading)
         if found is not None:
-            left, _, operator = condition.equalities[0]
-            sub_plan = planner.sub_plans.pop(id(found.values[0]))
-            if left.type.array is not None and sub_plan.node.rows < rows * _LISTED_SHARE_MAX:
-                array = replace(found.values[0], type=left.type.array)
+            left, variable, operator = condition.equalities[0]
+            subquery, array_type = as_written(found.values[0]), variable.type.base.array
+            sub_plan = planner.sub_plans.pop(id(subquery))
+            if array_type is not None and sub_plan.node.rows < rows * _LISTED_SHARE_MAX:
+                array = replace(subquery, type=array_type)
                 planner.sub_plans[id(array)] = sub_plan
                 planner.keep.append(array)
                 result[-1] = b.ScalarArrayExpr(operator, left, array, use_any=True, type=BOOL)

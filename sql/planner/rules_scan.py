@@ -6,6 +6,7 @@ from itertools import chain
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
+from sql.binder.labels import without_label
 from sql.executor.bitmap import BitmapScanNode
 from sql.executor.scan import (
     FunctionScanNode,
@@ -33,6 +34,7 @@ from sql.planner.effects import may_run_ahead
 from sql.planner.foreign import plan_foreign_scan
 from sql.planner.indexes import readable_indexes
 from sql.planner.lookup import finish_scan
+from sql.planner.mixed_times import are_mixed, as_written, restated_list
 from sql.planner.path_choice import PathChoice, choose_paths
 from sql.planner.path_costs import path_share
 from sql.planner.plan import ScanRequest
@@ -49,6 +51,7 @@ from sql.planner.walk import (
     used_columns,
 )
 from sql.types.catalog import RECORD, is_row
+from sql.types.compare import compatible
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -105,7 +108,7 @@ def plan_table_scan(
     search = request and plan_search(self, request, want, choice)
     for sargable in looked_up:
         if search or not any(sargable in path.fixed for path in choice.paths):
-            self.sub_plans.pop(id(sargable.values[0]))
+            self.sub_plans.pop(id(as_written(sargable.values[0])))
     node = search[0] if search else _read_paths(self, plan, choice, read_by)
     not_null = frozenset(
         c.id
@@ -170,19 +173,20 @@ def in_subquery(self: Planner, condition: Any, indexed: set[int]) -> Sargable | 
     if len(condition.equalities) != 1 or len(condition.plan.columns) != 1:
         return None
     left, variable, operator = condition.equalities[0]
+    left, is_mixed = without_label(left), are_mixed(operator.left, operator.right)
     if (
         not isinstance(left, b.ColumnVar)
         or left.id not in indexed
         or variable.id != condition.plan.columns[0].id
-        or left.type is not variable.type
-        or not hashable_operator(operator)
+        or not (is_mixed or (hashable_operator(operator) and compatible(left.type, variable.type)))
         or free_columns(condition.plan)
         or free_ctes(condition.plan)
     ):
         return None
     array = b.SubqueryExpr("array", condition.plan, condition.type)
     share = self.plan_subquery(array).node.rows / self.origins.distinct(left)
-    return Sargable(left.id, "in", (array,), condition, share=min(1.0, share))
+    values = restated_list(left.type, variable.type, array) if is_mixed else array
+    return Sargable(left.id, "in", (values,), condition, share=min(1.0, share))
 
 
 def _scan_node(

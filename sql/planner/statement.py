@@ -11,6 +11,7 @@ from sql.executor.instead import RuleNode
 from sql.planner.columnar.choice import ColumnarPlanner, may_gain
 from sql.planner.draining import mark_drained
 from sql.planner.effects import CallRules
+from sql.planner.folding import folded
 from sql.planner.physical import PhysicalPlan
 from sql.planner.plan import Planner
 from sql.planner.point import point_plan, point_route
@@ -44,6 +45,7 @@ def plan_statement(
     try:
         if isinstance(bound.plan, RulePlan):
             return _plan_steps(bound, bound.plan, catalog, avoided)
+        bound = folded(bound, planner.origins)
         root = _plan_root(planner, bound)
         point = point_plan(bound, catalog)
         plan = PhysicalPlan(bound.kind, bound.columns, root, point, planner.names)

@@ -4,7 +4,8 @@ A prepared statement is planned before it has values. Where the table's statisti
 decides how many rows a condition lets through, its plan notes a ``Guess``. Each execution measures
 the guesses, and takes the plan that was made for such magnitudes, or has one made. So a statement
 that drivers send with other values each time is neither planned each time, nor run by a plan for
-values that it does not have.
+values that it does not have. Whether an optional filter is given is such a guess too
+(``sql.planner.folding``).
 """
 
 from __future__ import annotations
@@ -20,10 +21,13 @@ from sql.planner.given_values import evaluator
 from sql.planner.statement import plan_statement
 
 if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Sequence
+
     from sql.binder import bound as b
     from sql.catalog.catalog import Catalog
     from sql.functions.context import ExecutionContext
     from sql.planner.physical import PhysicalPlan
+    from sql.types.base import Datum
 
 VARIANTS_MAX: Final = 32
 """Of one statement; the oldest goes first."""
@@ -33,14 +37,15 @@ _MAGNITUDE: Final = log(4.0)
 class Variants:
     """The plans of one bound statement."""
 
-    __slots__ = ("_bound", "_compute", "_generic", "_plans")
+    __slots__ = ("_bound", "_compute", "_generic", "_plans", "_singly")
 
     def __init__(self, bound: b.BoundStatement, generic: PhysicalPlan) -> None:
         expressions = [e for guess in generic.guesses.values() for e in guess.expressions]
         self._bound = bound
         self._generic = generic
         self._compute = value_function(expressions, None).call
-        self._plans: dict[tuple[int, ...], PhysicalPlan] = {}
+        self._singly: list[Callable[[ExecutionContext], Sequence[Datum]]] = []
+        self._plans: dict[tuple[int | None, ...], PhysicalPlan] = {}
 
     def choose(self, context: ExecutionContext, catalog: Catalog) -> PhysicalPlan:
         """Return the plan for an execution's values."""
@@ -61,18 +66,33 @@ class Variants:
         key = self._key(context)
         return None if key is None else self._plans.get(key)
 
-    def _key(self, context: ExecutionContext) -> tuple[int, ...] | None:
+    def _key(self, context: ExecutionContext) -> tuple[int | None, ...] | None:
         try:
-            values = self._compute(context)
+            return self._measured(self._compute(context))
         except SqlError:
-            return None
-        shares = []
+            # What fails may stand behind a guard, and the other guesses still count.
+            key = tuple(self._measured_singly(context))
+            return None if all(each is None for each in key) else key
+
+    def _measured(self, values: Sequence[Datum]) -> tuple[int, ...]:
+        magnitudes = []
         at = 0
         for guess in self._generic.guesses.values():
             count = len(guess.expressions)
-            shares.append(guess.measure(values[at : at + count]))
+            magnitudes.append(_magnitude(guess.measure(values[at : at + count])))
             at += count
-        return _magnitudes(shares)
+        return tuple(magnitudes)
+
+    def _measured_singly(self, context: ExecutionContext) -> Iterator[int | None]:
+        """Yield the magnitude of each guess, None for those whose expressions fail."""
+        guesses = self._generic.guesses.values()
+        if not self._singly:
+            self._singly = [value_function(guess.expressions, None).call for guess in guesses]
+        for guess, compute in zip(guesses, self._singly, strict=True):
+            try:
+                yield _magnitude(guess.measure(compute(context)))
+            except SqlError:
+                yield None
 
 
 def plan_for_values(
@@ -83,5 +103,5 @@ def plan_for_values(
     return plan_statement(bound, catalog, values, generic.avoided)
 
 
-def _magnitudes(shares: list[float]) -> tuple[int, ...]:
-    return tuple([round(log(max(share, SHARE_MIN)) / _MAGNITUDE) for share in shares])
+def _magnitude(share: float) -> int:
+    return round(log(max(share, SHARE_MIN)) / _MAGNITUDE)

@@ -194,3 +194,31 @@ def test_dumps_and_backups_keep_policies(secured: NodeProcess, tmp_path: Path) -
         tenant = other.connect(dbname="shop")
         tenant.execute(AS_TENANT)
         assert tenant.execute("SELECT count(*) FROM doc").fetchall() == [(1000,)]
+
+
+@pytest.mark.parametrize("source", ["doc", "own_doc"])
+def test_a_keyset_page_is_a_range_of_an_index(clients: Connections, source: str) -> None:
+    admin, tenant, _ = clients
+    admin.execute("""
+        CREATE INDEX by_body ON doc (body, id);
+        CREATE VIEW own_doc WITH (security_barrier) AS SELECT * FROM doc WHERE tenant = 1;
+        GRANT SELECT ON own_doc TO PUBLIC""")
+    page = f"SELECT id FROM {source} WHERE (body, id) > ('body 995', 995::int8)"
+    assert "Index Cond: (ROW(" in plan(tenant, page)
+    assert sorted(tenant.execute(page)) == [(997,), (999,)]
+    # Rows 996 and 998 are hidden.
+    failing = f"SELECT id FROM {source} WHERE (body, 1 / (id % 2)) > ('body 995', 1)"
+    assert sorted(tenant.execute(failing)) == [(997,), (999,)]
+
+
+def test_a_comparison_of_composite_values_sees_no_hidden_row(clients: Connections) -> None:
+    admin, tenant, _ = clients
+    admin.execute("""
+        CREATE TYPE pair AS (secret int, rest json);
+        CREATE TABLE pairs (p pair, is_shown bool);
+        INSERT INTO pairs VALUES ('(1,{})', true), ('(2,{})', false);
+        CREATE VIEW shown WITH (security_barrier) AS
+            SELECT p FROM pairs WHERE is_shown::text = 'true';
+        GRANT SELECT ON shown TO PUBLIC""")
+    # The comparison fails at the second field, where the first ones are equal.
+    assert tenant.execute("SELECT FROM shown WHERE p = '(2,{})'::pair").fetchall() == []

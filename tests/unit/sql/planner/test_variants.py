@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import product
 from typing import Any
 
 import pytest
@@ -116,3 +117,65 @@ def test_the_number_of_plans_is_bounded(db: Runner) -> None:
             for name in ("name 00001", "name 00030", "name 00300", "name 03000"):
                 query.plan(n, other, name)
     assert len(query._variants._plans) == VARIANTS_MAX
+
+
+@pytest.mark.parametrize(
+    "condition",
+    [
+        "$1::int is null or n = $1",
+        "n = $1 or $1 is null",
+        "n = coalesce($1, n)",
+        "case when $1::int is null then true else n = $1 end",
+        "case $1::int is null when false then n = $1 else true end",
+        "$1::int is not null and n = $1 or $1 is null and name <> ''",
+        "coalesce($1, -1) = -1 or n = $1",
+        "id in (select id from t where $1::int is null or n = $1)",
+    ],
+)
+def test_an_optional_filter_is_folded(db: Runner, condition: str) -> None:
+    query = Prepared(db, f"select id from t where {condition}")
+    for value in (7, None, 8):
+        query.access(value)
+    assert "using t_1" in "".join(query.plan(7).explain(costs=False))
+    assert "Seq Scan" not in "".join(query.plan(7).explain(costs=False))
+    assert query.plan(7) is query.plan(8)
+    assert query.plan(7) is not query.plan(None)
+
+
+def test_a_comparison_with_null_leaves_an_or(db: Runner) -> None:
+    query = Prepared(db, "select id from t where n = $1 or id + n = $2")
+    assert query.access(7, None) == "Index Only Scan using t_1 on t"
+    assert query.access(7, 20) == "Seq Scan on t"
+
+
+@pytest.mark.parametrize(
+    "condition",
+    [
+        "not ($1 or n = 1)",
+        "not ($1 and n > 1) and ($2 or id < 9)",
+        "coalesce($1, $2, n = 1)",
+        "coalesce($1 or n = 1, $2 and n = 2)",
+        "case $1 when $2 then n = 1 when n = 2 then id = 2 else $2 end",
+        "case when $1 then $2 when $2 then n = 1 end",
+        "case n = 1 when $1 then $2 else id = 5 end",
+        "($1 or n = 1) = ($2 and n < 3)",
+    ],
+)
+def test_folding_keeps_the_three_truth_values(db: Runner, condition: str) -> None:
+    first = "select a.id, b.n from (select id from t where id < 4) a"
+    query = Prepared(
+        db,
+        "select id from t where id < 20 and ($1::bool or $2::bool or true)"
+        f" and ({condition}) union all select id from ({first}"
+        f" left join (select n from t where id < 4) b on {condition}) j",
+    )
+    for values in product((True, False, None), repeat=2):
+        query.access(*values)
+
+
+def test_a_value_that_fails_behind_its_guard_leaves_other_filters_their_index(db: Runner) -> None:
+    query = Prepared(
+        db, "select id from t where ($1 = 0 or id < 4000 / $1) and ($2::int is null or n = $2)"
+    )
+    assert query.access(0, 7) == "Index Only Scan using t_1 on t"
+    assert query.access(0, None) == "Seq Scan on t"

@@ -1,0 +1,217 @@
+"""Conditions that are simpler once values are known: ``$1 IS NULL OR id = $1`` is ``id = $1``.
+
+Where a part without columns decides which other parts of an OR, a CASE or a COALESCE count, its
+outcome is a guess of the statement's plan (``ColumnOrigins.outcome``). A variant for an execution's
+values is then planned with what remains of the condition, and serves all values with the same
+outcomes. As in PostgreSQL only constants, parameters and immutable functions decide.
+
+Conditions that hold side by side are left as they are: one without columns is computed once, and
+the others may have decided which partitions are locked.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, Final
+
+from sql.binder import bound as b
+from sql.binder.labels import without_label
+from sql.planner.estimate import Outcome, is_evaluable
+from sql.planner.walk import called_functions, children, is_decided, rewrite, used_columns, walk
+from sql.types.catalog import BOOL
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sql.planner.estimate import ColumnOrigins
+
+_WITHOUT_CONDITIONS: Final = frozenset(
+    (
+        *(b.TableScan, b.HierarchyScan, b.VirtualScan, b.ValuesPlan, b.TargetTable),
+        *(b.OutputColumn, b.ColumnVar, b.Const, b.ParameterRef, b.ArrayExpr),
+    )
+)
+_ENTERED: Final = frozenset((b.BoolExpr, b.CaseExpr, b.CoalesceExpr, b.CallExpr, b.CastExpr))
+_TRUE: Final = b.Const(True, BOOL)  # noqa: FBT003
+_TRUTHS: Final = {Outcome.TRUE: True, Outcome.FALSE: False, Outcome.NULL: None}
+
+
+def folded(bound: b.BoundStatement, origins: ColumnOrigins) -> b.BoundStatement:
+    """Return a statement with its filters and join conditions as the known values leave them."""
+    plan = rewrite(bound.plan, _Folder(origins).in_plan)
+    return bound if plan is bound.plan else replace(bound, plan=plan)
+
+
+class _Folder:
+    """Rewrites one statement. What stays the same keeps its identity."""
+
+    def __init__(self, origins: ColumnOrigins) -> None:
+        self._origins = origins
+        self._subqueries: dict[int, b.SubqueryExpr] = {}
+        """One that stands in several places is still one afterwards, and computed once."""
+        self._used: dict[Any, set[int]] = {}
+
+    def in_plan(self, node: Any) -> Any | None:
+        """Answer ``rewrite`` for a part of a plan."""
+        kind = type(node)
+        if kind in _WITHOUT_CONDITIONS:
+            return node
+        if kind is b.SubqueryExpr:
+            if id(node) not in self._subqueries:
+                self._subqueries[id(node)] = _with(node, plan=rewrite(node.plan, self.in_plan))
+            return self._subqueries[id(node)]
+        if kind is b.FilterPlan:
+            source, condition = rewrite(node.input, self.in_plan), self._conjunction(node.condition)
+            return source if condition is None else _with(node, input=source, condition=condition)
+        if kind is b.JoinPlan and node.condition is not None:
+            left, right = (rewrite(side, self.in_plan) for side in (node.left, node.right))
+            condition = self._conjunction(node.condition) or _TRUE
+            return _with(node, left=left, right=right, condition=condition)
+        return None
+
+    def _conjunction(self, condition: Any) -> Any | None:
+        """Fold each of the conditions that must all be true; None if nothing is left to ask."""
+        if type(condition) is b.BoolExpr and condition.kind == "and":
+            parts = list(filter(None, map(self._conjunction, condition.operands)))
+            return _joined(condition, parts) if parts else None
+        result = self._fold(condition, is_filter=True)
+        if result is condition or type(result) is not b.Const:
+            return result
+        # Beside the constant, the condition still tells which partitions need not be read.
+        return None if result.value else b.BoolExpr("and", (result, condition), BOOL)
+
+    def _fold(self, expression: Any, *, is_filter: bool = False) -> Any:
+        """Return an expression of the same value; for a filter, false and NULL are the same."""
+        match expression:
+            case _ if not self._columns(expression):
+                pass
+            case b.BoolExpr(kind="and" | "or"):
+                return self._junction(expression, is_filter=is_filter)
+            case b.CaseExpr():
+                return self._case(expression, is_filter=is_filter)
+            case b.CoalesceExpr():
+                return self._coalesce(expression)
+            case b.BoolExpr(kind="not"):
+                return _with(expression, operands=self._each(expression.operands))
+            case b.CallExpr():
+                return _with(expression, args=self._each(expression.args))
+            case b.CastExpr():
+                return _with(expression, operand=self._fold(expression.operand))
+        return rewrite(expression, self.in_plan)
+
+    def _columns(self, expression: Any) -> set[int]:
+        """Return the columns that are used, without looking at a deep part at each level."""
+        if type(expression) not in _ENTERED:
+            return used_columns(expression)
+        if expression not in self._used:
+            self._used[expression] = set().union(*[self._columns(e) for e in children(expression)])
+        return self._used[expression]
+
+    def _each(self, expressions: tuple[Any, ...]) -> tuple[Any, ...]:
+        found = tuple(map(self._fold, expressions))
+        return expressions if _are_same(found, expressions) else found
+
+    def _junction(self, junction: b.BoolExpr, *, is_filter: bool) -> Any:
+        decisive = junction.kind == "or"
+        # An index serves the comparisons of one column together, whichever of them are with NULL.
+        is_mixed = decisive and len(self._columns(junction)) > 1
+        parts = []
+        for operand in junction.operands:
+            outcome = self._outcome(operand)
+            if outcome is None and is_mixed and self._compares_with_null(operand):
+                outcome = Outcome.NULL
+            if outcome is None:
+                part = self._fold(operand, is_filter=is_filter)
+            else:
+                part = b.Const(_TRUTHS[outcome], BOOL)
+            if type(part) is not b.Const:
+                parts.append(part)
+            elif part.value is None and not is_filter:
+                parts.append(operand if type(operand) is b.Const else part)
+            elif bool(part.value) is decisive:
+                so_far = replace(junction, operands=(*parts, part))
+                return b.Const(decisive, BOOL) if is_decided(so_far) else so_far
+        return _joined(junction, parts) if parts else b.Const(not decisive, BOOL)
+
+    def _compares_with_null(self, condition: Any) -> bool:
+        if type(condition) is not b.CallExpr or not condition.function.strict:
+            return False
+        values = (each for each in map(without_label, condition.args) if not self._columns(each))
+        return any(self._outcome(each) is Outcome.NULL for each in values)
+
+    def _case(self, case: b.CaseExpr, *, is_filter: bool) -> Any:
+        """Return the branch that is taken, if all tests up to its own are known."""
+        taken = case.default or b.Const(None, case.type)
+        is_known = True
+        for test, result in case.whens:
+            outcome = self._outcome(test, case.operand)
+            if outcome is Outcome.TRUE:
+                taken = result
+                break
+            if outcome is None and not _is_decidable(_over(test, case.operand)):
+                return rewrite(case, self.in_plan)
+            is_known = is_known and outcome is not None
+        if is_known and taken.type is case.type:
+            return self._fold(taken, is_filter=is_filter)
+        for result in (*(result for _, result in case.whens), taken):
+            self._fold(result, is_filter=is_filter)  # What decides within a branch is guessed too.
+        return rewrite(case, self.in_plan)
+
+    def _coalesce(self, coalesce: b.CoalesceExpr) -> Any:
+        """Leave out the first arguments that are NULL, and all behind a first one that is not."""
+        args = coalesce.args
+        outcomes = list(map(self._outcome, args[:-1]))
+        first = next(
+            (n for n, each in enumerate(outcomes) if each is not Outcome.NULL), len(outcomes)
+        )
+        if (first == len(outcomes) or outcomes[first]) and args[first].type is coalesce.type:
+            return self._fold(args[first])
+        return _with(coalesce, args=self._each(args[first:] if first else args))
+
+    def _outcome(self, expression: Any, operand: Any = None) -> Outcome | None:
+        """Return what an expression is in all executions of the plan, None if that is open."""
+        if type(expression) is b.Const:
+            return Outcome.of(expression.value)
+        if self._columns(expression):
+            return None
+        whole = _over(expression, operand)
+        return self._origins.outcome(expression, whole) if _is_decidable(whole) else None
+
+
+def _over(test: Any, operand: Any) -> Any:
+    """Return a test of a simple CASE with the operand in its place, if that is beyond doubt."""
+    if operand is None or any(type(each) in {b.CaseExpr, b.NullIfExpr} for each in walk(test)):
+        return test
+    return rewrite(test, lambda node: operand if type(node) is b.CaseOperand else None)
+
+
+def _is_decidable(expression: Any) -> bool:
+    return (
+        is_evaluable(expression)
+        and all(each.volatility == "immutable" for each in called_functions(expression))
+        and not _has_open_operand(expression)
+    )
+
+
+def _has_open_operand(expression: Any) -> bool:
+    """Tell whether an expression needs the operand of a CASE around it."""
+    if type(expression) is b.NullIfExpr:
+        return _has_open_operand(expression.left)
+    if type(expression) is b.CaseExpr and expression.operand is not None:
+        return _has_open_operand(expression.operand)
+    return type(expression) is b.CaseOperand or any(map(_has_open_operand, children(expression)))
+
+
+def _joined(junction: b.BoolExpr, parts: list[Any]) -> Any:
+    if _are_same(parts, junction.operands):
+        return junction
+    return parts[0] if len(parts) == 1 else replace(junction, operands=tuple(parts))
+
+
+def _are_same(new: Sequence[Any], old: Sequence[Any]) -> bool:
+    return len(new) == len(old) and all(one is other for one, other in zip(new, old, strict=True))
+
+
+def _with(node: Any, **parts: Any) -> Any:
+    is_same = all(getattr(node, name) is part for name, part in parts.items())
+    return node if is_same else replace(node, **parts)
