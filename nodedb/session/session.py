@@ -243,7 +243,7 @@ class Session:
                 self._simple.remember(prepared)
             if is_dml(statement.statement) and block.state != "failed":
                 plan = preparing.plan_sent(session, prepared)
-                if is_last and not multiple and plan.has_run_compiled:
+                if is_last and not multiple and plan.has_run_compiled and prepared.plan_key:
                     self._simple.remember(prepared)
         portal.is_simple_query = True
         if multiple or portal.prepared.plan is None:

@@ -124,11 +124,16 @@ def _fixed_values(kind: str, values: tuple[Datum, ...], at: int, key: AccessKey)
     array = values[at]
     if not isinstance(array, ArrayValue):
         return []
+    present = [value for value in array.elements if value is not None]
+    if (bounds := INT_BOUNDS.get(key.type.base.name)) is not None:
+        low, high = bounds
+        present = [value for value in present if low <= value <= high]
     to_key = sort_key(key.type)
+    if to_key is None:
+        return sorted(set(present), reverse=key.descending)
     unique: dict[Any, Datum] = {}
-    for value in array.elements:
-        if value is not None and _representable(value, key.type):
-            unique.setdefault(value if to_key is None else to_key(value), value)
+    for value in present:
+        unique.setdefault(to_key(value), value)
     ordered = sorted(unique, reverse=key.descending)
     return [unique[k] for k in ordered]
 

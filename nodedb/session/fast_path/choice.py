@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 
 from nodedb.session.execution import as_of
 from nodedb.session.fast_path.base import FastBegin, FastCommit, FastRollback, FastStatement
-from nodedb.session.fast_path.compiled import FastCompiled
+from nodedb.session.fast_path.compiled import FastCompiled, FastTableQuery
 from nodedb.session.fast_path.local import FastChange, FastInsert, FastRead, FastWrite
 from nodedb.session.fast_path.partition_reads import FastPartitionRead
 from nodedb.session.fast_path.partition_writes import PartitionWrite
@@ -26,6 +26,7 @@ from sql.ast.utility import Begin, CommitStatement, Rollback
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext as Session
     from nodedb.session.context.prepared import PreparedStatement
+    from nodedb.session.plans.plan_cache import PreparedPlan
 
 __all__ = ["FastStatement", "fast_path_of"]
 
@@ -64,9 +65,7 @@ def fast_path_of(session: Session, prepared: PreparedStatement) -> FastStatement
         and plan.has_run_compiled
         and plan.checked_privileges
     ):
-        # A function such as ``txid_current`` leaves more to commit than a reader does.
-        is_plain = plan.site is not ExecutionSite.EFFECTS or plan.bound.runs_routines
-        return FastCompiled(session, prepared, plan) if plan.is_read_only and is_plain else None
+        return _query(session, prepared, plan)
     if point is None or point.needs_foreign_keys or not plan.checked_privileges:
         return None
     if point.kind == "get" and not plan.is_point_read:
@@ -78,6 +77,19 @@ def fast_path_of(session: Session, prepared: PreparedStatement) -> FastStatement
     return _write_class(point.kind, locks_at_leaders=locks_at_leaders)(
         session, prepared, plan, point
     )
+
+
+def _query(
+    session: Session, prepared: PreparedStatement, plan: PreparedPlan
+) -> FastCompiled | None:
+    """Return the fast path of a query that has a compiled plan."""
+    if not plan.is_read_only or plan.materialized or plan.plan.reach:
+        return None
+    if plan.site <= ExecutionSite.ROWS:
+        return FastTableQuery(session, prepared, plan)
+    # A function such as ``txid_current`` leaves more to commit than a reader does.
+    is_plain = plan.site is not ExecutionSite.EFFECTS or plan.bound.runs_routines
+    return FastCompiled(session, prepared, plan) if is_plain else None
 
 
 def _write_class(kind: str, *, locks_at_leaders: bool) -> type[FastWrite]:

@@ -5,11 +5,14 @@ Only the general path compiles. A statement comes here once its compiled plan ha
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
+from nodedb.kv.locks.table import ACCESS_SHARE
 from nodedb.session.execution import compiled
 from nodedb.session.fast_path.base import FastStatement
 from nodedb.session.plans.counted_vshard import NO_TABLE
+from nodedb.txn.rows.store import StatementStore
+from nodedb.txn.transaction import Transaction
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
@@ -17,14 +20,13 @@ if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext as Session
     from nodedb.session.context.prepared import PreparedStatement
     from nodedb.session.plans.plan_cache import PreparedPlan
-    from nodedb.txn.transaction import Transaction
     from sql.types.base import Datum, Row
 
 
 class FastCompiled(FastStatement):
     """A query, in a block or outside."""
 
-    __slots__ = ()
+    __slots__ = ("_catalog",)
 
     plan: PreparedPlan
 
@@ -32,6 +34,7 @@ class FastCompiled(FastStatement):
         super().__init__(session, prepared, plan)
         self.columns = session.result_columns(plan)
         self.manager = session.node.transactions
+        self._catalog = session.catalog()
 
     def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         """Admit the statement, run its plan, and end its transaction if it is alone in one."""
@@ -43,8 +46,7 @@ class FastCompiled(FastStatement):
         if not is_alone and self.usable_transaction(block) is None:
             return None
         now = self.start_clock()
-        session.catalog()  # This drops the reusable context if it has another catalog.
-        context = self.context_for(parameters, now, now if is_alone else block.started_at)
+        context = self._context(parameters, now, now if is_alone else block.started_at)
         whole = plan.compiled_for(context, session.settings.get)
         if whole is None:
             return None
@@ -63,6 +65,17 @@ class FastCompiled(FastStatement):
             block.abandon()
         return None
 
+    def _context(self, parameters: tuple[Datum, ...], now: int, began: int) -> Any:
+        """Return the reusable context, or a new one if it has another catalog or memory limit."""
+        session = self.session
+        context = session.point_context
+        if context is not None and (
+            context.catalog is not self._catalog
+            or context.memory.limit_bytes != session.settings.query_memory_bytes
+        ):
+            self._catalog, session.point_context = session.catalog(), None
+        return self.context_for(parameters, now, began)
+
     def _end(self, transaction: Transaction, rows: list[Row], *, is_alone: bool) -> FastPathOutcome:
         """End a statement whose plan has run. Raises 40001 in a block that can no longer commit."""
         self.rows, self.tag = rows, f"SELECT {len(rows)}"
@@ -76,3 +89,46 @@ class FastCompiled(FastStatement):
     def _vshard(self) -> int:
         vshard = self.plan.counted_vshard
         return -1 if vshard == NO_TABLE else vshard
+
+
+class FastTableQuery(FastCompiled):
+    """A query that uses nothing of its transaction but the rows that it sees.
+
+    Outside a block, with one data group, it needs neither a transaction nor locks. It reads the
+    newest applied state in one event-loop iteration, which is a snapshot (PROTOCOL rules 6, 11).
+    """
+
+    __slots__ = ("_reader",)
+
+    def __init__(self, session: Session, prepared: PreparedStatement, plan: PreparedPlan) -> None:
+        super().__init__(session, prepared, plan)
+        self._reader = Transaction(0, session.process_id, session.interrupts, 0)
+        """Stands for a transaction that has written nothing. The manager does not know it."""
+
+    def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
+        """Run the plan."""
+        session, plan, manager = self.session, self.plan, self.manager
+        block = session.block
+        if block.state != "idle" or not manager.coordination.has_one_log or block.is_placed:
+            return FastCompiled.run_with(self, parameters)
+        if not (self.is_current() and self.leadership.may_serve and compiled.is_allowed(session)):
+            return None
+        for relation_id in plan.lock_relations:
+            if not manager.locks.is_free(relation_id, ACCESS_SHARE):
+                return None
+        now = self.start_clock()
+        context = self._context(parameters, now, now)
+        whole = plan.compiled_for(context, session.settings.get)
+        if whole is None:
+            return None
+        reader = self._reader
+        context.store = StatementStore(manager, reader, manager.group.last_timestamp, 0)
+        rows = compiled.attempt(session, whole, context)
+        if rows is None:
+            return None
+        block.statistics.commits += 1
+        block.statistics.end_transaction(reader.counts, committed=True)
+        reader.counts.clear()
+        self.rows, self.tag = rows, f"SELECT {len(rows)}"
+        self._note(len(rows))
+        return True

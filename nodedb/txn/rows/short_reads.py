@@ -59,6 +59,10 @@ class SiteReader:
         index = self.index
         return self.space.key(values) if index is None else index.entry_key(values, ())[0]
 
+    def may_read_values(self, view: RowView) -> bool:
+        """Tell whether a group's values are all that a scan needs: no keys, writes or read set."""
+        return not (self.needs_keys or view.transaction.writes) and view.reads is None
+
     def of_items(self, view: RowView, items: list[Item], allowance: Allowance) -> list[Row]:
         """Return the rows of some keys with their payloads."""
         if self.entries is not None:
@@ -108,29 +112,37 @@ def scan_now(
         return
     reader: SiteReader = site.prepared or _prepare(site)
     view = store if store.routed is None else _home_view(store, reader)
+    size, scans = min(limit or FIRST_BATCH_ROWS, BATCH_ROWS), 1
     if spans is not None and len(spans) == 1:
-        values, last, has_first, has_last = spans[0]
+        allowance.spend(1)
+        values, last, has_first, has_last = span = spans[0]
         is_key = values is last and len(values) == reader.key_count and has_first and has_last
         if is_key and None not in values:
             key = reader.whole_key(values)
             payload = view.read_payload(key)
             store.count_scan(site.scanned, 1, payload is not None)
-            if payload is None:
-                allowance.spend(1)
-            else:
+            if payload is not None:
                 yield reader.of_items(view, [(key, payload)], allowance)
             return
-    allowance.spend(1 if spans is None else len(spans))
-    size = min(limit or FIRST_BATCH_ROWS, BATCH_ROWS)
-    keys = None if spans is None or reader.index is not None else reader.space.whole_keys(spans)
-    if keys is None:
-        ranges = reader.space.ranges(spans)
-        batches = _of_ranges(view, reader, ranges, size, allowance, reverse=site.reverse)
+        start, end = reader.space.range_of(span)
+        if start < end and not site.reverse and reader.may_read_values(view):
+            stored, bound = view.group.scan_values(start, end, view.timestamp, size, BATCH_BYTES)
+            store.count_scan(site.scanned, 1, len(stored))
+            if stored:
+                yield reader.of_values(view, stored, HEADER_BYTES, allowance)
+            if bound is None:
+                return
+            start, size, scans = bound, size * 4, 0
+        batches = _of_ranges(view, reader, site, [(start, end)], size, allowance)
     else:
-        keys.sort(reverse=site.reverse)
-        batches = _of_keys(view, reader, keys, size, allowance)
+        allowance.spend(1 if spans is None else len(spans))
+        keys = None if spans is None or reader.index else reader.space.whole_keys(spans)
+        if keys is None:
+            batches = _of_ranges(view, reader, site, reader.space.ranges(spans), size, allowance)
+        else:
+            keys.sort(reverse=site.reverse)
+            batches = _of_keys(view, reader, keys, size, allowance)
     is_cached = spans is None and limit is None and not site.reverse
-    scans = 1
     for rows in batches:
         if is_cached:
             allowance.spend(len(rows) * (_UNCACHED_COST - 1))
@@ -155,24 +167,13 @@ def _of_keys(
 def _of_ranges(
     view: RowView,
     reader: SiteReader,
+    site: ScanSite,
     ranges: list[tuple[bytes, bytes]],
     size: int,
     allowance: Allowance,
-    *,
-    reverse: bool = False,
 ) -> Iterator[list[Row]]:
     """Yield the rows of some ranges of keys."""
-    start, end = ranges[0]
-    is_plain = len(ranges) == 1 and not view.transaction.writes and view.reads is None
-    if is_plain and start < end and not (reverse or reader.needs_keys):
-        values, bound = view.group.scan_values(start, end, view.timestamp, size, BATCH_BYTES)
-        if values:
-            yield reader.of_values(view, values, HEADER_BYTES, allowance)
-            size *= 4
-        if bound is None:
-            return
-        ranges = [(bound, end)]
-    source = view.scan_keys(ranges, reverse=reverse, limit=size)
+    source = view.scan_keys(ranges, reverse=site.reverse, limit=size)
     while not source.is_done:
         if items := source.some_items():
             yield reader.of_items(view, items, allowance)
@@ -190,19 +191,40 @@ def find_now(
     allowance.spend(len(wanted))
     reader: SiteReader = site.prepared or _prepare(site)
     view = store if store.routed is None else _home_view(store, reader)
-    found: dict[Values, list[Row]] = {}
-    if len(wanted[0]) == reader.key_count:
-        encoded = list(map(reader.whole_key, wanted))
-        payloads = list(map(view.read_payload, encoded))
-        items = [item for item in zip(encoded, payloads, strict=True) if item[1] is not None]
-        rows = reader.of_items(view, cast("list[Item]", items), allowance) if items else []
-        present = (key for key, each in zip(wanted, payloads, strict=True) if each is not None)
-        found = {key: [row] for key, row in zip(present, rows, strict=True)}
-    else:
-        for key in wanted:
-            start = reader.space.partial(key)
-            ranges = [(start, prefix_end(start))]
-            for rows in _of_ranges(view, reader, ranges, FIRST_BATCH_ROWS, allowance):
-                found.setdefault(key, []).extend(rows)
+    find = _of_whole_keys if len(wanted[0]) == reader.key_count else _of_prefixes
+    found = find(view, reader, site, wanted, allowance)
     store.count_scan(site.scanned, len(wanted), sum(map(len, found.values())))
+    return found
+
+
+def _of_whole_keys(
+    view: RowView, reader: SiteReader, _site: ScanSite, keys: list[Values], allowance: Allowance
+) -> dict[Values, list[Row]]:
+    present, items = [], []
+    for key in keys:
+        encoded = reader.whole_key(key)
+        if (payload := view.read_payload(encoded)) is not None:
+            present.append(key)
+            items.append((encoded, payload))
+    rows = reader.of_items(view, items, allowance) if items else []
+    return {key: [row] for key, row in zip(present, rows, strict=True)}
+
+
+def _of_prefixes(
+    view: RowView, reader: SiteReader, site: ScanSite, keys: list[Values], allowance: Allowance
+) -> dict[Values, list[Row]]:
+    found: dict[Values, list[Row]] = {}
+    may_read_values, size = reader.may_read_values(view), FIRST_BATCH_ROWS
+    for key in keys:
+        start: bytes | None = reader.space.partial(key)
+        assert start is not None
+        end, rows = prefix_end(start), []
+        if may_read_values:
+            stored, start = view.group.scan_values(start, end, view.timestamp, size, BATCH_BYTES)
+            rows = reader.of_values(view, stored, HEADER_BYTES, allowance) if stored else []
+        if start is not None:
+            for more in _of_ranges(view, reader, site, [(start, end)], size, allowance):
+                rows += more
+        if rows:
+            found[key] = rows
     return found
