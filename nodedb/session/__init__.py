@@ -11,7 +11,7 @@ protocols of ``context.api``. Take ``UPDATE t SET n = 1 WHERE k > 5``:
    writes.
 5. ``statements.transaction_control`` commits, unless a transaction block is open.
 
-A prepared statement on one row by its key usually takes the ``fast_path`` instead.
+A short prepared statement usually takes the ``fast_path`` instead.
 
 Invariants:
 

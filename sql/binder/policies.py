@@ -9,7 +9,7 @@ Limits and differences: Row security
 
 * ``AS OF SYSTEM TIME`` applies today's policies and roles to the rows of that time, also in the
   tables that the policies look into: a role that was listed there then reads what was there then.
-* A policy with a sub-query costs a point statement its fast path. Queries under policies are never
+* A policy with a sub-query costs a statement its point plan. Queries under policies are never
   computed on columns.
 * The WHERE of ``ON CONFLICT DO UPDATE`` is not shown a hidden row unless it is leakproof. The
   statement fails (42501) where PostgreSQL may skip the row.

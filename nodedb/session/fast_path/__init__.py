@@ -1,6 +1,6 @@
-"""The fast path: prepared statements on one row that run without a portal or a coroutine.
+"""The fast path: short prepared statements that run without a portal or a coroutine.
 
-A client in a steady state repeats a few statements: read or write a row by its key, BEGIN, COMMIT.
+A client in a steady state repeats a few statements: read or write a few rows, BEGIN, COMMIT.
 For each of them ``choice.fast_path_of`` makes a ``base.FastStatement``, which belongs to the
 session and does the whole statement in one synchronous call. ``run`` has three outcomes:
 
@@ -17,7 +17,8 @@ returned None, and the general path would have waited for the lock.
 The invariant is that a statement that falls back has done nothing that the general path would not
 do as well.
 
-``local`` has the statements for rows in this process. ``routed`` has those for distributed
+``compiled`` has the statements with a compiled plan. The others have a point plan, for one row by
+its key: ``local`` has those for rows in this process. ``routed`` has those for distributed
 coordination, and ``optimistic`` their writes without locks. ``partition_reads`` and
 ``partition_writes`` find the partition first. ``waiting`` lies between the two paths: it uses a
 coroutine, but no portal.
