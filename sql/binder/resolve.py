@@ -35,21 +35,32 @@ _RANK: Final = {"implicit": 0, "assignment": 1, "explicit": 2}
 
 
 class ResolverMemory(NamedTuple):
-    """The answers that were found in one registry."""
+    """The answers that were found in one registry, beside one set of users' casts."""
 
     pathways: dict[tuple[SqlType, SqlType, str], tuple[Pathway, Cast | None]]
     operators: dict[object, Operator | Literal["ambiguous"] | None]
     calls: dict[object, list[Candidate]]
+    cast_signatures: frozenset[tuple[int, ...]] = frozenset()
+    """The OIDs of source and target of each of these casts."""
 
 
 class Resolver:
     """Look-ups over one registry, with answers remembered (a registry never changes).
 
-    One that knows ``user_cast`` serves a single statement. It may use a ``shared`` memory if
-    its catalog has casts only between two types of users, for those are never remembered.
+    One that knows ``user_cast`` serves a single statement. It may use a ``shared`` memory with
+    others whose catalogs have casts of the same types, contexts and methods. Those casts
+    themselves are never remembered, nor are the ways between two types of users.
     """
 
-    __slots__ = ("_calls", "_is_sharing", "_operators", "_pathways", "_user_cast", "registry")
+    __slots__ = (
+        "_calls",
+        "_cast_signatures",
+        "_is_sharing",
+        "_operators",
+        "_pathways",
+        "_user_cast",
+        "registry",
+    )
 
     def __init__(
         self,
@@ -60,7 +71,8 @@ class Resolver:
         self.registry = registry
         self._user_cast = user_cast
         self._is_sharing = shared is not None
-        self._pathways, self._operators, self._calls = shared or ResolverMemory({}, {}, {})
+        memory = shared or ResolverMemory({}, {}, {})
+        self._pathways, self._operators, self._calls, self._cast_signatures = memory
 
     def pathway(
         self, source: SqlType, target: SqlType, context: CastContext
@@ -73,9 +85,14 @@ class Resolver:
         found = self._pathways.get(key)
         if found is None:
             found = self._find_pathway(source.base, target.base, context)
-            if not (source.descriptor_id and target.descriptor_id):
+            if not self._may_have_user_cast(source, target):
                 self._pathways[key] = found
         return found
+
+    def _may_have_user_cast(self, source: SqlType, target: SqlType) -> bool:
+        if source.descriptor_id and target.descriptor_id:
+            return True
+        return (source.base.oid, target.base.oid) in self._cast_signatures
 
     def _find_pathway(
         self, source: SqlType, target: SqlType, context: CastContext
@@ -83,7 +100,7 @@ class Resolver:
         if source is target:
             return "relabel", None
         cast = self.registry.find_cast(source, target)
-        may_have_own = not self._is_sharing or (source.descriptor_id and target.descriptor_id)
+        may_have_own = not self._is_sharing or self._may_have_user_cast(source, target)
         if cast is None and self._user_cast is not None and may_have_own:
             cast = self._user_cast(source, target, context)
         if cast is not None:

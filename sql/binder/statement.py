@@ -6,9 +6,8 @@ where ``purpose`` says what they may contain.
 
 from __future__ import annotations
 
-from collections import defaultdict
 from contextlib import nullcontext
-from functools import partial
+from functools import lru_cache, partial
 from typing import TYPE_CHECKING, Final, Literal
 
 from sql.ast.pins import pins_of
@@ -69,7 +68,7 @@ _KINDS: Final[dict[str, Kind]] = {
     "Delete": "delete",
     "Merge": "merge",
 }
-_MEMORIES: Final[dict[Registry, ResolverMemory]] = defaultdict(lambda: ResolverMemory({}, {}, {}))
+_MEMORIES_MAX: Final = 32
 _SUBQUERY: Final = {
     "default": "cannot use subquery in DEFAULT expression",
     "check": "cannot use subquery in check constraint",
@@ -103,9 +102,17 @@ _IMMUTABLE: Final = {
 _HANDLER_MODULES: Final = (calls, comparison, current_row, expression, subquery, subscripts)
 
 
+@lru_cache(_MEMORIES_MAX)
+def _memory(
+    _registry: Registry, casts: tuple[tuple[tuple[int, ...], str, str], ...]
+) -> ResolverMemory:
+    """Return what resolvers share beside users' casts of these types, contexts and methods."""
+    return ResolverMemory({}, {}, {}, frozenset(signature for signature, _, _ in casts))
+
+
 def resolver_for(registry: Registry) -> Resolver:
     """Return a resolver that knows built-ins only."""
-    return Resolver(registry, shared=_MEMORIES[registry])
+    return Resolver(registry, shared=_memory(registry, ()))
 
 
 def new_state(
@@ -113,8 +120,8 @@ def new_state(
 ) -> BindState:
     """Make the state of one binding run."""
     assert HANDLERS
-    shared = None if catalog.user_casts() else _MEMORIES[registry]
-    resolver = Resolver(registry, partial(user_cast, catalog), shared)
+    casts = tuple([(each.signature, each.context, each.method) for each in catalog.user_casts()])
+    resolver = Resolver(registry, partial(user_cast, catalog), _memory(registry, casts))
     return BindState(catalog, resolver, parameter_types, bind_query)
 
 

@@ -114,6 +114,13 @@ def name_place(descriptor: Descriptor) -> tuple[str, int, str]:
     return descriptor.NAMES, descriptor.parent_id, descriptor.name
 
 
+def _leaves_definitions(changed: Descriptor | None) -> bool:
+    """Tell whether an object is a relation, or the schema of a session's temporary objects."""
+    if isinstance(changed, Schema):
+        return changed.name.startswith("pg_temp_")
+    return changed is None or isinstance(changed, Table | View | Sequence)
+
+
 def _forget(names: SharedMap[KeyT, int], name: KeyT, number: int) -> None:
     """Remove a name unless another object has taken it already."""
     if names.get(name) == number:
@@ -154,6 +161,7 @@ class CatalogSnapshot:
         "_users",
         "_within",
         "database_id",
+        "definitions",
         "next_id",
         "schema_version",
     )
@@ -163,6 +171,8 @@ class CatalogSnapshot:
         self.next_id = 16384
         self.database_id = 0
         """The one database whose objects it has, 0 for all."""
+        self.definitions = object()
+        """Shared by snapshots that differ only in relations and temporary schemas."""
         self._within: dict[int, CatalogSnapshot] = {}
         self._by_id: _Descriptors = SharedMap()
         self._relations: SharedMap[tuple[int, str], int] = SharedMap()
@@ -213,7 +223,9 @@ class CatalogSnapshot:
         new._named = self._named.copy()
         new._type_owners = self._type_owners.copy()
         new._users = self._users.copy()
-        put_list = list(puts)
+        put_list, deletes = list(puts), list(deletes)
+        is_alike = all(map(_leaves_definitions, [*put_list, *map(self.get, deletes)]))
+        new.definitions = self.definitions if is_alike else object()
         if schema_version != self.schema_version:
             # A committed change, not what a transaction sees of its own.
             put_list = [d.committed() if isinstance(d, Enum) else d for d in put_list]

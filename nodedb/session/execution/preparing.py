@@ -45,17 +45,23 @@ PAUSED_ATTEMPTS_MAX: Final = 3
 def plan_key(session: SessionContext) -> tuple[object, ...] | None:
     """Return what a plan depends on beside its text, the catalog's version first.
 
-    None while uncommitted DDL makes caching unsafe.
+    None where no version says what the session sees: it has uncommitted DDL, or an old snapshot.
     """
-    overlay = session.block.overlay
-    if overlay is not None and overlay.is_changed:
-        return None
+    return _if_committed(_cache_key(session))
+
+
+def _if_committed(key: PlanKey | None) -> PlanKey | None:
+    return None if key is None or key[0] is None else key
+
+
+def _cache_key(session: SessionContext) -> PlanKey | None:
+    """Return ``plan_key``, or for uncommitted DDL the same with None for the version."""
     catalog = session.catalog()
     if _readable_catalog(session) is not catalog:
         return None
-    settings = session.settings
+    settings, overlay = session.settings, session.block.overlay
     return (
-        catalog.snapshot.schema_version,
+        None if overlay is not None and overlay.is_changed else catalog.snapshot.schema_version,
         session.database_id,
         session.user_id,
         settings.search_path_version if catalog.temp_schema_id else 0,
@@ -97,7 +103,7 @@ def plan(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan:
     if known is not None and key is not None and key == prepared.plan_key:
         prepared.plan_epoch = settings.search_path_version
         return known
-    made, key, snapshot = _plan_anew(session, prepared, key)
+    made, key, snapshot = _plan_anew(session, prepared)
     if key is None:
         admit(session, made)
     columns = session.result_columns(made)
@@ -126,13 +132,13 @@ def plan_sent(session: SessionContext, prepared: PreparedStatement) -> PreparedP
 
 
 def _plan_anew(
-    session: SessionContext, prepared: PreparedStatement, key: PlanKey | None
+    session: SessionContext, prepared: PreparedStatement
 ) -> tuple[PreparedPlan, PlanKey | None, CatalogSnapshot]:
     """Return a plan that fits its tables as they are, and the key and catalog it was made for."""
     assert prepared.statement is not None
     attempts_left = 0 if prepared.is_shared else PAUSED_ATTEMPTS_MAX
     while True:
-        snapshot = session.catalog().all_databases
+        snapshot, key = session.catalog().all_databases, _cache_key(session)
         made = session.node.plans.plan(
             as_dml(prepared.statement),
             prepared.text,
@@ -146,9 +152,8 @@ def _plan_anew(
             may_pause=attempts_left > 0,
         )
         if not attempts_left or made.is_good_in(session.catalog().all_databases, snapshot):
-            return made, key, snapshot
+            return made, _if_committed(key), snapshot
         attempts_left -= 1
-        key = plan_key(session)
 
 
 def suited_plan(

@@ -1,10 +1,12 @@
 """The plan cache: from text (or a parsed statement) to something that can be executed many times.
 
 A plan is good for one catalog version, search path, database and role: all four are in the key, so
-a changed catalog never meets an old plan, and old plans fall out at the end of the LRU. Only plans
-of system tables are taken over (``nodedb.session.plans.asked_catalog``). The session's rules
-(``sql.parser.rules``) are in the key too, where they are not the usual ones. Sessions with
-uncommitted DDL bypass the cache.
+a changed catalog never meets an old plan, and old plans fall out at the end of the LRU. The
+session's rules (``sql.parser.rules``) are in the key too, where they are not the usual ones.
+
+The newest plan of a text is also kept without the version. Another catalog, or a transaction with
+uncommitted DDL, takes it over if it answers all that planning has asked in the same way
+(``nodedb.session.plans.asked_catalog``). Privileges are then checked again.
 """
 
 from __future__ import annotations
@@ -64,7 +66,6 @@ if TYPE_CHECKING:
     from sql.ast.utility import Statement
     from sql.binder.bound import BoundStatement
     from sql.binder.names import VariableResolver
-    from sql.catalog.catalog import Catalog
     from sql.catalog.snapshot import CatalogSnapshot
     from sql.functions.context import ExecutionContext
     from sql.functions.programs import RowFields
@@ -74,8 +75,6 @@ if TYPE_CHECKING:
     from sql.types.base import SqlType
 
 ENTRIES_MAX: Final = 2048
-LASTING_MAX: Final = 256
-"""Plans of system tables that are kept when the catalog changes."""
 TEXT_BYTES_MAX: Final = 64 * 1024
 """Longer texts are not worth their memory: they are bulk loads, seldom repeated."""
 SHORT_TEXT_BYTES_MAX: Final = 4096
@@ -147,6 +146,7 @@ class PreparedPlan:
         plan: PhysicalPlan,
         catalog: SessionCatalog,
         written_name: str = "",
+        variants: Variants | None = None,
     ) -> None:
         self.written_name = written_name or bound.kind.upper()
         """What PostgreSQL calls it where writing is refused."""
@@ -158,7 +158,7 @@ class PreparedPlan:
         self._may_be_gateway: bool | None = None
         self._checks_by_routines: bool | None = None
         self._snapshot_tables: tuple[Table, ...] | Literal["unknown"] | None = "unknown"
-        self._variants = Variants(bound, plan) if plan.guesses else None
+        self._variants = variants or (Variants(bound, plan) if plan.guesses else None)
         self.checked_privileges = False
         self.columns: tuple[Any, ...] | None = None
         self.is_read_only = bound.kind == "select" and not writes_or_locks(bound)
@@ -192,6 +192,18 @@ class PreparedPlan:
         self.materialized = tuple(view for view in found if is_materialized(view))
         """Materialized views that are read."""
         self.counted_vshard = counted_vshard(map(catalog.snapshot.get, bound.relations))
+
+    def taken_over_by(self, catalog: SessionCatalog) -> PreparedPlan:
+        """Return the same plan for a catalog that it suits, without what was found in its own."""
+        taken = PreparedPlan(self.bound, self.plan, catalog, self.written_name, self._variants)
+        taken.columns, taken._site = self.columns, self._site
+        taken._reads_rows_and_catalog = self._reads_rows_and_catalog
+        return taken
+
+    @property
+    def needed_ids(self) -> tuple[int, ...]:
+        """The relations that it locks or takes bounds from, and the routines that it calls."""
+        return *self.lock_relations, *self.checked_relations, *self.bound.routines, *self._bounding
 
     def suited(self, context: ExecutionContext, catalog: SessionCatalog, mode: str) -> PhysicalPlan:
         """Return the plan for an execution's values, as ``plan_cache_mode`` wants it."""
@@ -255,9 +267,9 @@ class PreparedPlan:
 
         Then it is as if it had held its locks since it was planned.
         """
-        needed = (*self.lock_relations, *self.checked_relations, *self.bound.routines)
-        needed += tuple(self._bounding)
-        return later is planned_in or all(later.get(n) == planned_in.get(n) for n in needed)
+        return later is planned_in or all(
+            later.get(n) == planned_in.get(n) for n in self.needed_ids
+        )
 
     def checks_by_routines(self, catalog: SessionCatalog) -> bool:
         """Tell whether its domains' constraints, which no plan holds, may run programs."""
@@ -416,14 +428,34 @@ def _text_bytes(key: PlanKey) -> int:
     return len(text)
 
 
+class _LastingPlan:
+    """A plan with what it was made from, as the last catalog to ask for it has it."""
+
+    __slots__ = ("_answers", "_catalog_identity", "_plan")
+
+    def __init__(self, answers: Answers, plan: PreparedPlan, catalog: SessionCatalog) -> None:
+        self._answers = answers
+        self._plan = plan
+        self._catalog_identity = catalog.snapshot.identity
+
+    def plan_in(self, catalog: SessionCatalog) -> PreparedPlan | None:
+        """Return the plan for a catalog, None if it does not suit that."""
+        if catalog.snapshot.identity is not self._catalog_identity:
+            if not self._answers.are_those_of(catalog):
+                return None
+            self._plan = self._plan.taken_over_by(catalog)
+            self._catalog_identity = catalog.snapshot.identity
+        return self._plan
+
+
 class PlanCache:
     """Parsed statements and plans, shared by all sessions of a node."""
 
     def __init__(self, entries_max: int = ENTRIES_MAX) -> None:
         self._parsed: LruCache[Statement] = LruCache(entries_max)
         self._plans: LruCache[PreparedPlan] = LruCache(entries_max)
-        self._lasting: LruCache[tuple[Answers, PreparedPlan]] = LruCache(LASTING_MAX)
-        """Plans of queries of system tables, which outlive the catalog."""
+        self._lasting: LruCache[_LastingPlan] = LruCache(entries_max)
+        """The newest plans, whatever the catalog's version."""
         self.number_shapes = NumberShapes()
         self.normalized: LruCache[Any] = LruCache(entries_max)
         """Prepared statements of simple-protocol texts whose literals became parameters."""
@@ -478,45 +510,41 @@ class PlanCache:
     ) -> PreparedPlan:
         """Return a plan, from the cache when ``text`` was planned under the same catalog.
 
-        ``plan_key`` begins with the catalog's version. It says which rules are the session's, and
-        which methods it avoids, too. With ``may_pause`` others may run meanwhile, and ``catalog``
-        may be an old one afterwards.
+        ``plan_key`` begins with the catalog's version, or with None for uncommitted DDL. It says
+        which rules are the session's, and which methods it avoids, too. With ``may_pause`` others
+        may run meanwhile, and ``catalog`` may be an old one afterwards.
         """
         is_kept = plan_key is not None and names is None and 0 < len(text) <= TEXT_BYTES_MAX
-        key = (text, tuple(parameter_types), plan_key, fixed_parameters)
-        if is_kept:
-            found = self._plans.find(key)
-            if found is not None:
-                self.hits += 1
-                return found
-            self.misses += 1
-        lasting_key = (text, tuple(parameter_types), (plan_key or ())[1:], fixed_parameters)
-        if is_kept:
-            lasting = self._lasting.find(lasting_key)
-            if lasting is not None and lasting[0].are_those_of(catalog):
-                plan = lasting[1]
-                plan.checked_privileges = False
-                self._plans.store(key, plan)
-                return plan
-        asked = AskedCatalog(catalog)
-        make = partial(
-            self._make,
-            statement,
-            parameter_types,
-            catalog,
-            asked,
-            fixed_parameters=fixed_parameters,
-            rules=rules,
-            avoided=avoided,
-            names=names,
-            may_be_long=not 0 < len(text) <= SHORT_TEXT_BYTES_MAX,
-        )
-        plan = self_contained(make) if may_pause else make()
-        if is_kept:
+        version, *meaning = plan_key or (None,)
+        types = tuple(parameter_types)
+        key = (text, types, plan_key, fixed_parameters)
+        if is_kept and (plan := self._plans.find(key)) is not None:
+            self.hits += 1
+            return plan
+        lasting_key = (text, types, fixed_parameters, *meaning)
+        lasting = self._lasting.find(lasting_key) if is_kept else None
+        if lasting is not None and (plan := lasting.plan_in(catalog)) is not None:
+            self.hits += 1
+        else:
+            self.misses += is_kept
+            asked = AskedCatalog(catalog) if is_kept else None
+            make = partial(
+                self._make,
+                statement,
+                parameter_types,
+                cast("SessionCatalog", asked or catalog),
+                fixed_parameters=fixed_parameters,
+                rules=rules,
+                avoided=avoided,
+                names=names,
+                may_be_long=not 0 < len(text) <= SHORT_TEXT_BYTES_MAX,
+            )
+            plan = self_contained(make) if may_pause else make()
+            has_user_types = any(each is not None and each.descriptor_id for each in types)
+            if asked and (answers := asked.finish(plan.needed_ids, has_user_types=has_user_types)):
+                self._lasting.store(lasting_key, _LastingPlan(answers, plan, catalog))
+        if is_kept and version is not None:
             self._plans.store(key, plan)
-            answers = asked.answers()
-            if answers is not None and plan.is_read_only:
-                self._lasting.store(lasting_key, (answers, plan))
         return plan
 
     def find(
@@ -533,7 +561,6 @@ class PlanCache:
         statement: DmlStatement,
         parameter_types: Sequence[SqlType | None],
         catalog: SessionCatalog,
-        asked: AskedCatalog,
         *,
         fixed_parameters: bool,
         rules: Rules,
@@ -547,7 +574,7 @@ class PlanCache:
         """
         bound = bind_statement(
             statement,
-            cast("Catalog", asked),
+            catalog,
             parameter_types,
             fixed_parameters=fixed_parameters,
             variables=None if names is None else names.variables,

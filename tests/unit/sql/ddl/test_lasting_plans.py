@@ -1,4 +1,4 @@
-"""Plans of system tables are taken over when the catalog changes, as long as they mean the same."""
+"""Plans are taken over when the catalog changes, as long as they mean the same."""
 
 import pytest
 
@@ -37,8 +37,9 @@ def test_a_query_of_system_tables_is_planned_once(env, planner, text):
     first = planner.plan(text)
     first.checked_privileges = True
     env.run("create table other (a int); drop table t")
-    assert planner.plan(text) is first
-    assert not first.checked_privileges  # The role may have lost some meanwhile.
+    taken = planner.plan(text)
+    assert taken.plan is first.plan
+    assert not taken.checked_privileges  # The role may have lost some meanwhile.
 
 
 @pytest.mark.parametrize(
@@ -51,10 +52,12 @@ def test_a_query_of_system_tables_is_planned_once(env, planner, text):
         "select null::t from pg_class",
     ],
 )
-def test_what_refers_to_a_users_object_is_planned_anew(env, planner, text):
+def test_what_refers_to_a_users_object_is_planned_anew_when_that_changes(env, planner, text):
     first = planner.plan(text)
     env.run("create table other (a int)")
-    assert planner.plan(text) is not first
+    assert planner.plan(text).plan is first.plan
+    env.run("drop table t; drop type mood; create table t (a int); create type mood as enum ('ok')")
+    assert planner.plan(text).plan is not first.plan
 
 
 def test_a_name_that_means_something_else_now_is_planned_anew(env, planner):
@@ -62,7 +65,7 @@ def test_a_name_that_means_something_else_now_is_planned_anew(env, planner):
     text = "select * from pg_am"
     first = planner.plan(text)
     env.run("create table other (a int)")
-    assert planner.plan(text) is first
+    assert planner.plan(text).plan is first.plan
     env.run("create table pg_am (mine int)")
     assert [column.name for column in planner.plan(text).plan.columns] == ["mine"]
 
@@ -71,4 +74,4 @@ def test_many_more_relations_may_want_another_plan(env, planner):
     text = "select relname from pg_class"
     first = planner.plan(text)
     env.run(";".join(f"create table more{n} (a int)" for n in range(5)))
-    assert planner.plan(text) is not first
+    assert planner.plan(text).plan is not first.plan
