@@ -271,8 +271,13 @@ class Watch:
         return kind
 
     def _has_had(self, frame: FrameType, ticks: int) -> bool:
-        """Tell whether a call has been running for so many ticks."""
-        if self._seen != id(frame):
+        """Tell whether a call has been running for so many ticks.
+
+        The frame of a later call often has the same address, so the one that was seen is marked.
+        Its flag for tracers serves for that: a reference would keep its values alive.
+        """
+        if self._seen != id(frame) or frame.f_trace_lines:
+            frame.f_trace_lines = False
             self._seen, self._ticks = id(frame), 0
         self._ticks += 1
         return self._ticks >= ticks

@@ -19,6 +19,7 @@ from nodedb.runtime.preemption import QUIET_TICKS, YOUNG_OBJECTS_MAX, Watch
 from nodedb.session.execution.preparing import PAUSED_ATTEMPTS_MAX
 from sql.binder import literal, statement
 from sql.errors import QueryCanceled
+from sql.functions.long_calls import TakesLong, falls_back
 from sql.parser import cursor
 from sql.planner import variants
 from sql.plpgsql import language
@@ -285,3 +286,18 @@ def test_young_objects_are_collected_early_and_all_only_when_it_is_quiet() -> No
     finally:
         gc.set_threshold(*before)
         gc.enable()
+
+
+def test_ticks_in_different_calls_do_not_add_up() -> None:
+    watch, names = Watch(), {"here": sys._getframe}
+    exec(compile("def value(tick): tick(0, here())", "<plan>", "exec"), names)
+
+    @falls_back()
+    def compute(ticks: int) -> None:
+        for _ in range(ticks):
+            names["value"](watch.on_tick)
+
+    for _ in range(20):
+        compute(1)
+    with pytest.raises(TakesLong):
+        compute(2)
