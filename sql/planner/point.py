@@ -11,15 +11,15 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import cache, partial
 from itertools import count
-from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
 from sql.binder.view_target import stands_for_view
 from sql.catalog.keys import key_positions
 from sql.catalog.triggers import is_active
-from sql.executor.triggers import NO_COLUMNS, decide
+from sql.executor.triggers import NO_COLUMNS, decide, picker
 from sql.functions.long_calls import TakesLong
+from sql.functions.trigger_functions import are_identical
 from sql.planner.access import Sargable, sargables
 from sql.planner.codegen import Writer, condition_function, positions, row_function
 from sql.planner.members import member_plan
@@ -259,7 +259,7 @@ def _change(plan: Any, catalog: Catalog) -> PointPlan | None:
         project = _project(plan.returning, new_ids)
     keys, made = assigned_keys(table, changed, assignments, positions(layout, "row"))
     make_modification = partial(point_modification, plan.target, scan.columns, assignments)
-    referenced = bool(table.referenced_by)
+    referenced = bool(table.referenced_by and keys)
     refers = any(changed.intersection(key.columns) for key in table.foreign_keys)
     return PointPlan(
         "update",
@@ -327,12 +327,12 @@ def _firing(table: Table, codes: Sequence[TriggerCode]) -> Callable[..., Row]:
     otherwise it falls back, which it can because they have had no effect yet.
     """
     referring = (position for key in table.foreign_keys for position in key.columns)
-    keys = itemgetter(*key_positions(table), *table.clustering_key, *referring)
+    keys = picker([*key_positions(table), *referring])
     are_conditions_pure = all(code.is_condition_pure for code in codes)
 
     def fire(old: Row | None, new: Row, context: ExecutionContext) -> Row:
         row = decide(codes, old, new, context) if are_conditions_pure else None
-        if row is None or (old is not None and keys(row) != keys(new)):
+        if row is None or (old is not None and not are_identical(keys(row), keys(new))):
             raise TakesLong
         return row
 
