@@ -664,6 +664,7 @@ class Connection:
             return False
         if (gate := self._gate) is not None:
             self._repeatable = data if session.transaction_status == b"I" else None
+        fast_path = None
         try:
             template: Template | None
             if (known := recognise(self._templates, data)) is not None:
@@ -680,7 +681,7 @@ class Connection:
                 fast_path = found[0]
                 outcome = fast_path.run_with(found[1])
         except Exception as error:  # noqa: BLE001  the coroutine reports it like any other
-            self._fail_directly(error)
+            self._fail_directly(error, fast_path)
             return True
         if outcome is None:
             self.has_fallen_back = template is None or not fast_path.is_outdated()
@@ -787,7 +788,7 @@ class Connection:
         try:
             outcome = fast_path.finish()
         except Exception as error:  # noqa: BLE001  the coroutine reports it like any other
-            self._fail_directly(error)
+            self._fail_directly(error, fast_path)
             return
         if outcome is True:
             self._send_answer(self.session, fast_path, template)
@@ -849,12 +850,13 @@ class Connection:
                 return True
         return False
 
-    def _fail_directly(self, error: Exception) -> None:
+    def _fail_directly(self, error: Exception, fast_path: FastPath | None = None) -> None:
         """Hand an error to the coroutine, as one of a statement that was complete."""
         waiter = self._input
         assert waiter is not None
         self._input = None
-        if self._repeatable is not None and isinstance(error, SurelyNotCommitted):
+        is_lost = isinstance(error, SurelyNotCommitted)
+        if is_lost and self._repeatable is not None and (not fast_path or fast_path.is_repeatable):
             self.begin_again(self._repeatable)
             waiter.set_result(None)
             return

@@ -556,7 +556,7 @@ class ForwardedConnection(Connection):
         try:
             outcome = forwarded.begin_commit()
         except Exception as error:  # noqa: BLE001  the coroutine reports it like any other
-            self._fail_request(error)
+            self._fail_request(error, fast_path)
             return
         if outcome is None:
             self.is_ending = False
@@ -582,17 +582,17 @@ class ForwardedConnection(Connection):
         try:
             self._forwarded.finish_commit()
         except Exception as error:  # noqa: BLE001  the coroutine reports it like any other
-            self._fail_request(error)
+            self._fail_request(error, fast_path)
             return
         self.is_ending = False
         self._forwarded.send_draft()
         assert self._input is not None
         self._take_what_came(self._input)
 
-    def _fail_request(self, error: Exception) -> None:
+    def _fail_request(self, error: Exception, fast_path: FastPath) -> None:
         self.is_ending = False
         self._forwarded.drop_draft()
-        self._fail_directly(error)
+        self._fail_directly(error, fast_path)
 
     async def _end_recorded(self, session: FrontEndSession, *, is_simple: bool) -> None:
         self.is_ending = True

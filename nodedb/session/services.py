@@ -5,6 +5,7 @@ Variables, sequences, advisory locks, other sessions, timers.
 
 from __future__ import annotations
 
+from contextlib import nullcontext
 from functools import cached_property
 from typing import TYPE_CHECKING
 
@@ -119,6 +120,8 @@ class Services:
         """Advance a sequence."""
         if not sequence.temporary_session:
             self._session.check_writable("nextval()")
+        if (tentative := self._session.sequence_values.tentative) is not None:
+            return tentative(sequence)
         sequence = await open_sequence(self._session, sequence)
         session, sequences = self._session, self._session.node.sequences
         session.block.note_other_effects()
@@ -132,7 +135,8 @@ class Services:
 
     def drawing(self, sequence_ids: tuple[int, ...], rows: int) -> AbstractContextManager[None]:
         """Have the values for a batch of rows asked for together."""
-        return self._session.sequence_values.drawing(sequence_ids, rows)
+        values = self._session.sequence_values
+        return values.drawing(sequence_ids, rows) if values.tentative is None else nullcontext()
 
     def currval(self, sequence: Sequence) -> int:
         """Return the session's last value."""

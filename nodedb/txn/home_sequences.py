@@ -94,6 +94,11 @@ class HomeSequences:
             in_background(self._reserve_ahead(kept, wanted))
         return drawn
 
+    def running_of(self, sequence: Sequence) -> RunningSequence | None:
+        """Return the value from which ``draw_reserved`` draws, if there is one."""
+        kept = self._kept.get(sequence.storage_id)
+        return None if kept is None else kept.running
+
     async def draw(self, sequence: Sequence, wanted: int, epoch: int) -> tuple[int, int]:
         """Return the first of up to ``wanted`` values, and their number. 2200H at the end."""
         while (drawn := self.draw_reserved(sequence, wanted, epoch)) is None:

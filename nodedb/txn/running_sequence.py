@@ -9,7 +9,7 @@ from nodedb.runtime.waiter import Waiter
 from sql.errors import SequenceGeneratorLimitExceeded
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
 
     from sql.catalog.descriptor import Sequence
 
@@ -111,6 +111,17 @@ class RunningSequence:
         self.last, self.is_called = first + (count - 1) * sequence.increment, True
         self.remaining -= count
         return first, count
+
+    def undoing(self) -> Callable[[], None]:
+        """Return what undoes the next draw of one value, provided that nobody has drawn since."""
+        last, is_called, generation = self.last, self.is_called, self.generation
+
+        def put_back() -> None:
+            if self.generation == generation:  # Else another leader's value has been adopted.
+                self.last, self.is_called = last, is_called
+                self.remaining += not self.is_private
+
+        return put_back
 
 
 def limit_reached(sequence: Sequence) -> SequenceGeneratorLimitExceeded:

@@ -31,6 +31,8 @@ from nodedb.txn.running_sequence import PREALLOCATED_MAX, RunningSequence
 from sql.errors import NumericValueOutOfRange, SqlError
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from nodedb.runtime.waiter import Interrupts, Waiter
     from nodedb.txn.manager import TransactionManager
     from sql.catalog.descriptor import Sequence
@@ -67,6 +69,12 @@ class LeaderKeeper(SequenceKeeper, Protocol):
 
 class HomeKeeper(SequenceKeeper, Protocol):
     """The way to the leaders of homes."""
+
+    def running_here(self, sequence: Sequence) -> RunningSequence | None:
+        """Return a sequence's running value, if this process has one."""
+
+    def draw_reserved(self, sequence: Sequence, epoch: int) -> tuple[int, int] | None:
+        """Draw one value from that; None if it takes waiting, or another process leads the home."""
 
     async def give_back_all(self) -> None:
         """Store the exact values that this process keeps, before it stops."""
@@ -137,6 +145,34 @@ class Sequences:
         if running is None or running.remaining < wanted:
             return None
         return self._take(sequence, running, wanted)
+
+    def draw_now(self, sequence: Sequence, count: int) -> tuple[int, Callable[[], None]] | None:
+        """Draw a value unless that takes waiting or a request, and return what puts it back.
+
+        Values can be put back only in the step that has drawn them, the last one first. ``count``
+        is how many the statement has drawn with this one: as many are reserved for the next one.
+        """
+        is_shared = self.is_shared(sequence)
+        if not is_shared:
+            running = self._running.get(sequence.storage_id or sequence.id)
+        elif sequence.home and sequence.cache == 1:
+            running = self.at_homes.running_here(sequence)
+        else:
+            return None
+        if running is None:
+            return None
+        put_back = running.undoing()
+        if running.is_private:
+            running.last, running.is_called = running.following(sequence), True
+            return running.last, put_back
+        if is_shared:
+            drawn = self.at_homes.draw_reserved(sequence, self._manager.epoch)
+            self.home_value_count += drawn is not None
+        else:
+            drawn = self.draw_reserved(sequence, 1)
+            if count > 1 and drawn is not None and running.needs_more(count):
+                in_background(self._reserve_ahead(sequence, running, count))
+        return None if drawn is None else (drawn[0], put_back)
 
     async def draw_here(self, sequence: Sequence, wanted: int) -> tuple[int, int]:
         """Return the first of the values given, and how many they are. 2200H at the end."""

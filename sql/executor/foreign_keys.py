@@ -170,6 +170,10 @@ class DeferredChecks:
         self._events, self._byte_count = mark.events, mark.byte_count
         del self._events[mark.length :]
 
+    def keep_first(self, count: int) -> None:
+        """Forget the last events, which hold no rows."""
+        del self._events[count:]
+
     def concern(self, table_id: int) -> bool:
         """Tell whether something waits that writing this table has left."""
         return any(event.table_id == table_id for event in self._events)
@@ -180,7 +184,7 @@ class DeferredChecks:
 
 
 @dataclass(frozen=True, slots=True)
-class _DeferredKeys:
+class DeferredKeys:
     """Keys of child rows that need a parent, or of parents that must have no child left."""
 
     noted: Constraint
@@ -189,10 +193,12 @@ class _DeferredKeys:
 
     @property
     def constraint(self) -> ForeignKey:
+        """The foreign key."""
         return self.noted.key
 
     @property
     def table_id(self) -> int:
+        """The table that was written."""
         return (self.noted.child if self.of_children else self.noted.parent).id
 
     async def run(self, context: ExecutionContext) -> None:
@@ -218,13 +224,13 @@ async def run_deferred(
 
 def _merged(events: list[DeferredEvent]) -> Iterator[DeferredEvent]:
     """Make one check of a constraint's keys where no trigger comes between them."""
-    for are_keys, run in groupby(events, lambda event: isinstance(event, _DeferredKeys)):
+    for are_keys, run in groupby(events, lambda event: isinstance(event, DeferredKeys)):
         if not are_keys:
             yield from run
             continue
-        alike: dict[tuple[int, bool], list[_DeferredKeys]] = {}
+        alike: dict[tuple[int, bool], list[DeferredKeys]] = {}
         for event in run:
-            assert isinstance(event, _DeferredKeys)
+            assert isinstance(event, DeferredKeys)
             alike.setdefault((event.constraint.id, event.of_children), []).append(event)
         for parts in alike.values():
             yield replace(parts[0], keys=tuple(dict.fromkeys(chain(*(p.keys for p in parts)))))
@@ -361,7 +367,8 @@ class ForeignKeyWork:
         self._source = weakref.ref(source)
 
     @property
-    def _targets(self) -> TargetSource:
+    def targets(self) -> TargetSource:
+        """The code of the tables that its actions write."""
         source = self._source()
         assert source is not None, "the plan that owns the source is gone"
         return source
@@ -429,7 +436,7 @@ class ForeignKeyWork:
         if action in _CHECKS_ONLY:
             queue = context.cache.get(DEFERRED)
             if action == "no action" and queue is not None and queue.defers(constraint.key):
-                queue.add(_DeferredKeys(constraint, of_children=False, keys=(*keys,)), 0, context)
+                queue.add(DeferredKeys(constraint, of_children=False, keys=(*keys,)), 0, context)
                 return
             await check_children(constraint, keys, context, restrict=action == "restrict")
             return
@@ -443,7 +450,7 @@ class ForeignKeyWork:
             return
         check_identity(context.catalog, constraint.child, event)
         find = partial(self._children, constraint, action, keys, columns, context)
-        await self._targets.of_table(constraint.child).cascade(find, frozenset(columns), context)
+        await self.targets.of_table(constraint.child).cascade(find, frozenset(columns), context)
         if action == "set default":
             # A default equal to the vanished key changed nothing above, and is missing its parent.
             await check_children(constraint, keys, context)
@@ -492,7 +499,7 @@ class ForeignKeyWork:
             return ()
         values: Key = (None,) * len(columns)
         if action == "set default":
-            defaults = self._targets.defaults(child, columns)
+            defaults = self.targets.defaults(child, columns)
             found = defaults.call(context)
             values = await found if defaults.is_async else found
         return values
@@ -525,7 +532,7 @@ class ForeignKeyWork:
                 continue
             constraint = self.outgoing[number]
             if queue is not None and queue.defers(constraint.key):
-                queue.add(_DeferredKeys(constraint, of_children=True, keys=(*keys,)), 0, context)
+                queue.add(DeferredKeys(constraint, of_children=True, keys=(*keys,)), 0, context)
             else:
                 # Triggers, or other parts of the statement, may have changed the rows again.
                 await check_parents(constraint, keys, context, only_present=AFTER in context.cache)

@@ -214,7 +214,7 @@ async def referencing_rows(
     wanted = keys if isinstance(keys, dict) else dict.fromkeys(keys)
     store = context.store.current()
     rows: list[Row] = []
-    found, key_of = _child_index(constraint), constraint.finder(wanted)
+    found, key_of = child_index(constraint), constraint.finder(wanted)
     if found is None:
         cursor = store.scan(child)
         store.count_scan(whole_table(child), 1, 0)
@@ -234,7 +234,7 @@ async def referencing_rows(
     return list(filter(key_of, rows)) if is_wider else rows
 
 
-def _child_index(constraint: Constraint) -> tuple[int, list[int]] | None:
+def child_index(constraint: Constraint) -> tuple[int, list[int]] | None:
     """Return an index that begins with the columns and tells values apart as the parent does."""
     child, columns = constraint.child, constraint.key.columns
     referenced = (constraint.parent.columns[at] for at in constraint.key.referenced_columns)

@@ -321,6 +321,33 @@ class Store(Protocol):
     ) -> dict[tuple[Datum, ...], list[Row]]:
         """Return and count the rows of each full or prefix key that has any, in the same way."""
 
+    def catch_up_now(self, table: Table) -> None:
+        """Do as ``catch_up``, for a compiled plan. This and the following never wait."""
+
+    def lock_now(self, table: Table, rows: Sequence[Row], strength: LockStrength) -> None:
+        """Lock rows that are unchanged since they were read."""
+
+    def keep_now(self, table: Table, clusterings: Sequence[tuple[Datum, ...]]) -> None:
+        """Lock the parents of new rows FOR KEY SHARE, by their clustering keys; all must exist."""
+
+    def insert_now(self, access: TableAccess, rows: Sequence[Row]) -> None:
+        """Do as ``insert``."""
+
+    def conflict_now(
+        self,
+        access: TableAccess,
+        row: Row,
+        arbiters: tuple[int, ...],
+        strength: LockStrength | None,
+    ) -> Row | None:
+        """Do as ``insert_or_conflict``, but leave the insert to the caller."""
+
+    def update_now(self, access: TableAccess, olds: Sequence[Row], news: Sequence[Row]) -> None:
+        """Do as ``update``."""
+
+    def delete_now(self, access: TableAccess, rows: Sequence[Row]) -> None:
+        """Do as ``delete``."""
+
     async def get_by_index(
         self,
         access: TableAccess,

@@ -19,7 +19,7 @@ from sql.executor.node import BATCH_ROWS, SLOTS, PlanNode, RunningNode
 from sql.executor.pace import Pace, paced
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Sequence
+    from collections.abc import Callable, Sequence
 
     from sql.binder.bound import OutputColumn
     from sql.catalog.catalog import Catalog
@@ -48,8 +48,7 @@ class PointModification(NamedTuple):
 class PointPlan:
     """A statement on one row, found by its clustering key.
 
-    All functions are generated, and synchronous but for ``make_row_async``: it stands for
-    ``make_row`` in an INSERT whose defaults await (nextval).
+    All functions are generated and synchronous.
 
     ``make_key(context)`` is None when a key value is NULL or out of the column's range: no row.
     ``condition(row, context)`` (None: always true) is what the WHERE asks beyond the key.
@@ -59,7 +58,7 @@ class PointPlan:
     clustering key itself may change. ``key_columns`` are the assigned columns of unique keys, and
     ``make_keys(old, context)`` their new values where these can be told before the row is locked.
     ``changed_positions``: columns that an update assigns. ``make_modification()`` compiles it as an
-    edit. ``needs_foreign_keys``: the statement touches foreign keys; the general plan does them.
+    edit. ``needs_foreign_keys``: the statement touches foreign keys; the whole plan does them.
     """
 
     __slots__ = (
@@ -73,7 +72,6 @@ class PointPlan:
         "make_keys",
         "make_modification",
         "make_row",
-        "make_row_async",
         "needs_foreign_keys",
         "project",
         "table",
@@ -88,7 +86,6 @@ class PointPlan:
         condition: Callable[[Row, ExecutionContext], bool] | None = None,
         project: Callable[[Row, ExecutionContext], Row] | None = None,
         make_row: Callable[[Row | None, ExecutionContext], Row] | None = None,
-        make_row_async: Callable[[Row | None, ExecutionContext], Awaitable[Row]] | None = None,
         needs_foreign_keys: bool = False,
         changes_key: bool = False,
         key_columns: tuple[int, ...] = (),
@@ -103,7 +100,6 @@ class PointPlan:
         self.condition = condition
         self.project = project
         self.make_row = make_row
-        self.make_row_async = make_row_async
         self.needs_foreign_keys = needs_foreign_keys
         self.changes_key = changes_key
         self.key_columns = key_columns
@@ -158,15 +154,13 @@ class PhysicalPlan:
     ``guesses`` are what other values might have had planned otherwise, ``avoided`` the methods that
     it takes only where nothing else will do.
 
-    ``point`` runs a single-row statement without operators; ``awaiting_point`` is the same for
-    an INSERT whose row must be awaited (``make_row_async``), and ``point`` then is None.
+    ``point`` runs a single-row statement without operators.
     ``columnar`` is the plan to take instead where there is an engine for columns. ``route`` stands
     for ``point`` where the table is partitioned. ``whole`` is its compiled form.
     """
 
     __slots__ = (
         "avoided",
-        "awaiting_point",
         "columnar",
         "columns",
         "guesses",
@@ -193,9 +187,7 @@ class PhysicalPlan:
         self.columns = columns
         self.root = root
         self.columnar: PhysicalPlan | None = None
-        awaits = point is not None and point.make_row_async is not None
-        self.point = None if awaits else point
-        self.awaiting_point = point if awaits else None
+        self.point = point
         self.reach: QueryReach | None = None
         self.route: PointRoute | None = None
         self.whole: WholePlan | None = None
@@ -260,6 +252,12 @@ class DoneExecution(Execution):
         self._context = context
         self._modify = None
         self._rest = rows
+
+    @property
+    def affected_rows(self) -> int:
+        """Rows that the statement wrote."""
+        count: int = self._context.cache.get(AFFECTED, 0)
+        return count
 
     async def next_batch(self) -> list[Row]:
         """Return the next rows, [] at the end."""

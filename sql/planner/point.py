@@ -1,8 +1,8 @@
 """Point plans: single-row statements by the whole clustering key, as generated functions.
 
 A statement qualifies when its input is one table (or one VALUES row), every key column is
-compared by ``=`` with a constant or parameter, and nothing in it awaits, except the values of
-an INSERT (nextval of a serial column), or hangs on what a constant means at its time ('now').
+compared by ``=`` with a constant or parameter, and nothing in it awaits (as nextval does) or
+hangs on what a constant means at its time ('now').
 Of triggers it may fire BEFORE ROW ones only, and falls back where these do more than set columns.
 """
 
@@ -71,12 +71,10 @@ def point_plan(bound: b.BoundStatement, catalog: Catalog) -> PointPlan | None:
         return None
     if not isinstance(plan, b.ProjectPlan) and _needs_operators(plan, catalog):
         return None
-    if isinstance(plan, b.InsertPlan):
-        return (
-            None if _awaits((plan.returning, plan.target.insert_policy)) else _insert(plan, catalog)
-        )
     if _awaits(plan):
         return None
+    if isinstance(plan, b.InsertPlan):
+        return _insert(plan, catalog)
     if type(plan) in {b.UpdatePlan, b.DeletePlan}:
         return _change(plan, catalog)
     if isinstance(plan, b.ProjectPlan):
@@ -361,8 +359,7 @@ def _insert(plan: b.InsertPlan, catalog: Catalog) -> PointPlan | None:
     return PointPlan(
         "insert",
         target_access(plan.target),
-        make_row=None if made.is_async else made.call,
-        make_row_async=made.call if made.is_async else None,
+        make_row=made.call,
         project=_project(plan.returning, layout) if plan.columns else None,
         needs_foreign_keys=bool(table.foreign_keys),
     )

@@ -36,6 +36,7 @@ if TYPE_CHECKING:
     from nodedb.runtime.waiter import Interrupts
     from nodedb.server.member.sequence_calls import SequenceCalls
     from nodedb.txn.router import Router
+    from nodedb.txn.running_sequence import RunningSequence
     from nodedb.txn.sequences import Sequences
 
 SEQUENCE_SWEEP_SECONDS: Final = 1.0
@@ -80,6 +81,16 @@ class HomeSequenceCalls:
         self.kept.write_back()
         while self.kept.is_writing() and coordinator.now() < deadline:
             await coordinator.pause(PAUSE_SECONDS_MIN)
+
+    def running_here(self, sequence: Sequence) -> RunningSequence | None:
+        """Return a sequence's running value, if this process has one."""
+        return self.kept.running_of(sequence)
+
+    def draw_reserved(self, sequence: Sequence, epoch: int) -> tuple[int, int] | None:
+        """Draw one value from that; None if it takes waiting, or another process leads the home."""
+        if self._defined(sequence.id, sequence.storage_id) is None:
+            return None
+        return self.kept.draw_reserved(sequence, 1, epoch)
 
     # Asking
 

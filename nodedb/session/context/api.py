@@ -169,10 +169,12 @@ class FastPath(Protocol):
     """A prepared statement that runs in one synchronous call, within one event-loop iteration.
 
     ``columns`` is None for no rows, the same object each time. ``rows`` and ``tag`` are the answer
-    of the last run.
+    of the last run. ``is_repeatable`` is False if that has drawn from a sequence, and so may not
+    run again when its commit fails.
     """
 
     columns: tuple[ResultColumn, ...] | None
+    is_repeatable: bool
     rows: Sequence[Row]
     tag: str
 

@@ -10,7 +10,7 @@ from nodedb.session.peers.message import SequenceState
 from sql.errors import ObjectNotInPrerequisiteState
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
 
     from nodedb.runtime.waiter import Interrupts
     from nodedb.txn.sequences import SequenceKeeper
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 class SequenceValues:
     """The last value of each sequence that the session has used."""
 
-    __slots__ = ("_ahead", "_cached", "_expected", "_last", "_values", "version")
+    __slots__ = ("_ahead", "_cached", "_expected", "_last", "_values", "tentative", "version")
 
     def __init__(self) -> None:
         self._values: dict[int, int] = {}
@@ -31,6 +31,8 @@ class SequenceValues:
         self._ahead: dict[int, Iterator[int]] = {}
         self.version = 0
         """Grows whenever what currval or lastval returns may have changed."""
+        self.tentative: Callable[[Sequence], int] | None = None
+        """Stands in for ``nextval`` while a compiled write runs."""
 
     async def draw(self, sequence: Sequence, keeper: SequenceKeeper, interrupts: Interrupts) -> int:
         """Return a shared sequence's next value; the rest of a CACHE stays with the session."""
@@ -68,6 +70,19 @@ class SequenceValues:
         self._values[sequence.id] = value
         self._last = sequence.id
         self.version += 1
+
+    def undoing(self, sequence: Sequence) -> Callable[[], None]:
+        """Return what undoes the next ``note`` of a sequence."""
+        value, last, version = self._values.get(sequence.id), self._last, self.version
+
+        def restore() -> None:
+            self._last, self.version = last, version
+            if value is None:
+                del self._values[sequence.id]
+            else:
+                self._values[sequence.id] = value
+
+        return restore
 
     def current(self, sequence: Sequence) -> int:
         """Return the last value of a sequence. Raises ObjectNotInPrerequisiteState (55000)."""

@@ -9,12 +9,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from nodedb.kv.locks.table import ROW_SHARE
 from nodedb.session.execution import admission
 from nodedb.session.execution.older_storages import older_storages
+from nodedb.session.execution.tentative import TentativeWrite
 from nodedb.session.plans.execution_site import ExecutionSite
 from nodedb.txn.local_groups import NotLocal
 from sql.errors import SqlError
 from sql.executor.at_once import Allowance
+from sql.executor.foreign_keys import DEFERRED
+from sql.executor.modify import AFFECTED
 from sql.executor.node import SLOTS
 from sql.functions.long_calls import falls_back
 
@@ -53,7 +57,10 @@ def rows_if_due(
         return None
     rows = attempt(session, whole, context)
     plan.has_run_compiled |= rows is not None
-    return rows
+    if rows is None or not whole.is_writing:
+        return rows
+    context.cache[AFFECTED] = len(rows)
+    return rows if plan.bound.has_returning else []
 
 
 def attempt(
@@ -61,19 +68,29 @@ def attempt(
     whole: WholePlan,
     context: ExecutionContext,
     allowance: Allowance | None = None,
+    *,
+    is_alone: bool = False,
 ) -> list[Row] | None:
     """Return the rows of a plan that is compiled; None if it gave up, or met an error.
 
-    ``allowance`` is that of a compiled plan which has called this one's routine.
+    ``allowance`` is that of a compiled plan which has called this one's routine. A write gives one
+    row for each that it has affected. With ``is_alone`` its commit follows, so it defers no check.
     """
     transaction = context.store.transaction
     counts, notice_count = transaction.counts.copy(), len(session.notices)
     cache, may_wait, used_bytes = context.cache, context.may_wait, context.memory.used_bytes
     context.cache = {**cache, SLOTS: {}}
     context.may_wait, context.allowance = False, allowance or Allowance()
+    write = rows = None
+    if whole.is_writing:
+        write = TentativeWrite(session, transaction)
+        context.cache[DEFERRED] = None if is_alone else session.block.deferred
     try:
         rows = _run(whole, context)
+        if is_alone and write is not None:
+            session.block.validate()  # Operators start a statement again that has lost.
     except (SqlError, NotLocal):
+        rows = None
         transaction.counts = counts
         del session.notices[notice_count:]
         whole.note_miss()
@@ -81,6 +98,8 @@ def attempt(
     finally:
         context.cache, context.may_wait, context.allowance = cache, may_wait, None
         context.memory.used_bytes = used_bytes
+        if write is not None:
+            write.end(is_kept=rows is not None)
     whole.note_success()
     return rows
 
@@ -112,12 +131,14 @@ def admit_now(
     plan: PreparedPlan,
     transaction: Transaction,
 ) -> StatementStore | None:
-    """Do what ``admission.new_context`` does for a query; None if that would have to wait.
+    """Do what ``admission.new_context`` does; None if that would have to wait.
 
     The caller knows that the plan is current, and that this node may serve.
     """
     manager = session.node.transactions
     if not lock_now(session, plan, transaction):
+        return None
+    if plan.is_writing and not _may_write(session, plan, transaction):
         return None
     is_partial: bool | None = False
     if manager.coordination.needs_catch_up and plan.site is not ExecutionSite.HERE:
@@ -130,6 +151,19 @@ def admit_now(
     if store.routed is not None:
         store.routed.is_partial = is_partial
     return store
+
+
+def _may_write(session: SessionContext, plan: PreparedPlan, transaction: Transaction) -> bool:
+    """Lock the tables of a write's foreign keys, if it may write at all. Raises DiskFull."""
+    if plan.bound.kind != "delete":
+        session.node.ensure_free_space()
+    if session.settings.is_read_only and not plan.writes_only_temporary(session.catalog()):
+        return False
+    locks = session.node.transactions.locks
+    for relation_id in plan.checked_relations:
+        if not locks.try_acquire(transaction, relation_id, ROW_SHARE):
+            return False
+    return True
 
 
 def _catch_up_now(

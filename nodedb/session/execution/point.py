@@ -52,7 +52,7 @@ async def run(session: Session, plan: PreparedPlan, parameters: tuple[Datum, ...
         return None
     if point.kind == "get":
         return await _get(session, plan, point, parameters)
-    if point.needs_foreign_keys or point.make_row_async is not None:
+    if point.needs_foreign_keys:
         _note_unrun(session, point, parameters)
         return None
     if session.settings.is_read_only and not point.table.temporary_session:

@@ -61,6 +61,7 @@ class FastStatement(OwnMethods):
         "codec",
         "columns",
         "encode_key",
+        "is_repeatable",
         "key",
         "leadership",
         "manager",
@@ -90,6 +91,7 @@ class FastStatement(OwnMethods):
         self._started = 0.0
         self._times = session.block.times
         self.row_count = 0
+        self.is_repeatable = True
         self.key: tuple[Datum, ...] | None = None
         """The primary key of the last run's row."""
         self._decode: Callable[..., tuple[Datum, ...]] = tuple

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 from nodedb.session.execution import as_of
 from nodedb.session.fast_path.base import FastBegin, FastCommit, FastRollback, FastStatement
 from nodedb.session.fast_path.compiled import FastCompiled, FastTableQuery
+from nodedb.session.fast_path.compiled_writes import FastCompiledWrite
 from nodedb.session.fast_path.local import FastChange, FastInsert, FastRead, FastWrite
 from nodedb.session.fast_path.partition_reads import FastPartitionRead
 from nodedb.session.fast_path.partition_writes import PartitionWrite
@@ -60,17 +61,12 @@ def fast_path_of(session: Session, prepared: PreparedStatement) -> FastStatement
     if route is not None and plan.checked_privileges:
         kind = _write_class(route.sample.kind, locks_at_leaders=locks_at_leaders)
         return PartitionWrite(session, prepared, plan, kind)
-    if (
-        (point is None or plan.prefers_compiled)
-        and plan.has_run_compiled
-        and plan.checked_privileges
-    ):
-        return _query(session, prepared, plan)
+    is_beyond_point = point is None or point.needs_foreign_keys or plan.prefers_compiled
+    if is_beyond_point and plan.has_run_compiled and plan.checked_privileges:
+        return (FastCompiledWrite if plan.is_writing else _query)(session, prepared, plan)
     if point is None or point.needs_foreign_keys or not plan.checked_privileges:
         return None
     if point.kind == "get" and not plan.is_point_read:
-        return None
-    if point.kind == "insert" and (point.make_row is None or point.make_row_async is not None):
         return None
     if point.kind == "get":
         return (RoutedRead if locks_at_leaders else FastRead)(session, prepared, plan, point)

@@ -55,7 +55,7 @@ class FastCompiled(FastStatement):
             context.store = compiled.admit_now(session, plan, transaction)
         except SqlError:
             context.store = None
-        rows = None if context.store is None else compiled.attempt(session, whole, context)
+        rows = context.store and compiled.attempt(session, whole, context, is_alone=is_alone)
         context.store = None
         if rows is not None:
             block.has_snapshot = True

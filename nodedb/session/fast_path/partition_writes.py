@@ -72,7 +72,7 @@ class PartitionWrite(FastStatement):
     def _statement_for(self, table_id: int) -> FastWrite | None:
         session = self.session
         point = self._route.plan_of(table_id, session.catalog()) if self.is_current() else None
-        if point is None or point.needs_foreign_keys or point.make_row_async is not None:
+        if point is None or point.needs_foreign_keys:
             return None
         assert self.plan is not None
         made = self._by_partition[table_id] = self._kind(session, self._prepared, self.plan, point)

@@ -102,7 +102,6 @@ def _is_plain_write(plan: PhysicalPlan) -> bool:
         point is None
         or point.kind == "get"
         or point.needs_foreign_keys
-        or point.make_row_async is not None
         or point.key_columns
         or point.changes_key
     )
@@ -375,7 +374,7 @@ def _writes_alone(point: PointPlan) -> bool:
     from the coordinator.
     """
     table = point.table
-    if point.needs_foreign_keys or table.temporary_session or point.make_row_async is not None:
+    if point.needs_foreign_keys or table.temporary_session:
         return False
     if table.triggers:
         return False

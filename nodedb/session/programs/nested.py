@@ -271,17 +271,21 @@ class NestedStatement:
             self.check_allowed()
             work = self._run_utility if found is None else self._run_planned
             return as_command(self._stack, work, values, limit, take)
-        rows = rows[:limit] if limit else rows
-        if take is not None:
-            take(found.fields or (), rows)
-        return StatementOutcome("SELECT", len(rows), found.fields, rows if take is None else ())
+        kept = rows[:limit] if limit else rows
+        count = len(rows if found.plan.is_writing else kept)
+        if found.fields is None:
+            kept = ()
+        elif take is not None:
+            take(found.fields, kept)
+            kept = ()
+        return StatementOutcome(found.command, count, found.fields, kept)
 
     def _rows_at_once(self, found: NestedPlan, values: tuple[Datum, ...]) -> Sequence[Row] | None:
-        """Answer a query that needs no command of its own: it is compiled, or reads one row."""
+        """Run a statement that needs no coroutine: it is compiled, or reads one row."""
         stack = self._stack
         if found.compute is None:
-            if found.plan.has_run_compiled and found.plan.is_read_only:
-                return found.query_at_once(stack, values)
+            if found.plan.has_run_compiled:
+                return found.run_at_once(stack, values)
             if not (found.is_plain_read and stack.activations[-1].is_volatile):
                 return None
             stack.before_effect()

@@ -63,7 +63,7 @@ class NestedPlan:
         self.with_keys: PreparedPlan | None = None
         """The same query for a cursor that WHERE CURRENT OF can name."""
         self._session = session
-        self._point: Any = plan.plan.point or plan.plan.awaiting_point
+        self._point: Any = plan.plan.point
         if self._point is not None and self._point.needs_foreign_keys:
             self._point = None
         self._route = plan.plan.route
@@ -99,10 +99,14 @@ class NestedPlan:
         is_wanted = plan.condition is None or plan.condition(row, context)
         return (plan.project(row, context),) if is_wanted else ()
 
-    def query_at_once(self, stack: CallStack, values: tuple[Datum, ...]) -> list[Row] | None:
-        """Run a query's compiled plan without a command or a coroutine; None if it takes more."""
+    def run_at_once(self, stack: CallStack, values: tuple[Datum, ...]) -> list[Row] | None:
+        """Run the compiled plan without a command or a coroutine; None if it takes more."""
         session, plan = self._session, self.plan
         transaction, is_volatile = session.block.transaction, stack.activations[-1].is_volatile
+        if plan.is_writing:
+            if not is_volatile or session.tables_in_work:
+                return None
+            stack.checkpoint()
         if (
             transaction is None
             or transaction.epoch != session.node.transactions.epoch
@@ -154,8 +158,7 @@ class NestedPlan:
             found = self._route.plan_of(self._route.find(context.parameters), context.catalog)
         except SqlError:
             return None  # It is for operators to fail.
-        # A row that is awaited cannot be made again, should it turn out not to fit.
-        return None if found is None or found.needs_foreign_keys or found.make_row_async else found
+        return None if found is None or found.needs_foreign_keys else found
 
     async def _run_point(
         self, plan: Any, context: ExecutionContext, take: RowReceiver | None
@@ -168,9 +171,6 @@ class NestedPlan:
             store.count_scan(by_index(plan.table), 1, row is not None)
             if row is not None and plan.condition is not None and not plan.condition(row, context):
                 row = None
-        elif plan.make_row_async is not None:
-            row = await plan.make_row_async(None, context)
-            await store.insert(plan.access, (row,))
         else:
             context.may_wait = False
             try:

@@ -32,7 +32,7 @@ from nodedb.txn.refusals import refusal_error, unreachable
 from sql.errors import LockNotAvailable, SqlError
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Mapping, Sequence
 
     from nodedb.txn.participants import Participants
     from nodedb.txn.router import Router
@@ -71,6 +71,28 @@ class LeaderLocks:
         self._hold(group_id, key, vshard, mode, granted)
         if granted.left:
             self._participants.note_left(granted.left)
+        return True
+
+    def try_at_home(self, keys: Sequence[bytes], home: int, mode: int) -> bool:
+        """Lock keys of one home without a request; return False unless all are locked now."""
+        participants = self._participants
+        wanted = [key for key in dict.fromkeys(keys) if participants.modes.get(key, 0) < mode]
+        if len(wanted) <= 1:
+            return not wanted or self.try_plainly(wanted[0], home, mode)
+        group_id = self._router.routing.group_at(home)
+        leader = self._router.local.leaders.get(group_id)
+        if leader is None or not leader.state.is_leading or participants.early is not None:
+            return False
+        granted = leader.lock_grants.take_at_once(
+            self._request(group_id, wanted, [home], mode, 0, 0)
+        )
+        if granted is None:
+            participants.take_back((group_id, key) for key in wanted)
+            return False
+        for at, key in enumerate(wanted):
+            self._hold(group_id, key, home, mode, granted, at)
+        if granted.left:
+            participants.note_left(granted.left)
         return True
 
     async def try_all(

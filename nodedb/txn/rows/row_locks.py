@@ -75,7 +75,7 @@ async def lock(
     """Lock rows by their clustering key and tell which changed since they were read."""
     codec = store.codec_of(table)
     mode = STRENGTHS[strength]
-    if len(rows) >= BATCH_ROWS_MIN and _lock_unchanged(store, codec, rows, mode):
+    if len(rows) >= BATCH_ROWS_MIN and lock_unchanged(store, codec, rows, mode):
         return _unchanged(rows)
     places: Sequence[ShardedKey] = ()
     moves: Sized = store.manager.moves
@@ -115,7 +115,7 @@ async def _whole(store: RowView, codec: TableCodec, payload: bytes) -> Row | Non
         return await store.fetch_newest(codec, codec.decode_unfetched(payload))
 
 
-def _lock_unchanged(store: RowView, codec: TableCodec, rows: Sequence[Row], mode: int) -> bool:
+def lock_unchanged(store: RowView, codec: TableCodec, rows: Sequence[Row], mode: int) -> bool:
     """Lock all rows at once, if all are free and unchanged since the statement read them.
 
     Otherwise lock none and return False.

@@ -11,7 +11,7 @@ from math import inf
 from typing import TYPE_CHECKING, Any
 
 from nodedb.txn.local_groups import NotLocal
-from nodedb.txn.rows import row_locks, row_reads, row_writes, short_reads
+from nodedb.txn.rows import row_locks, row_reads, row_writes, short_reads, short_writes
 from nodedb.txn.rows.early_locks import EarlyRowLocks
 from nodedb.txn.rows.row_versions import RowVersions
 from nodedb.txn.rows.row_view import RowView
@@ -51,6 +51,13 @@ class StatementStore(RowView):
 
     scan_now = short_reads.scan_now
     find_now = short_reads.find_now
+    catch_up_now = short_writes.catch_up_now
+    lock_now = short_writes.lock_now
+    keep_now = short_writes.keep_now
+    insert_now = short_writes.insert_now
+    conflict_now = short_writes.conflict_now
+    update_now = short_writes.update_now
+    delete_now = short_writes.delete_now
 
     @property
     def row_facts(self) -> RowVersions:

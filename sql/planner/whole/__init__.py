@@ -19,16 +19,7 @@ would have to, or when its allowance of rows is used up. Its caller
 (``nodedb.session.execution.compiled``) treats that and every other error alike: it takes back what
 was done, and operators run the statement from the start. So only operators report errors.
 
-**How a write plugs in.**
-
-* Its emitter goes into ``EMITTERS``. ``writer.rows(child)`` gives the name of the list of its input
-  rows, and ``writer.invoke`` calls the node's generated loops. Being a ``codegen.Writer``, the
-  writer also emits expressions in line. The emitter yields the rows of RETURNING, and leaves the
-  count under ``(AFFECTED, node)`` or a key of its own in ``context.cache``.
-* It takes locks only if they are free, and else gives up. The general path then waits for them.
-* ``nodedb.session.execution.compiled.attempt`` takes back counters, notices and the cache. A write
-  adds its mark in the write buffer there. What cannot be taken back, such as a value drawn from a
-  sequence, has to be kept for the operators; ``plan.may_repeat`` refuses such calls until then.
-* ``nodedb.session.fast_path.compiled.FastCompiled`` admits a statement without a coroutine. A
-  subclass for writes overrides ``_end`` with ``_commit``, which returns the commit's waiter.
+**Writes.** ``writes`` has the emitters of INSERT, UPDATE and DELETE, and ``foreign_keys`` what
+follows their rows. A write takes a lock only if it is free, and else gives up. Then
+``nodedb.session.execution.tentative`` takes back its rows, its locks and its sequence values.
 """

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
+from sql.binder import bound as b
 from sql.executor.scan import StageNode, TableScanNode
-from sql.planner.walk import called_functions
+from sql.planner.walk import called_functions, walk
 from sql.planner.whole.queries import QUERY_EMITTERS
 from sql.planner.whole.writer import NotCompilable, PlanWriter
+from sql.planner.whole.writes import WRITE_EMITTERS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -27,6 +29,9 @@ FIRST_EXECUTIONS: Final = 3
 COST_MAX: Final = 2000.0
 """A plan whose estimate is higher is not expected to be short."""
 _PAUSE_DOUBLINGS_MAX: Final = 10
+_WRITES: Final = (b.InsertPlan, b.UpdatePlan, b.DeletePlan)
+_TAKEN_BACK: Final = frozenset(("nextval", "random", "gen_random_uuid", "clock_timestamp"))
+"""The volatile functions whose effects go when a write gives up, if they have any."""
 
 
 class WholePlan:
@@ -41,6 +46,7 @@ class WholePlan:
         "_misses",
         "_root",
         "_sub_plans",
+        "is_writing",
         "pause",
         "run",
         "source",
@@ -52,6 +58,7 @@ class WholePlan:
         self._sub_plans = sub_plans
         self._is_refused = False
         self._misses = 0
+        self.is_writing = type(root) in WRITE_EMITTERS
         self.pause = FIRST_EXECUTIONS
         """How many executions operators take before the function is tried (again)."""
         self.run: Callable[[ExecutionContext], list[Row]] | None = None
@@ -85,9 +92,11 @@ class WholePlan:
         self._misses = min(self._misses + 1, _PAUSE_DOUBLINGS_MAX)
 
     def _compile(self) -> None:
-        if not all(map(may_repeat, called_functions(self._bound.plan))):
+        plan = self._bound.plan
+        if not (_may_take_back(plan) if self.is_writing else _may_repeat_all(plan)):
             raise NotCompilable
-        compiled = PlanWriter(EMITTERS).function(self._root)
+        emitters = EMITTERS | WRITE_EMITTERS if self.is_writing else EMITTERS
+        compiled = PlanWriter(emitters).function(self._root)
         for sub_plan in self._sub_plans:
             sub_plan.compiled = _compile_subquery(sub_plan)
         self.run, self.source = compiled.call, compiled.source
@@ -99,6 +108,27 @@ def may_repeat(function: Function) -> bool:
     A routine that is not volatile may try either, and then gives up (``context.may_wait``).
     """
     return function.volatility != "volatile" and not function.is_async
+
+
+def _may_repeat_all(node: Any) -> bool:
+    return all(map(may_repeat, called_functions(node)))
+
+
+def _may_take_back(write: Any) -> bool:
+    """Tell whether a write calls nothing but what may be repeated, or is ``_TAKEN_BACK``.
+
+    Its queries may not call the latter, because their emitters do not care how often they do.
+    """
+    queries = []
+    for each in walk(write):
+        if type(each) in (b.SubqueryExpr, b.CteDefinition):
+            queries.append(each)
+        elif type(each) in _WRITES and type(each.input) is not b.ValuesPlan:
+            queries.append(each.input)
+    return _may_repeat_all(tuple(queries)) and all(
+        may_repeat(each) or (each.call is None and each.name in _TAKEN_BACK)
+        for each in called_functions(write)
+    )
 
 
 def _compile_subquery(sub_plan: SubPlan) -> Callable[[ExecutionContext], list[Row]]:

@@ -262,7 +262,7 @@ def test_null_in_a_key_column_finds_nothing(db: Runner) -> None:
     assert len(rows(db)) == 3
 
 
-def test_inserts_that_await_their_defaults_have_a_point_plan() -> None:
+def test_inserts_that_await_their_defaults_have_no_point_plan() -> None:
     sequence = Sequence(
         id=20009,
         name="s",
@@ -285,13 +285,5 @@ def test_inserts_that_await_their_defaults_have_a_point_plan() -> None:
     db = Runner(t, sequence)  # type: ignore[arg-type]  # any relation will do
     plan = db.plan("insert into t (b) values ($1) returning a, b")
     assert plan.point is None
-    point = plan.awaiting_point
-    assert point is not None
-    assert point.make_row is None
-    assert point.make_row_async is not None
-    assert point.project is not None
-    context = db.context((7,))
-    made = [finish(point.make_row_async(None, context)) for _ in range(2)]
-    assert made == [(1, 7), (2, 7)]
-    assert point.project(made[0], context) == (1, 7)
-    assert db.run_plan(plan, (8,)) == ([(3, 8)], 1)
+    assert db.run_plan(plan, (7,)) == ([(1, 7)], 1)
+    assert db.run_plan(plan, (8,)) == ([(2, 8)], 1)

@@ -1,0 +1,225 @@
+"""The locks and writes of compiled plans, which are done in the calling step or not at all.
+
+Each function does what its namesake in ``row_locks`` or ``row_writes`` does if every lock is free
+and no row has changed since it was read. Otherwise it raises GivesUp, or NotLocal in a cluster
+whose process does not lead the table's home. It may have locked and written some keys by then, and
+the caller takes those back.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from nodedb.kv.locks.table import ROW_KEY_SHARE, ROW_SHARE_LOCK, ROW_UPDATE
+from nodedb.txn.large_buffer import COMMAND, PAYLOAD
+from nodedb.txn.local_groups import NotLocal
+from nodedb.txn.rows.long_writes import has_long_values, has_references
+from nodedb.txn.rows.row_batches import BATCH_ROWS_MIN, BatchWriter
+from nodedb.txn.rows.row_locks import STRENGTHS, lock_unchanged
+from nodedb.txn.rows.row_writes import delete_row, insert_row, update_row
+from nodedb.txn.table_codec import codec_of, index_values
+from sql.catalog.descriptor import PRIMARY_INDEX_ID
+from sql.executor.at_once import GivesUp
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from nodedb.txn.rows.row_view import RowView
+    from nodedb.txn.table_codec import TableCodec, Values
+    from sql.catalog.descriptor import Table
+    from sql.executor.store import LockStrength, TableAccess
+    from sql.types.base import Row
+
+
+def _codec(store: RowView, table: Table) -> TableCodec:
+    """Return the codec of a table whose keys all have one leader."""
+    routed = store.routed
+    if routed is None:
+        return codec_of(table)
+    if routed.at_leaders is None or not table.home:
+        raise NotLocal
+    return store.codec_of(table)
+
+
+def catch_up_now(store: RowView, table: Table) -> None:
+    """Make later calls of ``current`` see all that is committed to a table by now."""
+    routed = store.routed
+    if routed is not None:
+        timestamp = routed.at_leaders is not None and routed.router.snapshots.take_now((table,))
+        if not timestamp:
+            raise NotLocal
+        routed.participants.checked_at = max(routed.participants.checked_at, timestamp)
+
+
+# Locks
+
+
+def _lock_keys(store: RowView, codec: TableCodec, keys: Sequence[bytes], mode: int) -> None:
+    routed = store.routed
+    if routed is None:
+        try_acquire, transaction = store.locks.try_acquire, store.transaction
+        for key in keys:
+            if not try_acquire(transaction, key, mode):
+                raise GivesUp
+    elif routed.at_leaders is None or not routed.at_leaders.try_at_home(keys, codec.home, mode):
+        raise GivesUp
+
+
+def lock_now(store: RowView, table: Table, rows: Sequence[Row], strength: LockStrength) -> None:
+    """Lock rows that still are as this view has read them."""
+    codec, mode = _codec(store, table), STRENGTHS[strength]
+    if len(rows) >= BATCH_ROWS_MIN and lock_unchanged(store, codec, rows, mode):
+        return
+    keys = list(map(codec.key_of, rows))
+    _lock_keys(store, codec, keys, mode)
+    writes, newest_version = store.transaction.writes, store.latest.newest_version
+    for key in keys:
+        if (write := writes.get(key)) is not None:
+            is_same = write[COMMAND] < store.before_command
+        else:
+            timestamp, payload = newest_version(key)
+            is_same = payload is not None and timestamp <= store.timestamp
+        if not is_same:
+            raise GivesUp
+
+
+def keep_now(store: RowView, table: Table, clusterings: Sequence[Values]) -> None:
+    """Lock the rows of some clustering keys FOR KEY SHARE, as parents of new rows.
+
+    Each must exist now, and under REPEATABLE READ be unchanged since the snapshot.
+    """
+    codec, transaction = _codec(store, table), store.transaction
+    keys = list(map(codec.rows.key, clusterings))
+    _lock_keys(store, codec, keys, ROW_KEY_SHARE)
+    for key in keys:
+        if (write := transaction.writes.get(key)) is not None:
+            is_there = bool(write[PAYLOAD])
+        else:
+            timestamp, payload = store.latest.newest_version(key)
+            is_too_new = transaction.is_snapshot and timestamp > store.timestamp
+            is_there = payload is not None and not is_too_new
+        if not is_there:
+            raise GivesUp
+
+
+# Writes
+
+
+def _batches(
+    store: RowView,
+    codec: TableCodec,
+    makers: dict[int, Any],
+    gone: Sequence[Row],
+    come: Sequence[Row],
+) -> BatchWriter:
+    """Return the writer of many rows, for which a leader has granted the unique keys."""
+    if store.routed is not None:
+        places = store.places_to_write(codec, makers, gone, come)
+        _lock_keys(store, codec, [key for key, _ in places], ROW_UPDATE)
+    return BatchWriter(store.manager, store.transaction, codec, makers, store.routed)
+
+
+def insert_now(store: RowView, access: TableAccess, rows: Sequence[Row]) -> None:
+    """Insert rows with their index entries; UniqueViolation (23505) on a key that exists."""
+    codec, makers = _codec(store, access.table), dict(access.makers)
+    if has_long_values(codec, rows):
+        raise GivesUp
+    is_batch = len(rows) >= BATCH_ROWS_MIN and codec.rowid_position < 0
+    if not (is_batch and _batches(store, codec, makers, (), rows).insert(rows)):
+        for row in rows:
+            if not insert_row(store, codec, makers, row):
+                raise GivesUp
+    store.count_written(access.table, "insert", len(rows))
+
+
+def update_now(
+    store: RowView, access: TableAccess, olds: Sequence[Row], news: Sequence[Row]
+) -> None:
+    """Replace locked rows, one after the other."""
+    codec, makers = _codec(store, access.table), dict(access.makers)
+    if has_long_values(codec, news) or has_references(store, codec, olds):
+        raise GivesUp
+    is_batch = len(olds) >= BATCH_ROWS_MIN
+    if not (is_batch and _batches(store, codec, makers, olds, news).update(olds, news)):
+        for old, new in zip(olds, news, strict=True):
+            if not update_row(store, codec, makers, old, new):
+                raise GivesUp
+    store.count_written(access.table, "update", len(olds))
+
+
+def delete_now(store: RowView, access: TableAccess, rows: Sequence[Row]) -> None:
+    """Delete locked rows and their index entries."""
+    codec, makers = _codec(store, access.table), dict(access.makers)
+    if has_references(store, codec, rows):
+        raise GivesUp
+    is_batch = len(rows) >= BATCH_ROWS_MIN
+    if not (is_batch and _batches(store, codec, makers, rows, ()).delete(rows)):
+        for row in rows:
+            if not delete_row(store, codec, makers, row):
+                raise GivesUp
+    store.count_written(access.table, "delete", len(rows))
+
+
+# ON CONFLICT
+
+
+def conflict_now(
+    store: RowView,
+    access: TableAccess,
+    row: Row,
+    arbiters: tuple[int, ...],
+    strength: LockStrength | None,
+) -> Row | None:
+    """Return the row that a new one conflicts with; without one, lock the new one's keys.
+
+    The row is locked in ``strength``. With None it is not, and may lack its long values.
+    """
+    codec = _codec(store, access.table)
+    if not codec.has_settled_indexes:
+        raise GivesUp
+    mode = None if strength is None else STRENGTHS[strength]
+    clustering = codec.clustering_of(row)
+    if not arbiters or PRIMARY_INDEX_ID in arbiters:
+        if codec.rowid_position < 0:
+            key = codec.rows.key(clustering)
+            if _unless_free(store, codec, key) is not None:
+                return _present_row(store, codec, key, mode)
+        elif row[codec.rowid_position] is not None:
+            raise GivesUp
+    for index in codec.indexes:
+        if index.is_unique and (not arbiters or index.index_id in arbiters):
+            values = index_values(index, dict(access.makers), row)
+            if values is None or (index.nulls_distinct and None in values):
+                continue
+            pointer = _unless_free(store, codec, index.entry_key(values, clustering)[0])
+            if pointer is not None:
+                key = codec.rows.key(codec.decode_clustering(pointer))
+                return _present_row(store, codec, key, mode)
+    return None
+
+
+def _unless_free(store: RowView, codec: TableCodec, key: bytes) -> bytes | None:
+    """Return the newest payload of a key, or lock the key for an insert if it has none."""
+    if store.routed is None or key in store.transaction.writes:
+        payload = store.newest_payload(key)
+    else:
+        payload = store.routed.router.newest(key, codec.home)
+    if payload is None:
+        _lock_keys(store, codec, (key,), ROW_UPDATE)
+    return payload
+
+
+def _present_row(store: RowView, codec: TableCodec, key: bytes, mode: int | None) -> Row:
+    """Lock and return a row. Without a mode, only make sure that nobody is changing it."""
+    mark = len(store.transaction.held)
+    _lock_keys(store, codec, (key,), mode or ROW_SHARE_LOCK)
+    payload = store.newest_payload(key)
+    if payload is None:
+        raise GivesUp
+    store.check_serializable(key)
+    if mode is not None:
+        return codec.decode(payload)
+    store.locks.release_since(store.transaction, mark)
+    if (reads := store.reads_beside(key)) is not None:
+        reads.add_key(key)
+    return codec.decode_unfetched(payload)
