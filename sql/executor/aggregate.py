@@ -251,12 +251,18 @@ class AggregateNode(PlanNode):
             return "Aggregate"
         return "HashAggregate" if all(self._grouped) else "MixedAggregate"
 
-    async def run(self, context: ExecutionContext) -> Batches:
+    def run(self, context: ExecutionContext) -> Batches:
         """Yield one row per group, sets one after another."""
+        return self._grouped_rows(context)
+
+    async def _grouped_rows(
+        self, context: ExecutionContext, operator: Source | None = None
+    ) -> Batches:
+        """Group the whole input, or the rows that ``operator`` has."""
         file = SpillFile(context.memory)
         parts = [GroupPart(number, context) for number in range(len(self._loops))]
         count = 0
-        operator = self.children[0].open(context)
+        operator = operator or self.children[0].open(context)
         try:
             if self.pushdown is None or not await self._merge(self.pushdown, parts[0], context):
                 while rows := await operator.next_batch():

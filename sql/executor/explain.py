@@ -49,6 +49,7 @@ _JOIN_TYPES = {
 
 
 _REMOVED = "Subplans Removed"
+_LISTS = frozenset(("Sort Key", "Presorted Key", "Group Key"))
 _DETAIL_RANK = {
     "Output": 0,
     "Group Key": 1,
@@ -269,7 +270,7 @@ def _inner_index_title(child: PlanNode) -> str:
 def _detail(label: str, value: Any, deparser: Deparser) -> str:
     if isinstance(value, str):
         return value
-    if label in {"Sort Key", "Group Key"}:
+    if label in _LISTS:
         return deparser.list(value)
     return deparser.conditions(value)
 
@@ -424,7 +425,7 @@ def _node_properties(
         if entry.space_of is not None and id(entry.space_of) in measures:
             out |= space_properties(entry.space_of, measures[id(entry.space_of)])
     for name, text in _details(entry, measures):
-        out[name] = text.split(", ") if name in {"Sort Key", "Group Key"} else text
+        out[name] = text.split(", ") if name in _LISTS else text
     if entry.output:
         out["Output"] = list(entry.output)
     if isinstance(node, HierarchyNode) and title != "Hash":

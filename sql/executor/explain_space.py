@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 def space_properties(node: PlanNode, measure: Measure) -> Properties:
     """Return the properties of the formats for programs; none of nodes that hold nothing."""
     memory, disk = _kilobytes(measure.memory_bytes), _kilobytes(measure.disk_bytes)
-    if isinstance(node, SortNode):
+    if type(node) is SortNode:
         method = "top-N heapsort" if node.bound else "quicksort"
         if disk:
             return {

@@ -9,24 +9,14 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
-from sql.executor.lanes import LANES_MAX, Lanes, appended, open_together
-from sql.executor.node import (
-    FEW_ROWS,
-    SLOTS,
-    Batches,
-    PlanNode,
-    RowMeter,
-    RunningNode,
-    close_generator,
-    row_bytes,
-)
-from sql.executor.ordering import sorted_positions
+from sql.executor.lanes import LANES_MAX, Lanes, appended
+from sql.executor.merge_append import MergingNode
+from sql.executor.node import SLOTS, Batches, PlanNode, close_generator
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from sql.executor.join import LoopCode
-    from sql.executor.ordering import SortSpec
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row
 
@@ -132,64 +122,9 @@ class HierarchyNode(PlanNode):
         return self.source.part(chosen[0], context).node.few_rows(context, wanted)
 
 
-class MergedHierarchyNode(HierarchyNode):
-    """The rows of all parts in the order that each has; ``keys`` are its places in the rows."""
+class MergedHierarchyNode(MergingNode, HierarchyNode):
+    """The rows of all parts in the order that each has."""
 
-    name = "Merge Append"
-    keys: tuple[int, ...] = ()
-    specs: Sequence[SortSpec] = ()
-
-    async def run(self, context: ExecutionContext) -> Batches:
-        """Yield the rows up to the first that may be followed by one not yet read, and so on."""
-        meter = RowMeter(context)
-        operators: dict[int, RunningNode] = {}
-        waiting: dict[int, list[Row]] = {}
-        state = context.store.lanes if self.has_lanes else None
-        enough = FEW_ROWS if state is None else 1  # Reading more may cost a round trip.
-        try:
-            numbers = await self._choose(context)
-            lanes = state and Lanes(context, state)
-            while lanes is not None and numbers:
-                node_of = partial(self._node_of, context)
-                opened = await open_together(lanes, context, node_of, numbers)
-                for number, (operator, rows) in zip(numbers, opened, strict=False):
-                    operators[number], waiting[number] = operator, list(rows)
-                numbers = numbers[len(opened) :]
-            for number in numbers:
-                operators[number] = self.source.part(number, context).node.open(context)
-                waiting[number] = []
-                await context.checkpoint()
-            while True:
-                for number, operator in list(operators.items()):
-                    if len(waiting[number]) < enough:
-                        more = await operator.next_batch()
-                        waiting[number] += more
-                        if not more:
-                            del operators[number]
-                meter.release()
-                meter.add_bytes(sum(len(rows) * row_bytes(rows) for rows in waiting.values()))
-                batch = self._first_rows(waiting)
-                if not batch:
-                    return
-                yield batch
-                await context.checkpoint()
-        finally:
-            meter.release()
-            for operator in operators.values():
-                operator.close()
-
-    def _first_rows(self, waiting: dict[int, list[Row]]) -> list[Row]:
-        """Take out the rows before which none can come: of one part, all that were looked at."""
-        heads = [(number, row) for number, rows in waiting.items() for row in rows[:FEW_ROWS]]
-        keys = [tuple([row[at] for at in self.keys]) for _, row in heads]
-        taken = dict.fromkeys(waiting, 0)
-        batch = []
-        for position in sorted_positions(keys, self.specs):
-            number, row = heads[position]
-            batch.append(row)
-            taken[number] += 1
-            if taken[number] == min(FEW_ROWS, len(waiting[number])):
-                break
-        for number, count in taken.items():
-            del waiting[number][:count]
-        return batch
+    def run(self, context: ExecutionContext) -> Batches:
+        """Yield them."""
+        return self.merged(context, partial(self._choose, context), partial(self._node_of, context))

@@ -39,6 +39,9 @@ if TYPE_CHECKING:
 
 _INDEX_KEYS: Final = 64
 """Keys looked up at once in an index where each may find any number of rows."""
+_HELD_ROWS_MAX: Final = 4 * BATCH_ROWS
+_TOO_MANY: Final[list[Row]] = [()]
+"""A lane's answer in place of more rows than that."""
 _KIND_WORDS = {
     "inner": "",
     "left": "Left ",
@@ -158,6 +161,7 @@ class DependentJoinNode(JoinNode):
     The probe sees some left rows and, beside each, what was found for it: one at a time if the
     join's condition is volatile. A right side that is not may be asked for few rows first.
     With ``has_lanes`` it runs for many left rows at once where its rows are on other nodes.
+    An inner join streams the right rows of a left row that has many.
     """
 
     def __init__(
@@ -177,6 +181,7 @@ class DependentJoinNode(JoinNode):
         self._has_volatile_right = has_volatile_right
         self.has_lanes = False
         self._pairs_max = 0 if has_volatile_condition or has_volatile_right else BATCH_ROWS
+        self._streams = kind == "inner" and self._pairs_max > 0
 
     async def run(self, context: ExecutionContext) -> Batches:
         """Yield joined rows in the left input's order."""
@@ -204,12 +209,32 @@ class DependentJoinNode(JoinNode):
                         assert found is not None
                         meter.add(found)
                     elif not asks_for_few or (found := right.few_rows(context)) is None:
-                        found = await read_all(right, context, meter)
+                        found = (
+                            _TOO_MANY if self._streams else await read_all(right, context, meter)
+                        )
                     else:
                         context.synchronous_calls += 1
                         if context.synchronous_calls > SYNCHRONOUS_CALLS_MAX:
                             context.synchronous_calls = 0
                             await context.checkpoint()
+                    if found is _TOO_MANY:
+                        found, operator = [], right.open(context)
+                        try:
+                            while more := await operator.next_batch():
+                                meter.add(more)
+                                found += more
+                                if pairs + len(found) >= self._pairs_max:
+                                    part, matches = rows[start:end], [*matches, found]
+                                    async for batch in self.probed(
+                                        part, context, matches, no_matches
+                                    ):
+                                        yield batch
+                                    matches, found, start, pairs = [], [], end - 1, 0
+                                    meter.release()
+                                    self._set_slots(row, context)  # Nodes above set them too.
+                                await context.checkpoint()
+                        finally:
+                            operator.close()
                     matches.append(found)
                     pairs += len(found)
                     if end == len(rows) or pairs >= self._pairs_max:
@@ -222,15 +247,26 @@ class DependentJoinNode(JoinNode):
             left.close()
             meter.release()
 
-    async def _right(self, context: ExecutionContext, row: Row) -> list[Row]:
-        """Return the right rows of one left row, in a lane."""
+    def _set_slots(self, row: Row, context: ExecutionContext) -> None:
         for column_id, at in self._parameters:
             context.cache[SLOTS][column_id] = row[at]
-        meter = RowMeter(context)
+
+    async def _right(self, context: ExecutionContext, row: Row) -> list[Row]:
+        """Return the right rows of one left row, in a lane."""
+        self._set_slots(row, context)
+        meter, operator = RowMeter(context), self.children[1].open(context)
+        found: list[Row] = []
         try:
-            return await read_all(self.children[1], context, meter)
+            while rows := await operator.next_batch():
+                if self._streams and len(found) >= _HELD_ROWS_MAX:
+                    return _TOO_MANY
+                meter.add(rows)
+                found += rows
+                await context.checkpoint()
         finally:
+            operator.close()
             meter.release()
+        return found
 
 
 class StoredRowFinder:

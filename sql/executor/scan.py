@@ -231,6 +231,8 @@ class TableScanNode(StagedNode):
         self.columns: frozenset[int] | None = None
         """Positions of the columns that the plan reads; None: all."""
         self.limit_hint: Callable[[ExecutionContext], Any] | None = None
+        self.first_batch: Callable[[ExecutionContext], Any] | None = None
+        """How many rows will probably be read; those of ``limit_hint`` are sure to suffice."""
         self.pushdown: PushdownSource | None = None
         self.lock: LockStrength | None = None
         """How the node above locks every row that it gets."""
@@ -329,7 +331,8 @@ class TableScanNode(StagedNode):
         spans = None if self.spans is None else await self.find_spans(context)
         if not spans and spans is not None:
             return
-        limit = None if self.limit_hint is None else await self.limit_hint(context)
+        hint = self.first_batch or self.limit_hint
+        limit = None if hint is None else await hint(context)
         if self.is_drained and context.store.lanes is not None:
             limit = limit or BATCH_ROWS
         if spans is not None and len(spans) > SPANS_MAX and type(spans) is OrderedSpans:

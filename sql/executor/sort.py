@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 
     from sql.catalog.descriptor import Table
     from sql.executor.join import LoopCode
+    from sql.executor.partition import Source
     from sql.executor.store import LockStrength, WaitPolicy
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
@@ -48,16 +49,23 @@ class SortNode(PlanNode):
         if len(specs) > 1:
             self._sorting_bytes += 64
 
-    async def run(self, context: ExecutionContext) -> Batches:
+    def run(self, context: ExecutionContext) -> Batches:
         """Yield the rows in order.
 
         Below LIMIT equal rows stay in the input's order, so that pages fit together.
         """
+        return self._sorted(context)
+
+    async def _sorted(
+        self, context: ExecutionContext, operator: Source | None = None, bound: int | None = None
+    ) -> Batches:
+        """Sort the whole input, or keep the first ``bound`` of the rows that ``operator`` has."""
         meter = RowMeter(context)
-        bound = None if self.bound is None else await self.bound(context)
-        if self.scan is not None:
-            context.cache[SLOTS][FIRST_ROWS, self.scan] = bound or 0
-        operator = self.children[0].open(context)
+        if operator is None:
+            bound = None if self.bound is None else await self.bound(context)
+            if self.scan is not None:
+                context.cache[SLOTS][FIRST_ROWS, self.scan] = bound or 0
+            operator = self.children[0].open(context)
         runs: SortedRuns | None = None
         rows: list[Row] = []
         keys: list[tuple[Any, ...]] = []

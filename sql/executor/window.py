@@ -3,6 +3,10 @@
 The input is sorted by partition and order keys; one partition at a time is held in memory.
 Frames are half-open ranges of row numbers within the partition, less what EXCLUDE takes out.
 
+Below a limit a partition's first rows go out *early*. The calls are computed as if the partition
+ended with the rows read so far, and the rows whose values no later row can change are put out.
+That is repeated whenever ``_EARLY_GROWTH`` times as many rows have been read.
+
 Source: PostgreSQL docs, "Window Functions", "Window Function Calls".
 """
 
@@ -41,12 +45,21 @@ _FRAME_BYTES: Final = 200
 _CALL_BYTES: Final = 120
 """What one row of a partition costs besides itself: its frame and peers, and per call."""
 _NO_PARTITION: Final = object()
+_EARLY_GROWTH: Final = 4
+RANKS: Final = frozenset(("row_number", "rank", "dense_rank"))
+"""They depend on no later row, and never fall within a partition."""
+SHIFTS: Final = {"lag": -1, "lead": 1}
+FRAME_VALUES: Final = frozenset(("first_value", "last_value", "nth_value"))
 
 
 class WindowNode(PlanNode):
     """Appends window function results to the input's rows."""
 
     name = "WindowAgg"
+    is_early = False
+    """Only for aggregates, ``RANKS``, ``SHIFTS`` and ``FRAME_VALUES`` that may be repeated."""
+    last_ranks: Sequence[tuple[int, LoopCode]] = ()
+    """Of an early window with one partition: positions of ranks, and the highest that is wanted."""
 
     def __init__(self, layout: Sequence[int], child: PlanNode, loop: WindowLoop) -> None:
         super().__init__(layout, (child,))
@@ -62,6 +75,8 @@ class WindowNode(PlanNode):
         """The current partition's rows, but for those in ``kept``."""
         kept = SpooledRows(context)
         current: Any = None
+        sent = tried = 0
+        """Of the current partition: the rows that went out early, and those read by then."""
         operator = self.children[0].open(context)
         try:
             while True:
@@ -69,9 +84,11 @@ class WindowNode(PlanNode):
                 for key, part in await self._runs(rows, context):
                     if key != current and (held or kept):
                         for batch in await self._finish(held, kept, offsets, context):
-                            yield batch
+                            if sent < len(batch):
+                                yield batch[sent:] if sent else batch
+                            sent = max(0, sent - len(batch))
                             await context.checkpoint()
-                        held = []
+                        held, tried = [], 0
                         kept.close()
                         meter.release()
                     current = key
@@ -85,11 +102,26 @@ class WindowNode(PlanNode):
                         held = []
                 if not rows:
                     return
+                if self.is_early and not kept and len(held) >= _EARLY_GROWTH * tried:
+                    settled = await self._compute(held, offsets, context, is_whole=False)
+                    for batch in chunks(settled[sent:]):
+                        yield batch
+                        await context.checkpoint()
+                    if settled and await self._is_past_ranks(settled[-1], context):
+                        return
+                    sent, tried = max(sent, len(settled)), len(held)
                 await context.checkpoint()
         finally:
             operator.close()
             kept.close()
             meter.release()
+
+    async def _is_past_ranks(self, row: Row, context: ExecutionContext) -> bool:
+        for position, code in self.last_ranks:
+            last = await run_code(code, context)
+            if last is None or row[position] > last:
+                return True
+        return False
 
     async def _runs(
         self, rows: list[Row], context: ExecutionContext
@@ -120,8 +152,15 @@ class WindowNode(PlanNode):
         return partition.batches()
 
     async def _compute(
-        self, rows: list[Row], offsets: tuple[Any, Any], context: ExecutionContext
+        self,
+        rows: list[Row],
+        offsets: tuple[Any, Any],
+        context: ExecutionContext,
+        *,
+        is_whole: bool = True,
     ) -> list[Row]:
+        """Append the calls' values; of a partition that may go on return only the settled rows."""
+        settled = len(rows)
         partition = await Partition.make(rows, self._loop, offsets, context)
         columns = []
         for call in self._loop.calls:
@@ -133,8 +172,12 @@ class WindowNode(PlanNode):
                 columns.append(await partition.aggregate(call, args, passes, context))
             else:
                 columns.append(_PURE[call.function.name](partition, args))
+            if not is_whole:
+                settled = min(settled, partition.settled(call, args))
             await context.checkpoint()
-        return [row + more for row, more in zip(rows, zip(*columns, strict=True), strict=True)]
+        done = [row + more for row, more in zip(rows, zip(*columns, strict=True), strict=True)]
+        del done[settled:]
+        return done
 
 
 async def _each(code: LoopCode, rows: list[Row], context: ExecutionContext) -> list[Any]:
@@ -274,6 +317,16 @@ class Partition:
             return self._first_value + found
         found = bisect_left(keys, key) if is_end else bisect_right(keys, key)
         return self._first_value + len(keys) - found
+
+    def settled(self, call: WindowCallSpec, args: list[Row]) -> int:
+        """Return how many of the first rows would keep a call's value if more rows followed."""
+        name, size = "" if call.is_aggregate else call.function.name, self.size
+        if name in RANKS:
+            return size
+        if name in SHIFTS:
+            steps = (SHIFTS[name] * (arg[1] or 0 if len(arg) > 1 else 1) for arg in args)
+            return next((n for n, step in enumerate(steps) if n + step >= size), size)
+        return next((n for n, (_, end) in enumerate(self._frames) if end >= size), size)
 
     def frame_rows(self, number: int) -> list[range]:
         """Return the row numbers of a row's frame as ranges, exclusion applied."""

@@ -14,7 +14,9 @@ from sql.executor.bitmap import BitmapOrNode
 from sql.executor.cte import WithNode
 from sql.executor.hierarchy import HierarchyNode
 from sql.executor.join import IndexJoinNode, JoinNode
+from sql.executor.presorted import GroupAggregateNode, IncrementalSortNode
 from sql.executor.sort import LimitNode, SortNode
+from sql.executor.window import WindowNode
 
 if TYPE_CHECKING:
     from sql.executor.node import PlanNode
@@ -26,9 +28,11 @@ def mark_drained(root: PlanNode, *, is_drained: bool) -> None:
     while work:
         node, is_drained = work.pop()
         node.is_drained = is_drained
-        if isinstance(node, AggregateNode | BitmapOrNode | SortNode):
+        if isinstance(node, GroupAggregateNode | IncrementalSortNode):
+            pass
+        elif isinstance(node, AggregateNode | BitmapOrNode | SortNode):
             is_drained = True
-        elif isinstance(node, LimitNode):
+        elif isinstance(node, LimitNode) or (isinstance(node, WindowNode) and node.last_ranks):
             is_drained = False
         elif isinstance(node, HierarchyNode):
             node.source.is_drained = is_drained

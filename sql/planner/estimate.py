@@ -55,6 +55,7 @@ CPU_OPERATOR: Final = 0.0025
 PAGE: Final = 1.0
 RANDOM_PAGE: Final = 0.08
 """Index scans fetch rows in batches from memory-mapped pages: far below PostgreSQL's 4.0."""
+_VALUES: Final = (b.Const, b.ParameterRef)
 _FLIPPED: Final = {"<": ">", ">": "<", "<=": ">=", ">=": "<="}
 
 
@@ -328,17 +329,18 @@ def combined(
     share = 1.0
     if origins.groups and len(conditions) > 1:
         share, conditions = _together(conditions, origins)
-    ranges: dict[int, tuple[b.ColumnVar, list[tuple[str, Any]]]] = {}
+    ranges: dict[tuple[int, bool], tuple[b.ColumnVar, list[tuple[str, Any]]]] = {}
     joined = []
     known = {} if known is None else known
     for condition in conditions:
         if condition in known or _is_between_columns(condition):
             joined.append(condition)
-        elif (bound := _bound(condition)) is None:
+        elif (bound := _bound(condition) or _joined_bound(condition, conditions, origins)) is None:
             share *= selectivity(condition, origins)
         else:
             column, comparison, value = bound
-            ranges.setdefault(column.id, (column, []))[1].append((comparison, value))
+            key = column.id, type(value) not in _VALUES and bool(used_columns(value))
+            ranges.setdefault(key, (column, []))[1].append((comparison, value))
     for column, bounds in ranges.values():
         share *= _range_share(column, bounds, origins)
     return share * _joined_share(joined, origins, known)
@@ -482,6 +484,24 @@ def _bound(condition: Any) -> tuple[b.ColumnVar, str, Any] | None:
     if not compatible(left.type, right.type):
         return None
     return left, comparison, right
+
+
+def _joined_bound(
+    condition: Any, conditions: Sequence[Any], origins: ColumnOrigins
+) -> tuple[b.ColumnVar, str, Any] | None:
+    """Return as ``_bound`` for columns of two tables; the one named more often is bounded."""
+    operator = condition.operator if type(condition) is b.CallExpr else None
+    if operator is None or operator.comparison not in _FLIPPED:
+        return None
+    left, right = map(unlabelled, condition.args)
+    if type(left) is not b.ColumnVar or type(right) is not b.ColumnVar:
+        return None
+    if (scan := origins.scan(left.id)) is not None and scan is origins.scan(right.id):
+        return None
+    used = [column for each in conditions for column in used_columns(each)]
+    if used.count(right.id) > used.count(left.id):
+        return right, _FLIPPED[operator.comparison], left
+    return left, operator.comparison, right
 
 
 def unlabelled(expression: Any) -> Any:

@@ -61,7 +61,8 @@ def plan_looked_up(
     lookup = find_member_lookup(planner, logical, right, keys)
     if lookup is None or has_subquery(tuple(conditions)):
         return None
-    if lookup.cost(left.rows) > hash_cost(left.rows, right) and not planner.avoids("hashjoin"):
+    runs = left.rows * planner.read_shares.get(id(left), 1.0)
+    if lookup.cost(runs) > hash_cost(runs, right) and not planner.avoids("hashjoin"):
         return None
     facts = planner.hierarchies[id(logical)][0]
     return planner.plan(facts.scan, facts.conditions + conditions, set(right.layout), NOTHING)

@@ -59,6 +59,14 @@ def hash_cost(left_rows: float, right: PlanNode) -> float:
     return right.total_cost + (2 * few + many) * est.CPU_TUPLE
 
 
+def join_cost(left_rows: float, right: PlanNode, keys: Sequence[JoinKey], lookup: Any) -> float:
+    """Return the cost of joining a planned input by hash, by its ``lookup``, or pair by pair."""
+    if not keys:
+        return right.total_cost + left_rows * right.rows * est.CPU_OPERATOR
+    cost = hash_cost(left_rows, right)
+    return cost if lookup is None else min(cost, lookup.cost(left_rows))
+
+
 def equality_sides(condition: Any, left: set[int], right: set[int]) -> JoinKey | None:
     """Return the hash key of an equality between both sides, or None."""
     null_safe = False

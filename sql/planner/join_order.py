@@ -6,17 +6,23 @@ come last, and those that depend on others (LATERAL) after these.
 
 Columns that several equalities make equal are a *class*: whichever two relations with a column in
 it meet, that equality joins them, be it written or implied.
+
+Below a limit a second search follows, for the cheapest way to the first rows
+(``sql.planner.leading_side``).
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
 from heapq import nsmallest
+from math import inf
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
 from sql.executor.node import PlanNode
+from sql.executor.scan import TableScanNode
 from sql.planner import estimate as est
+from sql.planner.collated import plain_column
 from sql.planner.hierarchy_joins import TreeMemberLookup, find_member_lookup
 from sql.planner.join_keys import (
     Lookup,
@@ -24,16 +30,20 @@ from sql.planner.join_keys import (
     equality_sides,
     find_lookup,
     find_virtual_lookup,
-    hash_cost,
+    join_cost,
     may_look_up,
 )
+from sql.planner.leading_side import COST_MIN, SHARE_MAX, own_want, sorted_leader
+from sql.planner.limits import MANY_ROWS, cost_of_share, read_share
+from sql.planner.plan import sort_cost
+from sql.planner.repeated_sides import RepeatedSide
 from sql.planner.walk import has_semi_join_form, used_columns
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sql.planner.loops import JoinKey
-    from sql.planner.plan import Planner
+    from sql.planner.plan import Planner, Want
 
 STATES_MAX: Final = 64
 
@@ -47,6 +57,7 @@ class Relation:
     depends_on: set[int]
     conditions: list[Any] = field(default_factory=list)
     planned: PlanNode | None = None
+    side: RepeatedSide | None = None
 
     @property
     def node(self) -> PlanNode:
@@ -72,7 +83,7 @@ class _State(NamedTuple):
 
 
 def join_steps(
-    relations: Sequence[Relation], joins: Sequence[Any], planner: Planner
+    relations: Sequence[Relation], joins: Sequence[Any], planner: Planner, want: Want
 ) -> list[JoinStep]:
     """Return the steps in which to join the relations, the first joining nothing.
 
@@ -85,7 +96,11 @@ def join_steps(
         is_late = has_semi_join_form(condition) and used_columns(condition) & everything
         (late if is_late else plain).append(condition)
     links = _Links(relations, plain)
-    found = _Search(relations, links, planner).best()
+    search = _Search(relations, links, planner)
+    found = search.best()
+    if want.ends_early and found.cost >= COST_MIN:
+        want = want.before(est.combined(late, planner.origins))
+        found = _for_first_rows(planner, relations, search, found, want) or found
     steps = []
     joined = 0
     for number in found.order:
@@ -100,6 +115,37 @@ def join_steps(
                 places.append(place)
         steps[min(places, key=found.rows.__getitem__)].after.append(condition)
     return steps
+
+
+def _for_first_rows(
+    planner: Planner, relations: Sequence[Relation], search: _Search, whole: _State, want: Want
+) -> _State | None:
+    """Return an order that gives the wanted rows clearly sooner, and plan its leader for that."""
+    rows, rival = whole.rows[-1], whole.cost
+    if want.rows > rows * SHARE_MAX:
+        return None
+    if want.order:
+        column, rival = plain_column(want.order[0][0]), rival + sort_cost(rows)
+        number = next((n for n, each in enumerate(relations) if column in each.columns), -1)
+    else:
+        number = search.best(want.rows / rows).order[0]
+    leader, undo = relations[number], planner.attempt()
+    if number < 0 or leader.depends_on or leader.side is None:
+        return None
+    old = node = leader.node
+    own = own_want(want, leader.columns, old.rows / rows)
+    if type(old) is not TableScanNode or not planner.satisfies(old, own.order):
+        node = leader.side.plan([], own)
+    leader.planned = sorted_leader(planner, node, leader.logical, own)
+    share = read_share(planner, leader.node, want, rows)
+    if share <= SHARE_MAX and (found := search.best(share, number)).cost < rival * SHARE_MAX:
+        planner.read_shares[id(leader.node)] = share
+        if node is not old:
+            planner.discard(old)
+        return found
+    undo()
+    leader.planned = old
+    return None
 
 
 class _Links:
@@ -209,18 +255,18 @@ class _Search:
         self._shares: dict[Any, float] = {}
         self._known: dict[tuple[int, ...], tuple[list[JoinKey], float, Any]] = {}
 
-    def best(self) -> _State:
-        """Return the cheapest order found of all relations."""
+    def best(self, share: float = 1.0, leader: int | None = None) -> _State:
+        """Return the cheapest order found for a share of the joined rows."""
         states = {
-            1 << n: _State(each.node.total_cost, (n,), (each.node.rows,))
+            1 << n: _State(cost_of_share(each.node, share), (n,), (each.node.rows,))
             for n, each in enumerate(self._relations)
-            if not self._needs[n]
+            if not self._needs[n] and leader in {None, n}
         }
         assert states, "lateral references form a cycle"
         for _ in self._relations[1:]:
             following: dict[int, _State] = {}
             for joined, state in states.items():
-                for number, after in self._next(joined, state):
+                for number, after in self._next(joined, state, share):
                     known = following.get(joined | 1 << number)
                     if known is None or after.cost < known.cost:
                         following[joined | 1 << number] = after
@@ -229,7 +275,7 @@ class _Search:
             states = dict(kept)
         return next(iter(states.values()))
 
-    def _next(self, joined: int, state: _State) -> list[tuple[int, _State]]:
+    def _next(self, joined: int, state: _State, read: float) -> list[tuple[int, _State]]:
         """Return what joining each other relation would make of a state."""
         connected: list[tuple[int, _State]] = []
         others: list[tuple[int, _State]] = []
@@ -238,20 +284,24 @@ class _Search:
                 continue
             conditions = self._links.between(joined, number)
             keys, share, lookup = self._facts(number, conditions)
-            right = self._relations[number].node
-            left_rows = state.rows[-1]
-            rows = max(1.0, left_rows * right.rows * share)
+            relation = self._relations[number]
+            right, left_rows = relation.node, state.rows[-1] * read
+            rows = max(1.0, state.rows[-1] * right.rows * share)
+            is_connected = bool(keys or self._needs[number])
             if self._needs[number]:
                 cost = left_rows * max(right.total_cost, est.CPU_TUPLE)
-            elif keys:
-                cost = hash_cost(left_rows, right)
-                if lookup is not None:
-                    cost = min(cost, lookup.cost(left_rows))
             else:
-                cost = right.total_cost + left_rows * right.rows * est.CPU_OPERATOR
-            cost += state.cost + rows * est.CPU_TUPLE
+                cost = rival = join_cost(left_rows, right, keys, lookup)
+                if relation.side is not None and (lookup is None or len(keys) < len(conditions)):
+                    cost = relation.side.cost(
+                        right, conditions, left_rows, rival, has_keys=bool(keys)
+                    )
+                is_connected = is_connected or cost < rival
+                if read < 1 and not is_connected and right.rows >= MANY_ROWS:
+                    cost = inf  # All its rows would be held in memory.
+            cost += state.cost + rows * read * est.CPU_TUPLE
             after = _State(cost, (*state.order, number), (*state.rows, rows))
-            (connected if keys or self._needs[number] else others).append((number, after))
+            (connected if is_connected else others).append((number, after))
         return connected or others
 
     def _facts(self, number: int, conditions: list[Any]) -> tuple[list[JoinKey], float, Any]:

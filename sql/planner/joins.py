@@ -34,9 +34,12 @@ from sql.planner.join_keys import (
     find_lookup,
     find_virtual_lookup,
     hash_cost,
+    join_cost,
     may_look_up,
 )
 from sql.planner.join_order import Relation, join_steps
+from sql.planner.leading_side import COST_MIN, SHARE_MAX, own_want, sorted_leader
+from sql.planner.limits import MANY_ROWS, read_share
 from sql.planner.loops import (
     JoinKey,
     JoinShape,
@@ -47,6 +50,7 @@ from sql.planner.loops import (
 )
 from sql.planner.mixed_times import are_mixed
 from sql.planner.plan import ANY_ORDER, NOTHING, Planner, Want, code
+from sql.planner.repeated_sides import RepeatedSide
 from sql.planner.rules_search import plan_searched_side
 from sql.planner.system_probes import probe_system_tables
 from sql.planner.tables import table_access
@@ -175,13 +179,15 @@ def _joined(
                 relation.conditions.append(part)
     probe_system_tables(relations, joins)
     for relation in relations:
-        relation.planned = planner.plan(
+        relation.side = RepeatedSide(
+            planner,
             relation.logical,
             relation.conditions,
             _visible(relation, needed, joins, relations),
             ANY_ORDER if want.any_order else NOTHING,
         )
-    return _join_all(planner, relations, joins, needed)
+        relation.planned = relation.side.plan([])
+    return _join_all(planner, relations, joins, needed, want)
 
 
 def _implied(conditions: list[Any]) -> list[Any]:
@@ -288,9 +294,9 @@ def _selects_lateral(plan: Any) -> bool:
 
 
 def _join_all(
-    planner: Planner, relations: list[Relation], joins: list[Any], needed: set[int]
+    planner: Planner, relations: list[Relation], joins: list[Any], needed: set[int], want: Want
 ) -> PlanNode:
-    steps = join_steps(relations, joins, planner)
+    steps = join_steps(relations, joins, planner, want)
     first = steps[0]
     current = planner.finish(first.relation.node, first.conditions + first.after)
     for number, step in enumerate(steps[1:], 1):
@@ -307,6 +313,7 @@ def _join_all(
             wanted,
             logical=step.relation.logical,
             depends_on=step.relation.depends_on,
+            side=step.relation.side,
         )
         current = planner.finish(current, step.after)
     return current
@@ -348,10 +355,20 @@ def _outer(
             on.append(condition)
     depends_on = free_columns(right_plan) & left
     visible = needed | used_columns((tuple(above), tuple(on))) | depends_on
-    left_want = want if kind == "left" else NOTHING
+    left_want = NOTHING
+    if kind == "left":
+        left_want = own_want(want.before(est.combined(above, planner.origins)), left, 1.0)
     left_node = planner.plan(left_plan, left_conditions, visible & left, left_want)
     right_want = ANY_ORDER if want.any_order else NOTHING
-    right_node = planner.plan(right_plan, right_conditions, visible & right, right_want)
+    side = RepeatedSide(planner, right_plan, right_conditions, visible & right, right_want)
+    right_node = side.plan([])
+    if left_want.ends_early:
+        rows = _join_rows(planner, kind, left_node, right_node, on)
+        rows *= est.combined(above, planner.origins)
+        is_costly = right_node.total_cost >= COST_MIN or bool(depends_on)
+        if is_costly and not above and not left_want.whole_runs and want.rows <= rows * SHARE_MAX:
+            left_node = sorted_leader(planner, left_node, left_plan, left_want)
+        planner.read_shares[id(left_node)] = read_share(planner, left_node, want, rows)
     node = join_nodes(
         planner,
         kind,
@@ -361,6 +378,7 @@ def _outer(
         needed | used_columns(tuple(above)),
         logical=right_plan,
         depends_on=depends_on,
+        side=side,
     )
     return planner.finish(node, above)
 
@@ -404,8 +422,12 @@ def join_nodes(
     *,
     logical: Any = None,
     depends_on: set[int] | frozenset[int] = frozenset(),
+    side: RepeatedSide | None = None,
 ) -> PlanNode:
-    """Join two planned inputs by the cheapest method that can do this kind of join."""
+    """Join two planned inputs by the cheapest method that can do this kind of join.
+
+    ``side`` can plan the right one anew.
+    """
     left_columns, right_columns = set(left.layout), set(right.layout)
     given = conditions
     keys, key_conditions, residual = [], [], []
@@ -437,6 +459,17 @@ def join_nodes(
         if looked_up is not None:
             right, conditions = looked_up, residual
             depends_on = used_columns(tuple(equalities)) & left_columns
+    if (
+        side is not None
+        and not depends_on
+        and kind not in {"full", "right"}
+        and _is_better_repeated(planner, left, right, side, keys, conditions)
+    ):
+        taken, logical = side.taken(conditions), side.logical
+        planner.discard(right)
+        right = side.plan(taken)
+        conditions = [c for c in conditions if not any(c is each for each in taken)]
+        depends_on = used_columns(tuple(taken)) & left_columns
     if depends_on:
         # The right side may have taken any of the join's conditions, and others from above.
         repeated = logical, *given, *planner.conditions_of.get(id(logical), ())
@@ -449,6 +482,8 @@ def join_nodes(
             or _hash_or_loop(planner, kind, left, right, keys, key_conditions, residual, output)
         )
     node.rows = rows
+    node.startup_cost += node.children[0].startup_cost
+    planner.read_shares[id(node)] = planner.read_shares.get(id(node.children[0]), 1.0)
     node.width = left.width + (0 if semi else right.width)
     planner.nodes += (node, left, right)
     safe = (
@@ -465,6 +500,30 @@ def join_nodes(
     elif conditions and not isinstance(node, IndexJoinNode):
         node.details.append(("Join Filter", conditions))
     return node
+
+
+def _rows_read(planner: Planner, left: PlanNode) -> float:
+    return left.rows * planner.read_shares.get(id(left), 1.0)
+
+
+def _is_better_repeated(
+    planner: Planner,
+    left: PlanNode,
+    right: PlanNode,
+    side: RepeatedSide,
+    keys: list[JoinKey],
+    conditions: list[Any],
+) -> bool:
+    lookup = None
+    if keys and may_look_up(side.logical, right):
+        lookup = find_lookup(side.logical, keys, planner.origins)
+    if lookup is not None and len(keys) == len(conditions):
+        return False
+    if used_columns(tuple(side.taken(conditions))).isdisjoint(left.layout):
+        return False
+    runs = _rows_read(planner, left)
+    rival = join_cost(runs, right, keys, lookup)
+    return side.cost(right, conditions, runs, rival, has_keys=bool(keys)) < rival
 
 
 def _join_rows(
@@ -508,7 +567,9 @@ def _hash_or_loop(
     residual: list[Any],
     output: list[int],
 ) -> JoinNode:
-    if kind == "inner" and right.rows > left.rows * 1.5:
+    # A leader stays on the left, unless a large input would have to fit in memory for that.
+    is_leader = _rows_read(planner, left) < left.rows and (bool(keys) or right.rows < MANY_ROWS)
+    if kind == "inner" and right.rows > left.rows * 1.5 and not is_leader:
         left, right = right, left
         keys = [JoinKey(k.right, k.left, k.type, k.null_safe) for k in keys]
         conditions = [_oriented(c, k) for c, k in zip(conditions, keys, strict=True)]
@@ -538,6 +599,7 @@ def _hash_or_loop(
     else:
         node = NestedLoopNode(output, left, right, kind, code(probe), unmatched)
         pairs = left.rows * right.rows
+        node.startup_cost = right.total_cost
         node.total_cost = left.total_cost + right.total_cost + pairs * est.CPU_OPERATOR
     node.sub_plans += probe.sub_plans
     if kind not in {"full", "right"}:
@@ -649,8 +711,8 @@ def _try_index_join(
     found = find_lookup(logical, keys, planner.origins)
     if found is None:
         return None
-    cost = found.cost(left.rows)
-    if cost > hash_cost(left.rows, right) and not planner.avoids("hashjoin"):
+    runs = _rows_read(planner, left)
+    if found.cost(runs) > hash_cost(runs, right) and not planner.avoids("hashjoin"):
         return None
     assert isinstance(right, TableScanNode)
     index, columns = found.index, found.columns
@@ -666,7 +728,7 @@ def _try_index_join(
     node = IndexJoinNode(output, left, right, kind, code(probe), finder=finder, keys=code(compiled))
     right.index_join_name = index.name if index is not None else right.clustering_name()
     right.details.insert(0, ("Index Cond", [c for c in conditions if _mentions(c, set(columns))]))
-    node.total_cost = left.total_cost + cost
+    node.total_cost = left.total_cost + found.cost(left.rows)
     node.order = left.order
     node.sub_plans += probe.sub_plans
     planner.constants[id(node)] = planner.constants.get(id(left), frozenset())

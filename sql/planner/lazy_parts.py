@@ -8,7 +8,7 @@ from sql.executor.hierarchy import PlannedPart
 from sql.planner.draining import mark_drained
 from sql.planner.estimate import ExecutionValues
 from sql.planner.given_values import evaluator
-from sql.planner.rules_row import push_bound
+from sql.planner.limits import push_bound
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -31,7 +31,7 @@ class PartRequest(NamedTuple):
         """Plan one part."""
         node = planner.plan(logical, self.conditions, set(self.layout), self.want)
         node = planner.pick(node, self.layout)
-        return planner.sort(node, self.order) if self.order else node
+        return planner.sort(node, self.order, self.want) if self.order else node
 
 
 class LazyParts:

@@ -22,7 +22,7 @@ from sql.planner import estimate as est
 from sql.planner.codegen import condition_function, positions, value_function
 from sql.planner.indexes import follows_from
 from sql.planner.loops import key_rows_function
-from sql.planner.plan import ANY_ORDER, Planner, Want, code
+from sql.planner.plan import ANY_ORDER, NOTHING, Planner, code
 from sql.planner.tables import bind_target, target_access
 from sql.planner.walk import (
     conjuncts,
@@ -252,10 +252,9 @@ def _without_graph(
     planner: Planner, plan: b.SortPlan, conditions: list[Any], needed: set[int]
 ) -> tuple[float, float]:
     """Return the rows and the cost of a sort's input as it is; that plan is then forgotten."""
-    pending, sub_plans = list(planner.pending), dict(planner.sub_plans)
-    node = planner.plan(plan.input, list(conditions), needed, Want(first_rows=True))
-    planner.pending[:] = pending
-    planner.sub_plans = sub_plans
+    undo = planner.attempt()
+    node = planner.plan(plan.input, list(conditions), needed, NOTHING)
+    undo()
     return max(node.rows, 1.0), node.total_cost + node.rows * _COST_OF_DISTANCE
 
 

@@ -24,7 +24,7 @@ from sql.planner.effects import may_run_ahead
 from sql.planner.joins import plan_join
 from sql.planner.lazy_parts import LazyParts, PartRequest
 from sql.planner.members import member_plan
-from sql.planner.plan import code, sort_specs
+from sql.planner.plan import Want, code, sort_specs
 from sql.planner.pruning import Pruner, compares_plainly, key_expressions
 from sql.planner.reach import scan_conditions
 from sql.planner.restrictions import UNKNOWN
@@ -47,7 +47,7 @@ if TYPE_CHECKING:
 
     from sql.executor.node import PlanNode
     from sql.functions.partition_bounds import Bounds
-    from sql.planner.plan import Planner, Want
+    from sql.planner.plan import Planner
 
 WHOLE_JOINS, WHOLE_GROUPS = "whole joins", "whole groups"
 """Among the methods that a plan avoids."""
@@ -244,7 +244,7 @@ def _append(
 ) -> PlanNode:
     """Return the node of a plan done once for each place among the partitions."""
     layout = [each for each in dict.fromkeys(c.id for c in plan.columns) if each in needed]
-    request = PartRequest(conditions, layout, replace(want, order=(), first_rows=False))
+    request = PartRequest(conditions, layout, Want(any_order=want.any_order))
     ids = {id(scan): bounds_of(planner.catalog, scan.hierarchy.top).ids for scan in parted.scans}
     logical = partial(_part, plan, ids)
     choice = _choice(planner, parted, plan, conditions, ids)

@@ -30,6 +30,7 @@ class PathChoice(NamedTuple):
     reverse: bool = False
     joined: Any = None
     """With several paths: the OR that they answer together."""
+    is_covered: bool = False
 
     @property
     def fulfilled(self) -> list[Any]:
@@ -42,6 +43,16 @@ class PathChoice(NamedTuple):
     def used(self) -> tuple[Any, ...]:
         """Conditions that decide what is read."""
         return tuple(condition for path in self.paths for condition in path.used)
+
+
+def reading_cost(planner: Planner, choice: PathChoice, want: Want) -> float:
+    """Return the cost of reading all that was chosen, whatever sort or limit stands above."""
+    if choice.joined is not None or not want.order:
+        return choice.cost
+    path = choice.paths[0]
+    rows = est.table_rows(path.table)
+    cost, _ = path_cost(planner, path, rows, [], NOTHING, is_covered=choice.is_covered)
+    return cost + avoided_cost(planner, path, want)
 
 
 def choose_paths(
@@ -76,7 +87,7 @@ def choose_paths(
             cost, reverse = path_cost(planner, one, rows, conditions, want, is_covered=is_covered)
             cost += avoided_cost(planner, one, want)
             if best is None or cost < best.cost * _CLEARLY:
-                best = PathChoice([one], cost, reverse)
+                best = PathChoice([one], cost, reverse, is_covered=is_covered)
     assert best is not None
     for each in alternatives:
         several = each.paths(planner, rows, conditions, NOTHING)

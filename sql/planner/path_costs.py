@@ -2,18 +2,21 @@
 
 from __future__ import annotations
 
-from math import log2
 from typing import TYPE_CHECKING, Any, Final
 
+from sql.binder import bound as b
 from sql.planner import estimate as est
+from sql.planner.plan import run_share, sort_cost
+from sql.planner.prefixes import whole_text
+from sql.planner.walk import used_columns
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from sql.executor.node import OrderKey
     from sql.planner.access import AccessPath
     from sql.planner.plan import Planner, Want
 
-FIRST_ROWS: Final = 10.0
-"""Rows that a LIMIT is taken to want."""
 _ENTRY_BYTES: Final = 48
 """An index entry's, about."""
 AVOIDED_COST: Final = 1e10
@@ -31,7 +34,8 @@ def path_share(planner: Planner, path: AccessPath) -> float:
         if sargable.prefix_of is not None:
             # Without a prefix the range is the whole index, however few texts match.
             text, pattern = map(est.unlabelled, sargable.condition.args)
-            share *= est.pattern_share(text, pattern, sargable.prefix_of, planner.origins, 1.0)
+            usual = est.INSIDE_DEFAULT if _has_prefix(pattern, sargable.prefix_of) else 1.0
+            share *= est.pattern_share(text, pattern, sargable.prefix_of, planner.origins, usual)
     plain = [
         s.condition for s in [*path.fixed, *path.ranges] if s.share is None and s.prefix_of is None
     ]
@@ -41,6 +45,20 @@ def path_share(planner: Planner, path: AccessPath) -> float:
     if path.fixed and is_one_key and (path.index is None or path.index.unique):
         share = min(share, 1.0 / est.table_rows(path.table))
     return share
+
+
+def _has_prefix(pattern: Any, prefix_of: Callable[[str], str]) -> bool:
+    """Tell whether a pattern that is made of an outer row, as ``code || '%'``, begins literally."""
+    if not used_columns(pattern):
+        return False
+    first = pattern
+    while type(first) is b.CallExpr and first.operator is not None and first.operator.name == "||":
+        first = est.unlabelled(first.args[0])
+    if type(first) is b.Const:
+        return isinstance(first.value, str) and bool(prefix_of(first.value + "a"))
+    return prefix_of is whole_text or (
+        first is not pattern and bool(used_columns(first)) and bool(prefix_of("a"))
+    )
 
 
 def path_cost(
@@ -69,25 +87,32 @@ def path_cost(
     cost += len(path.branches) * est.CPU_TUPLE
     if any(s.share is not None for s in path.fixed):
         cost += fetched * est.RANDOM_PAGE
-    reverse = False
-    if want.order:
-        forward, backward = order_matches(path, want.order)
-        if forward or backward:
-            reverse = not forward
-            if want.first_rows:
-                filters = [c for c in conditions if not any(c is u for u in path.used)]
-                wanted = FIRST_ROWS / max(est.combined(filters, planner.origins), 1e-9)
-                cost = 0.4 + cost * min(1.0, wanted / fetched)
-        else:
-            cost += 2 * est.CPU_OPERATOR * fetched * log2(fetched + 2)
-            cost += AVOIDED_COST * planner.avoids("sort")
+    if not want.order:
+        return cost, False
+    count, found = len(want.order), (False, False)
+    while count and not any(found := order_matches(path, want.order[:count])):
+        count -= 1
+    varying = [key for key in want.order[:count] if key[0] not in path.constants()]
+    is_sorted = count == len(want.order) and not want.whole_runs
+    has_runs = bool(varying) and want.first_rows and not planner.avoids("incremental_sort")
+    if not is_sorted and not has_runs:
+        return cost + sort_cost(fetched) + AVOIDED_COST * planner.avoids("sort"), False
+    reverse = not found[0]
+    if want.first_rows:
+        filters = [c for c in conditions if not any(c is u for u in path.used)]
+        read = want.before(est.combined(filters, planner.origins)).rows / fetched
+        if not is_sorted:
+            run = run_share(planner, varying, fetched)
+            cost, read = cost + sort_cost(fetched, run), read + run
+        cost = 0.4 + cost * min(1.0, read)
     return cost, reverse
 
 
 def avoided_cost(planner: Planner, path: AccessPath, want: Want) -> float:
     """Return what a path costs on top where ``enable_seqscan`` or ``enable_indexscan`` is off."""
     is_plain = path.index is None and not path.used
-    is_sequential = is_plain and not (want.order and any(order_matches(path, want.order)))
+    order = want.order[:1] if want.first_rows else want.order
+    is_sequential = is_plain and not (order and any(order_matches(path, order)))
     return AVOIDED_COST * planner.avoids("seqscan" if is_sequential else "indexscan")
 
 

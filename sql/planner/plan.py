@@ -14,13 +14,14 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from copy import copy
 from dataclasses import dataclass, field, replace
-from math import log2
+from math import inf, log2
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
 from sql.executor.join import LoopCode
 from sql.executor.node import OrderKey, PlanNode
 from sql.executor.ordering import SortSpec
+from sql.executor.presorted import IncrementalSortNode
 from sql.executor.scan import (
     EmptyNode,
     OneRowNode,
@@ -65,14 +66,38 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class Want:
-    """The order that would spare a sort above, and whether only the first rows are wanted.
+    """The order that would spare a sort above, and about how many rows a limit lets be read.
 
+    A want only steers choices (ADR 0115): what order a node has, its ``order`` alone tells.
     Without ``any_order`` rows that nobody sorts come as they lie in the table: clients see them.
+    With ``whole_runs`` the node above needs all rows that are equal in ``order`` before it gives
+    any of them: it sorts by further keys, for example. If ``order`` is empty, those are all rows.
     """
 
     order: tuple[OrderKey, ...] = ()
-    first_rows: bool = False
+    rows: float = inf
     any_order: bool = False
+    whole_runs: bool = False
+
+    @property
+    def first_rows(self) -> bool:
+        """Whether a limit stands above."""
+        return self.rows < inf
+
+    @property
+    def ends_early(self) -> bool:
+        """Whether that limit stops the reading of a node that has the order."""
+        return self.first_rows and (bool(self.order) or not self.whole_runs)
+
+    def before(self, share: float) -> Want:
+        """Return the want of rows of which only a share gets further."""
+        return replace(self, rows=self.rows / max(share, 1e-9)) if self.first_rows else self
+
+    def in_order(self, order: Sequence[OrderKey], count: int) -> Want:
+        """Return it for the first of ``count`` sort keys; only a limit gains by some of them."""
+        if len(order) == count:
+            return replace(self, order=tuple(order))
+        return replace(self, order=tuple(order) if self.first_rows else (), whole_runs=True)
 
 
 NOTHING: Final = Want()
@@ -141,6 +166,8 @@ class Planner:
         self._avoided = avoided
         self.origins = est.ColumnOrigins(values)
         self.names: dict[int, Any] = {}
+        self.copied_from: dict[int, int] = {}
+        """By column that only hands another on: the one that may have statistics."""
         self.non_null: dict[int, frozenset[int]] = {}
         self.constants: dict[int, frozenset[int]] = {}
         self.nodes: list[PlanNode] = []
@@ -167,6 +194,10 @@ class Planner:
         """By logical scan: the same of hierarchies, with their nodes."""
         self.conditions_of: dict[int, list[Any]] = {}
         """By logical node: all conditions that were handed down to it."""
+        self.read_shares: dict[int, float] = {}
+        """By node: the share of its rows that is read before a limit ends the joins above it."""
+        self.rows_ahead: dict[int, float] = {}
+        """By node that works run by run: how many more rows it reads than it has given."""
         self._guarded: set[int] = set()
         self.keep: list[Any] = []
         self.calls = CallRules()
@@ -209,6 +240,21 @@ class Planner:
         planner = self.offshoots()(self.catalog, self.origins.values)
         planner.origins.guesses = self.origins.guesses
         return planner
+
+    def attempt(self) -> Callable[[], None]:
+        """Return what forgets all that is planned from now on."""
+        pending, sub_plans = list(self.pending), dict(self.sub_plans)
+        hierarchies = dict(self.hierarchies)
+
+        def undo() -> None:
+            self.pending[:] = pending
+            self.sub_plans, self.hierarchies = sub_plans, hierarchies
+
+        return undo
+
+    def discard(self, node: PlanNode) -> None:
+        """Do not compile the stage of a node that another has replaced."""
+        self.pending[:] = [stage for stage in self.pending if stage.node is not node]
 
     def avoids(self, method: str) -> bool:
         """Tell whether a method is to be taken only where nothing else will do."""
@@ -411,6 +457,7 @@ class Planner:
     def _stage_node(self, node: PlanNode) -> StageNode:
         result = StageNode(node.layout, node)
         self.inherit(result, node)
+        self.read_shares[id(result)] = self.read_shares.get(id(node), 1.0)
         return result
 
     def _new_stage(self, node: StagedNode) -> PendingStage:
@@ -443,7 +490,7 @@ class Planner:
             # Its select list is never evaluated.
             plan = expression.plan
             node = self.plan(
-                plan.input if type(plan) is b.ProjectPlan else plan, [], set(), NOTHING
+                plan.input if type(plan) is b.ProjectPlan else plan, [], set(), Want(rows=1)
             )
         else:
             node = self.plan_root(expression.plan)
@@ -501,16 +548,22 @@ class Planner:
         """
         source = expression.id if isinstance(expression, b.ColumnVar) else -1
         self.names[column_id] = self.names.get(source, expression)
+        self.copied_from[column_id] = self.copied_from.get(source, source)
 
     # Sorting.
 
     def order_keys(self, items: Sequence[b.SortItem]) -> tuple[OrderKey, ...]:
         """Return sort items as an order if all are plain columns, else ()."""
+        keys = self.leading_keys(items)
+        return keys if len(keys) == len(items) else ()
+
+    def leading_keys(self, items: Sequence[b.SortItem]) -> tuple[OrderKey, ...]:
+        """Return sort items as an order, up to the first that is no plain column."""
         keys = []
         for item in items:
             column = column_of(item.expression)
             if column is None:
-                return ()
+                break
             keys.append((column, item.descending, item.nulls_first))
         return tuple(keys)
 
@@ -527,24 +580,48 @@ class Planner:
             for n, h in zip(need, have, strict=False)
         )
 
-    def sort(self, node: PlanNode, items: Sequence[b.SortItem]) -> PlanNode:
-        """Sort a node unless its order already suits."""
-        keys = self.order_keys(items)
-        if keys and self.satisfies(node, keys):
+    def presorted(self, node: PlanNode, wanted: Sequence[OrderKey]) -> int:
+        """Return how many of the first keys a node's order has; 0 if they are all constant."""
+        count = 0
+        while count < len(wanted) and self.satisfies(node, wanted[: count + 1]):
+            count += 1
+        constants = self.constants.get(id(node), frozenset())
+        return count if any(key[0] not in constants for key in wanted[:count]) else 0
+
+    def run_share(self, node: PlanNode, keys: Sequence[OrderKey]) -> float:
+        """Estimate the share of a node's rows that are equal in some keys."""
+        constants = self.constants.get(id(node), frozenset())
+        return run_share(self, [key for key in keys if key[0] not in constants], node.rows)
+
+    def sort(self, node: PlanNode, items: Sequence[b.SortItem], want: Want = NOTHING) -> PlanNode:
+        """Sort a node unless its order already suits; for a limit run by run, if it has runs."""
+        keys = self.leading_keys(items)
+        if keys and len(keys) == len(items) and self.satisfies(node, keys):
             self.mark_ordered(node)
             return node
+        may_go_by_runs = want.first_rows and not self.avoids("incremental_sort")
+        count = self.presorted(node, keys) if may_go_by_runs else 0
         expressions = [item.expression for item in items]
         compiled = key_rows_function(expressions, node.layout, self.plan_subquery, hashed=False)
-        result = SortNode(node, self.ahead(compiled, node.layout, expressions), sort_specs(items))
+        kind = IncrementalSortNode if count else SortNode
+        result = kind(node, self.ahead(compiled, node.layout, expressions), sort_specs(items))
         self.sort_items[id(result)] = items
         self.inherit(result, node)
         result.order = keys
         result.sub_plans += compiled.sub_plans
-        result.startup_cost = node.total_cost + 2 * est.CPU_OPERATOR * node.rows * log2(
-            node.rows + 2
-        )
-        result.total_cost = result.startup_cost + est.CPU_OPERATOR * node.rows
         result.details.append(("Sort Key", list(items)))
+        share = self.run_share(node, keys[:count])
+        sorted_cost = node.total_cost + sort_cost(node.rows, share)
+        result.startup_cost += (sorted_cost - node.startup_cost) * share
+        result.total_cost = sorted_cost + est.CPU_OPERATOR * node.rows
+        if isinstance(result, IncrementalSortNode):
+            self.mark_ordered(node)
+            result.run_keys = [
+                (node.layout.index(plain_column(key[0])), sort_key(expression.type))
+                for key, expression in zip(keys[:count], expressions, strict=False)
+            ]
+            result.details.append(("Presorted Key", expressions[:count]))
+            self.rows_ahead[id(result)] = node.rows * share
         return result
 
     def varying_order(self, node: PlanNode) -> list[OrderKey]:
@@ -575,6 +652,18 @@ class Planner:
             return LoopCode(lambda rows, _context: rows, is_async=False)
         expressions = [b.ColumnVar(c.id, c.type) for c in columns]
         return code(key_rows_function(expressions, node.layout, self.plan_subquery, hashed=True))
+
+
+def run_share(planner: Planner, keys: Sequence[OrderKey], rows: float) -> float:
+    """Estimate the share of some rows that are equal in the keys."""
+    ids = [plain_column(key[0]) for key in keys]
+    columns = [b.ColumnVar(planner.copied_from.get(each, each), _ANY_TYPE) for each in ids]
+    return 1.0 / max(1.0, min(planner.origins.combinations(columns), rows))
+
+
+def sort_cost(rows: float, run_share: float = 1.0) -> float:
+    """Return the cost of sorting rows, in runs of a share of them."""
+    return 2 * est.CPU_OPERATOR * rows * log2(rows * run_share + 2)
 
 
 def _is_identity(stage: PendingStage) -> bool:

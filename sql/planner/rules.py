@@ -20,7 +20,6 @@ from sql.planner.rules_row import (
     plan_limit,
     plan_project,
     plan_project_set,
-    plan_window,
 )
 from sql.planner.rules_scan import (
     plan_function_scan,
@@ -31,6 +30,7 @@ from sql.planner.rules_scan import (
     plan_virtual_scan,
 )
 from sql.planner.rules_set import plan_cte_scan, plan_lock, plan_set_operation, plan_with
+from sql.planner.rules_window import plan_window
 
 if TYPE_CHECKING:
     from sql.planner.plan import Handler

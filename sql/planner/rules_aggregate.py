@@ -12,24 +12,25 @@ from sql.executor.aggregate import (
     AggregateSlot,
 )
 from sql.executor.ordering import SortSpec
+from sql.executor.presorted import GroupAggregateNode
 from sql.executor.scan import is_clustered_scan
 from sql.planner import estimate as est
-from sql.planner.access import index_keys, usable_indexes
 from sql.planner.codegen import (
     positions,
     row_function,
 )
 from sql.planner.collated import column_of, plain_column
 from sql.planner.effects import wanted_calls
+from sql.planner.index_orders import indexed_column
+from sql.planner.limits import cost_of_share
 from sql.planner.lookup import finish_aggregate
 from sql.planner.loops import FAST_CODES, accumulate_function, group_keys_function, sums_of_averages
-from sql.planner.members import member_plan, member_scan
 from sql.planner.plan import (
-    ANY_ORDER,
     NOTHING,
     Planner,
     Want,
     code,
+    renamed_order,
     sort_specs,
 )
 from sql.planner.portable import ScanPushdown, can_merge
@@ -47,14 +48,18 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sql.executor.join import LoopCode
-    from sql.executor.node import PlanNode
+    from sql.executor.node import OrderKey, PlanNode
 
 _ORDER_FREE: Final = {"count", "sum_int", "avg_int", "min", "max", "bool_and", "bool_or"}
 """Aggregates of one argument that do not care which of equal values they get, nor when."""
+_RUNS_SHARE_MAX: Final = 0.25
+"""Of the groups. For more of them, hashing all rows as they lie is about as fast."""
+_FETCHED_ROWS_MAX: Final = 4096
+"""More rows of a hashed table are better grouped where they are, in one round trip."""
 
 
 def plan_aggregate(
-    self: Planner, plan: b.AggregatePlan, conditions: list[Any], needed: set[int], _want: Want
+    self: Planner, plan: b.AggregatePlan, conditions: list[Any], needed: set[int], want: Want
 ) -> PlanNode:
     """Plan GROUP BY; conditions on group columns go below it."""
     plan = replace(plan, aggregates=wanted_calls(plan.aggregates, conditions, needed))
@@ -64,7 +69,7 @@ def plan_aggregate(
     plan = _distinct_below(self, plan)
     by_index = _extremes(self, plan)
     if by_index is not None:
-        return self.plan(by_index, conditions, needed, _want)
+        return self.plan(by_index, conditions, needed, want)
     groups = {c.id: e for c, e in plan.groups}
     pushed: list[Any] = []
     if plan.grouping_sets is None and plan.groups:
@@ -81,10 +86,39 @@ def plan_aggregate(
         call.aggregate.code in FAST_CODES or call.distinct or call.order_by
         for _, call in plan.aggregates
     )
-    want = ANY_ORDER if is_free else NOTHING
-    child = self.plan(plan.input, [substitute(c, groups) for c in pushed], below, want)
-    node = finish_aggregate(self, plan, aggregate_node(self, plan, child))
-    return self.finish(node, [c for c in conditions if c not in pushed])
+    kept = [c for c in conditions if c not in pushed]
+    pushed = [substitute(c, groups) for c in pushed]
+    wanted = _by_runs(self, plan, pushed, kept, want)
+    child = self.plan(plan.input, pushed, below, replace(wanted, any_order=is_free))
+    node = aggregate_node(self, plan, child, _run_order(self, child, wanted))
+    return self.finish(finish_aggregate(self, plan, node), kept)
+
+
+def _by_runs(
+    planner: Planner, plan: b.AggregatePlan, pushed: list[Any], kept: list[Any], want: Want
+) -> Want:
+    """Return the want of an input in whose order a limit needs only few of the groups."""
+    if not want.ends_early or plan.grouping_sets is not None:
+        return NOTHING
+    sources = {c.id: e.id for c, e in plan.groups if type(e) is b.ColumnVar}
+    choices = [[(column, False, False)] for column in sources.values()]
+    if want.order:
+        choices = [renamed_order(want.order, sources)]
+    want = want.before(est.combined(kept, planner.origins))
+    for order in filter(None, choices):
+        found = indexed_column(planner, plan.input, order[0][0], pushed)
+        if found is not None and want.rows <= found.values * _RUNS_SHARE_MAX:
+            rows = want.before(found.values / found.rows).rows
+            return Want(tuple(order), rows, whole_runs=len(order) < len(plan.groups))
+    return NOTHING
+
+
+def _run_order(planner: Planner, child: PlanNode, wanted: Want) -> tuple[OrderKey, ...]:
+    """Return the order in whose runs a planned input is grouped, () if it is as a whole."""
+    order = wanted.order[: planner.presorted(child, wanted.order)]
+    if is_clustered_scan(child) and not child.table.home and wanted.rows > _FETCHED_ROWS_MAX:
+        return ()
+    return order if all(plain_column(key[0]) == key[0] for key in order) else ()
 
 
 def _distinct_below(self: Planner, plan: b.AggregatePlan) -> b.AggregatePlan:
@@ -118,53 +152,31 @@ def _distinct_below(self: Planner, plan: b.AggregatePlan) -> b.AggregatePlan:
 
 
 def _extremes(self: Planner, plan: b.AggregatePlan) -> b.ProjectPlan | None:
-    """Rewrite MIN and MAX over one table as first rows of scans in index order.
+    """Rewrite MIN and MAX over a table or a UNION ALL as first rows of scans in index order.
 
     As PostgreSQL does: each becomes a sub-query ``SELECT x ... WHERE x IS NOT NULL ORDER BY x
-    LIMIT 1``. None unless an index, or the clustering key, leads with each column.
+    LIMIT 1``. None unless an index, or the clustering key, has the order of each column.
     """
     if plan.groups or plan.grouping_sets is not None or plan.grouping_ids or not plan.aggregates:
         return None
-    source: b.LogicalPlan = plan.input
-    while isinstance(source, b.FilterPlan):
-        source = source.input
-    if (
-        not isinstance(source, b.TableScan | b.HierarchyScan)
-        or is_volatile(plan.input)
-        or has_subquery(plan.input)
-    ):
+    if any(call.aggregate.code not in {"min", "max"} for _, call in plan.aggregates):
         return None
-    columns = {c.id: c for c in source.columns}
-    described = zip(source.columns, source.table.columns, strict=False)
-    # A child table may do without its parent's NOT NULL.
-    has_children = isinstance(source, b.HierarchyScan) and source.table.partitioning is None
-    not_null = {c.id for c, d in described if d.not_null and not has_children}
-    if isinstance(source, b.HierarchyScan):
-        if not source.hierarchy.members:
-            return None
-        largest = max(source.hierarchy.members, key=est.table_rows)
-        source = member_scan(member_plan(source, largest, "", self.new_column_id))
-    leading = {
-        keys[0].column
-        for index in (None, *usable_indexes(source.table))
-        if (keys := index_keys(source, index))
-    }
+    if is_volatile(plan.input) or has_subquery(plan.input):
+        return None
+    columns = {c.id: c for c in plan.input.columns}
     expressions = []
     for _, call in plan.aggregates:
         argument = call.args[0] if len(call.args) == 1 else None
         column = column_of(argument)
-        if (
-            call.aggregate.code not in {"min", "max"}
-            or argument is None
-            or column is None
-            or column not in leading
-            or call.filter is not None
-        ):
+        if argument is None or column is None or call.filter is not None:
+            return None
+        found = indexed_column(self, plan.input, column, [])
+        if found is None or found.is_joined:
             return None
         is_max = call.aggregate.code == "max"
         present = plan.input
         plain = argument.operand if isinstance(argument, b.CastExpr) else argument
-        if plain_column(column) not in not_null:
+        if found.has_nulls:
             test = b.NullTestExpr(plain, negated=True, type=BOOL)
             present = b.FilterPlan(plan.input, test)
         ordered = b.SortPlan(present, (b.SortItem(argument, is_max, is_max),))
@@ -174,8 +186,10 @@ def _extremes(self: Planner, plan: b.AggregatePlan) -> b.ProjectPlan | None:
     return b.ProjectPlan(b.OneRow(), tuple(expressions), plan.columns)
 
 
-def aggregate_node(self: Planner, plan: b.AggregatePlan, child: PlanNode) -> AggregateNode:
-    """Build the aggregation over a planned input."""
+def aggregate_node(
+    self: Planner, plan: b.AggregatePlan, child: PlanNode, runs: tuple[OrderKey, ...] = ()
+) -> AggregateNode:
+    """Build the aggregation over a planned input, by ``runs`` if it has such an order."""
     calls = [_normal_call(call) for _, call in plan.aggregates]
     expressions = [e for _, e in plan.groups]
     every = tuple(range(len(expressions)))
@@ -201,7 +215,7 @@ def aggregate_node(self: Planner, plan: b.AggregatePlan, child: PlanNode) -> Agg
     slots = [_aggregate_slot(self, call, expressions, group_layout, child.layout) for call in calls]
     for number, average in sums.items():
         slots[number].average = average
-    node = AggregateNode(
+    node = (GroupAggregateNode if runs else AggregateNode)(
         [c.id for c in plan.columns],
         child,
         loops,
@@ -212,7 +226,7 @@ def aggregate_node(self: Planner, plan: b.AggregatePlan, child: PlanNode) -> Agg
         make_keys=cache(partial(_group_keys, expressions, sets, child.layout)),
     )
     node.sub_plans += sub_plans
-    if sets == [every] and is_clustered_scan(child) and can_merge(expressions, calls):
+    if not runs and sets == [every] and is_clustered_scan(child) and can_merge(expressions, calls):
         stage = self.stages.get(id(child))
         if stage is None:
             node.pushdown = ScanPushdown(child.table, child.layout, (), (expressions, calls))
@@ -229,7 +243,22 @@ def aggregate_node(self: Planner, plan: b.AggregatePlan, child: PlanNode) -> Agg
         node.details.append(("Group Key", expressions))
     for column, made in (*plan.groups, *plan.aggregates):
         self.name_column(column.id, made)
+    if isinstance(node, GroupAggregateNode):
+        _go_by_runs(self, plan, node, runs)
     return node
+
+
+def _go_by_runs(
+    planner: Planner, plan: b.AggregatePlan, node: GroupAggregateNode, runs: tuple[OrderKey, ...]
+) -> None:
+    child = node.children[0]
+    # Of a column that is grouped by twice, the first counts.
+    columns = {e.id: c for c, e in reversed(plan.groups) if type(e) is b.ColumnVar}
+    node.run_keys = [(child.layout.index(c), sort_key(columns[c].type)) for c, _, _ in runs]
+    node.rows = max(node.rows, 1.0 / planner.run_share(child, runs))
+    node.order = tuple(renamed_order(runs, {c: column.id for c, column in columns.items()}))
+    node.startup_cost = cost_of_share(child, planner.run_share(child, runs))
+    planner.mark_ordered(child)
 
 
 def _group_keys(

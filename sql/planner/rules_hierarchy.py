@@ -8,6 +8,8 @@ from __future__ import annotations
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
+from itertools import takewhile
+from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
@@ -125,9 +127,9 @@ class _Appender:
         planner.origins.add(b.TableScan(whole, columns, scan.alias))
         handed = list(map(self._for_members, conditions))
         above = [c for c, each in zip(conditions, handed, strict=True) if each is None]
-        order = [b.SortItem(_column(scan, c), d, n) for c, d, n in want.order if c in self._own]
-        if len(order) < len(want.order):
-            order, want = [], replace(want, order=())
+        keys = list(takewhile(lambda key: key[0] in self._own, want.order))
+        want = want.in_order(keys, len(want.order))
+        order = [b.SortItem(_column(scan, c), d, n) for c, d, n in want.order]
         wanted = needed | used_columns((tuple(above), tuple(order)))
         layout = [column.id for column in scan.columns if column.id in wanted]
         request = PartRequest([each for each in handed if each is not None], layout, want)
@@ -135,6 +137,7 @@ class _Appender:
         trial = planner.trial()
         sample = request.plan(trial, self._sample)
         has_order = bool(order) and trial.satisfies(sample, want.order)
+        has_order = has_order or (want.first_rows and trial.presorted(sample, want.order) > 0)
         node = self._node(request, order, has_order=has_order)
         self._estimate(node, sample, rows)
         return planner.finish(node, above)
@@ -153,7 +156,7 @@ class _Appender:
             request, kind = request._replace(order=order), MergedHierarchyNode
         else:
             # Each part would be read in the order, or for its first rows, to no purpose.
-            plain = replace(want, order=(), first_rows=want.first_rows and not order)
+            plain = replace(want, order=(), rows=inf if order else want.rows)
             request = request._replace(want=plain)
         numbers = {member: place for place, member in enumerate(self._candidates, 1)}
         logical = partial(_member, self._scan, self._pruner.members, numbers)

@@ -1,6 +1,6 @@
 """Planning nodes with one input that pass rows on.
 
-Filters, projections, windows, DISTINCT, sorts and limits.
+Filters, projections, DISTINCT, sorts and limits.
 """
 
 from __future__ import annotations
@@ -11,25 +11,21 @@ from typing import TYPE_CHECKING, Any, Final
 from sql.binder import bound as b
 from sql.binder.barriers import is_leakproof
 from sql.catalog.metrics import METRICS
-from sql.executor.foreign_scan import ForeignScanNode
-from sql.executor.hierarchy import HierarchyNode
 from sql.executor.scan import (
     ProjectSetNode,
     StagedNode,
-    StageNode,
-    TableScanNode,
 )
 from sql.executor.set_operations import (
     DistinctNode,
     UniqueNode,
 )
-from sql.executor.sort import LimitNode, LockRowsNode, SortNode
-from sql.executor.window import WindowNode
+from sql.executor.sort import LimitNode
 from sql.planner import estimate as est
 from sql.planner.collated import plain_column
 from sql.planner.column_use import note_members
 from sql.planner.draws import drawn_sequences
-from sql.planner.effects import wanted_calls
+from sql.planner.index_orders import indexed_column
+from sql.planner.limits import MANY_ROWS, cost_of_share, limit_and_offset, push_bound
 from sql.planner.loops import key_rows_function
 from sql.planner.nearest import plan_nearest
 from sql.planner.plan import (
@@ -39,7 +35,6 @@ from sql.planner.plan import (
     code,
     renamed_order,
 )
-from sql.planner.portable import ScanPushdown
 from sql.planner.rules_scan import function_call
 from sql.planner.rules_search import plan_sorted_input
 from sql.planner.walk import (
@@ -51,7 +46,6 @@ from sql.planner.walk import (
     substitute,
     used_columns,
 )
-from sql.planner.windows import window_loop
 from sql.types.catalog import ANY as _ANY_TYPE
 
 _COSTLY: Final = frozenset(("ts_headline", "to_tsvector"))
@@ -122,12 +116,10 @@ def plan_project(
         plain = plain_column(column)
         expression = mapping.get(plain)
         if not isinstance(expression, b.ColumnVar):
-            order = []
             break
         order.append((expression.id + column - plain, descending, nulls_first))
-    child = self.plan(
-        plan.input, pushed, used_columns(tuple(expressions)), replace(want, order=tuple(order))
-    )
+    below = want.in_order(order, len(want.order))
+    child = self.plan(plan.input, pushed, used_columns(tuple(expressions)), below)
     note_members(plan, child)
     ids = [e.id if isinstance(e, b.ColumnVar) else -1 for e in expressions]
     if (
@@ -168,42 +160,13 @@ def _rename(self: Planner, node: PlanNode, columns: list[int]) -> PlanNode:
     return result
 
 
-def plan_window(
-    self: Planner, plan: b.WindowPlan, conditions: list[Any], needed: set[int], _want: Want
-) -> PlanNode:
-    """Plan window calls over sorted input."""
-    plan = replace(plan, calls=wanted_calls(plan.calls, conditions, needed))
-    if not plan.calls:
-        return self.plan(plan.input, conditions, needed, _want)
-    partition = {e.id for e in plan.partition_by if isinstance(e, b.ColumnVar)}
-    own = {c.id for c in plan.columns}
-    pushed = [
-        c
-        for c in conditions
-        if used_columns(c) & own and used_columns(c) & own <= partition and not is_volatile(c)
-    ]
-    kept = [c for c in conditions if c not in pushed]
-    inside = {c.id for c in plan.input.columns}
-    used = used_columns((plan.partition_by, plan.order_by, tuple(c for _, c in plan.calls)))
-    below = ((needed | used_columns(tuple(kept))) & inside) | used
-    items = [b.SortItem(e) for e in plan.partition_by] + list(plan.order_by)
-    child = self.plan(plan.input, pushed, below, Want(self.order_keys(items)))
-    if items:
-        child = self.sort(child, items)
-    loop = window_loop(self, plan, child)
-    node = WindowNode((*child.layout, *(c.id for c, _ in plan.calls)), child, loop)
-    self.inherit(node, child)
-    node.total_cost += child.rows * est.CPU_OPERATOR * 4
-    return self.finish(node, kept)
-
-
 def plan_distinct(
     self: Planner, plan: b.DistinctPlan, conditions: list[Any], needed: set[int], want: Want
 ) -> PlanNode:
     """Plan DISTINCT and DISTINCT ON."""
     if plan.keys is None:
         pushed = [c for c in conditions if not is_volatile(c)]
-        wanted = replace(want, any_order=True)
+        wanted = replace(_of_groups(self, plan, pushed, want), any_order=True)
         child = self.plan(plan.input, pushed, {c.id for c in plan.columns}, wanted)
         child = self.pick(child, [c.id for c in plan.columns])
         node: PlanNode = DistinctNode(child, self.hashed_rows(plan.columns, child))
@@ -213,11 +176,19 @@ def plan_distinct(
         )
         return self.finish(node, [c for c in conditions if c not in pushed])
     below = needed | used_columns(plan.keys) | used_columns(tuple(conditions))
-    child = self.plan(plan.input, [], below, Want(first_rows=want.first_rows, order=want.order))
+    child = self.plan(plan.input, [], below, replace(want, any_order=False))
     keys = key_rows_function(plan.keys, child.layout, self.plan_subquery, hashed=True)
     node = UniqueNode(child, code(keys))
     self.inherit(node, child)
     return self.finish(node, conditions)
+
+
+def _of_groups(planner: Planner, plan: b.DistinctPlan, conditions: list[Any], want: Want) -> Want:
+    """Return the want of a DISTINCT's input, which has each value as often as an index tells."""
+    if not want.first_rows or len(want.order) != 1 or len(plan.columns) != 1:
+        return want
+    found = indexed_column(planner, plan.input, want.order[0][0], conditions)
+    return want if found is None else want.before(found.values / found.rows)
 
 
 def plan_sort(
@@ -231,12 +202,12 @@ def plan_sort(
     below = needed | used_columns(plan.keys)
     if METRICS and want.first_rows and (near := plan_nearest(self, plan, conditions, below)):
         return near
-    wanted = Want(self.order_keys(plan.keys), want.first_rows)
+    wanted = Want(rows=want.rows).in_order(self.leading_keys(plan.keys), len(plan.keys))
     child, is_sorted = plan_sorted_input(self, plan, conditions, below, wanted)
     if is_sorted:
         self.mark_ordered(child)
         return child
-    return self.sort(child, plan.keys)
+    return self.sort(child, plan.keys, want)
 
 
 def _with_sets_last(plan: b.SortPlan) -> b.ProjectPlan | None:
@@ -320,13 +291,10 @@ def plan_limit(
     below = needed | used_columns(tuple(conditions)) | used_columns(plan.ties)
     if (late := _with_draws_last(plan)) is not None:
         return self.finish(self.plan(late, [], below, want), conditions)
-    first_rows = not isinstance(plan.limit, b.Const) or (
-        plan.limit.value is not None and plan.limit.value < 10_000
-    )
+    limit, offset = limit_and_offset(self, plan)
+    wanted = Want(rows=max(1.0, limit + offset)) if limit < MANY_ROWS else Want(want.order)
     self.calls.open_limits += 1
-    child = self.plan(
-        plan.input, [], below, Want(want.order, plan.limit is not None and first_rows)
-    )
+    child = self.plan(plan.input, [], below, wanted)
     self.calls.open_limits -= 1
     ties = None
     if plan.ties:
@@ -334,61 +302,11 @@ def plan_limit(
         ties = code(key_rows_function(expressions, child.layout, self.plan_subquery, hashed=True))
     node = LimitNode(child, self.value(plan.limit), self.value(plan.offset), ties)
     self.inherit(node, child)
-    count = plan.limit.value if isinstance(plan.limit, b.Const) else None
-    node.rows = min(child.rows, float(count)) if count is not None else child.rows
-    if child.rows > 0 and plan.limit is not None:
-        share = min(1.0, node.rows / child.rows)
-        node.total_cost = child.startup_cost + (child.total_cost - child.startup_cost) * share
+    node.rows = min(child.rows, limit)
+    if child.rows > 0:
+        node.total_cost = cost_of_share(child, min(1.0, (limit + offset) / child.rows))
+        node.startup_cost = min(node.startup_cost, node.total_cost)
     # The node that is given the bounds computes them again.
     if plan.limit is not None and ties is None and not is_volatile((plan.limit, plan.offset)):
         push_bound(self, node.bounds.needed, child)
     return self.finish(node, conditions)
-
-
-def _push_order(self: Planner, sort: SortNode) -> None:
-    """Let storage elsewhere find the first rows of a scan that is sorted, perhaps projected."""
-    items = list(self.sort_items[id(sort)])
-    node = sort.children[0]
-    while True:
-        stage = self.stages.get(id(node))
-        if stage is not None and stage.expressions is not None:
-            made = dict(zip(node.layout, stage.expressions, strict=True))
-            items = [
-                b.SortItem(substitute(i.expression, made), i.descending, i.nulls_first)
-                for i in items
-            ]
-        if type(node) is not StageNode or (stage is not None and stage.conditions):
-            break
-        node = node.children[0]
-    if type(node) is TableScanNode:
-        layout = node.layout if stage is None else stage.layout
-        conditions = () if stage is None else stage.conditions
-        node.pushdown = ScanPushdown(node.table, layout, conditions, order=items)
-        sort.scan = node
-
-
-def push_bound(self: Planner, needed: Callable[[Any], Any], node: PlanNode) -> None:
-    """Tell the nodes below how many rows suffice, as far as rows pass one to one."""
-    while True:
-        stage = self.stages.get(id(node))
-        if isinstance(node, SortNode):
-            node.bound = needed
-            _push_order(self, node)
-            return
-        if isinstance(node, HierarchyNode):
-            node.source.bound = needed
-            return
-        if isinstance(node, LockRowsNode):
-            node.bound = needed
-            return
-        if stage is not None and stage.conditions:
-            return
-        if isinstance(node, TableScanNode):
-            node.limit_hint = needed
-            return
-        if isinstance(node, ForeignScanNode):
-            node.limit = needed
-            return
-        if not isinstance(node, StageNode):
-            return
-        node = node.children[0]

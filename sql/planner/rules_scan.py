@@ -33,9 +33,10 @@ from sql.planner.draws import drawn_sequences
 from sql.planner.effects import may_run_ahead
 from sql.planner.foreign import plan_foreign_scan
 from sql.planner.indexes import readable_indexes
+from sql.planner.limits import read_share
 from sql.planner.lookup import finish_scan
 from sql.planner.mixed_times import are_mixed, as_written, restated_list
-from sql.planner.path_choice import PathChoice, choose_paths
+from sql.planner.path_choice import PathChoice, choose_paths, reading_cost
 from sql.planner.path_costs import path_share
 from sql.planner.plan import ScanRequest
 from sql.planner.prefixes import WHOLES
@@ -109,6 +110,7 @@ def plan_table_scan(
     for sargable in looked_up:
         if search or not any(sargable in path.fixed for path in choice.paths):
             self.sub_plans.pop(id(as_written(sargable.values[0])))
+    choice = choice._replace(cost=reading_cost(self, choice, want))
     node = search[0] if search else _read_paths(self, plan, choice, read_by)
     not_null = frozenset(
         c.id
@@ -122,6 +124,9 @@ def plan_table_scan(
         return self.filter_once(node, [b.Const(False, never[0].type)])  # noqa: FBT003
     done = choice.fulfilled
     rest = [c for c in conditions if not any(c is each for each in done)]
+    if want.ends_early and any(map(has_semi_join_form, rest)):
+        passing = node.rows * est.combined(rest, self.origins)
+        self.read_shares[id(node)] = read_share(self, node, want, passing)
     if search:
         node = self.finish(node, search[1])
     elif free_columns(choice.used) <= own:

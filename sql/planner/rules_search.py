@@ -40,7 +40,7 @@ def plan_search(
     cost = search.cost(want) if search.served else rival
     items = planner.sorted_scans.get(id(scan))
     if items is not None and len(pushed) == len(conditions):
-        nearest = search.by_distance(items, read, min(cost, rival), first_rows=want.first_rows)
+        nearest = search.by_distance(items, read, min(cost, rival), want.rows)
         if nearest is not None:
             del planner.sorted_scans[id(scan)]
             return nearest, rest

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+from itertools import takewhile
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
@@ -12,6 +14,7 @@ from sql.executor.cte import (
     WithNode,
     WorkTableNode,
 )
+from sql.executor.merge_append import MergeAppendNode
 from sql.executor.set_operations import (
     AppendNode,
     DistinctNode,
@@ -24,6 +27,7 @@ from sql.planner.codegen import (
     condition_function,
     positions,
 )
+from sql.planner.effects import may_run_ahead
 from sql.planner.foreign import note_lock
 from sql.planner.guards import guards_of
 from sql.planner.lookup import finish_scan
@@ -32,6 +36,7 @@ from sql.planner.plan import (
     Planner,
     Want,
     code,
+    sort_specs,
 )
 from sql.planner.walk import (
     Contents,
@@ -41,17 +46,21 @@ from sql.planner.walk import (
     has_correlated_subquery,
     has_subquery,
     is_volatile,
+    set_arms,
     substitute,
     used_columns,
+    walk,
 )
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from sql.executor.join import LoopCode
     from sql.executor.node import PlanNode
 
 
 def plan_set_operation(
-    self: Planner, plan: b.SetOperationPlan, conditions: list[Any], needed: set[int], _want: Want
+    self: Planner, plan: b.SetOperationPlan, conditions: list[Any], needed: set[int], want: Want
 ) -> PlanNode:
     """Plan UNION, INTERSECT and EXCEPT; of UNION ALL only the columns that are needed."""
     pushed = [c for c in conditions if not is_volatile(c)]
@@ -59,29 +68,41 @@ def plan_set_operation(
     if plan.operator == "union" and plan.all:
         used = needed | used_columns(tuple(c for c in conditions if c not in pushed))
         wanted = [at for at in wanted if plan.columns[at].id in used]
-    sides = []
-    for side in _arms(plan):
+    layout = [plan.columns[at].id for at in wanted]
+    keys = list(takewhile(lambda key: key[0] in layout, want.order))
+    want = want.in_order(keys, len(want.order))
+    want = (
+        replace(want, any_order=False) if plan.operator == "union" and want.ends_early else NOTHING
+    )
+    sides, wants = [], []
+    for side in set_arms(plan):
         mapping: dict[int, Any] = {
             c.id: b.ColumnVar(s.id, s.type, s.typmod)
             for c, s in zip(plan.columns, side.columns, strict=True)
         }
         ids = [side.columns[at].id for at in wanted]
-        node = self.plan(side, [substitute(c, mapping) for c in pushed], set(ids), NOTHING)
+        wants.append(replace(want, order=tuple((mapping[c].id, d, n) for c, d, n in want.order)))
+        node = self.plan(side, [substitute(c, mapping) for c in pushed], set(ids), wants[-1])
         sides.append(self.pick(node, ids))
-    layout = [plan.columns[at].id for at in wanted]
     left, right = sides[0], sides[-1]
     cost = sum(side.total_cost for side in sides)
     result: PlanNode
     if plan.operator == "union":
-        result = AppendNode(layout, _flat_append(sides))
+        if any(self.presorted(side, own.order) for side, own in zip(sides, wants, strict=True)):
+            result = _merged(self, plan, layout, sides, wants, pushed)
+            cost = sum(side.total_cost for side in result.children)
+        else:
+            result = AppendNode(layout, _flat_append(sides))
+            result.startup_cost = left.startup_cost
         result.rows = sum(side.rows for side in sides)
         result.total_cost = cost
         for column, below in zip(layout, left.layout, strict=True):
             self.names[column] = self.names.get(below, "")
+            self.copied_from[column] = self.copied_from.get(below, below)
         if not plan.all:
             appended = result
             result = DistinctNode(result, self.hashed_rows(plan.columns, result))
-            result.rows = appended.rows
+            result.rows, result.startup_cost = appended.rows, appended.startup_cost
             result.details.append(("Group Key", [b.ColumnVar(c.id, c.type) for c in plan.columns]))
     else:
         result = SetOperationNode(
@@ -93,28 +114,42 @@ def plan_set_operation(
             self.hashed_rows(plan.right.columns, right),
             keep_all=plan.all,
         )
-        result.rows = left.rows
+        result.rows, result.startup_cost = left.rows, right.total_cost
     self.nodes.append(result)
     result.total_cost = cost + result.rows * est.CPU_TUPLE
     result.width = max(side.width for side in sides)
     return self.finish(result, [c for c in conditions if c not in pushed])
 
 
-def _arms(plan: b.SetOperationPlan) -> list[Any]:
-    """Return the inputs; those of a chain of UNIONs at once, for such chains are long.
+def _merged(
+    planner: Planner,
+    plan: b.SetOperationPlan,
+    layout: list[int],
+    sides: list[PlanNode],
+    wants: list[Want],
+    conditions: list[Any],
+) -> MergeAppendNode:
+    """Merge a union's arms in the wanted order; those that lack it are sorted."""
+    types = {column.id: column.type for column in plan.columns}
+    keys = tuple(sides[0].layout.index(key[0]) for key in wants[0].order)
 
-    Above a UNION without ALL it does not matter what the left one has twice.
-    """
-    arms: list[Any] = [plan.right]
-    left = plan.left
-    while (
-        isinstance(left, b.SetOperationPlan)
-        and plan.operator == left.operator == "union"
-        and (left.all or not plan.all)
-    ):
-        arms.append(left.right)
-        left = left.left
-    return [left, *reversed(arms)]
+    def items(columns: Sequence[int]) -> list[b.SortItem]:
+        return [
+            b.SortItem(b.ColumnVar(columns[at], types[layout[at]]), descending, nulls_first)
+            for at, (_, descending, nulls_first) in zip(keys, wants[0].order, strict=True)
+        ]
+
+    pairs = zip(sides, wants, strict=True)
+    node = MergeAppendNode(layout, [planner.sort(s, items(s.layout), own) for s, own in pairs])
+    node.keys, node.specs = keys, sort_specs(items(layout))
+    node.order = planner.order_keys(items(layout))
+    node.startup_cost = sum(side.startup_cost for side in node.children)
+    node.details.append(("Sort Key", items(layout)))
+    # These keep state in the slots, which an arm loses when it goes on outside its lane.
+    whole = plan, *conditions
+    has_slots = has_subquery(whole) or any(type(each) is b.WithPlan for each in walk(plan))
+    node.has_lanes = may_run_ahead(whole) and not has_slots
+    return node
 
 
 def _flat_append(sides: list[PlanNode]) -> list[PlanNode]:

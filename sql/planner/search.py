@@ -17,7 +17,7 @@ from sql.executor.search_order import DistanceOrder, DistanceScan
 from sql.planner import estimate as est
 from sql.planner.codegen import batch_function, value_function
 from sql.planner.loops import key_rows_function
-from sql.planner.path_costs import AVOIDED_COST, FIRST_ROWS, order_matches, path_share
+from sql.planner.path_costs import AVOIDED_COST, order_matches, path_share
 from sql.planner.plan import code, sort_specs
 from sql.planner.search_conditions import InvertedKeys, Served, ServedJunction
 from sql.planner.walk import has_subquery, is_volatile, used_columns
@@ -69,7 +69,7 @@ class SearchPlan:
         if tuple(key[: len(want.order)]) != want.order:
             cost += _sort_cost(found) + AVOIDED_COST * planner.avoids("sort")
         elif want.first_rows:
-            fetching *= min(1.0, FIRST_ROWS / found)
+            fetching *= min(1.0, want.rows / found)
         is_avoided = planner.avoids("bitmapscan") and not self._is_index_scan()
         return cost + fetching + AVOIDED_COST * is_avoided
 
@@ -78,7 +78,7 @@ class SearchPlan:
         planner = self._planner
         tested = self._rows * sum(path_share(planner, path) for path in choice.paths)
         if want.first_rows and want.order and any(order_matches(choice.paths[0], want.order)):
-            tested = min(tested, FIRST_ROWS / max(self._share, est.SHARE_MIN))
+            tested = min(tested, want.rows / max(self._share, est.SHARE_MIN))
         spared = sum(not any(c is done for done in choice.fulfilled) for c, _ in self.served)
         return choice.cost + tested * TEST_COST * spared
 
@@ -87,7 +87,7 @@ class SearchPlan:
         return TEST_COST * self._rows * sum(path_share(self._planner, p) for p in choice.paths)
 
     def by_distance(
-        self, items: Sequence[b.SortItem], needed: set[int], rival: float, *, first_rows: bool
+        self, items: Sequence[b.SortItem], needed: set[int], rival: float, wanted: float
     ) -> SearchScanNode | None:
         """Return the scan that has a sort's order, if that is cheaper than another and the sort."""
         planner, served = self._planner, self.keys.serve_order(items[0])
@@ -95,7 +95,7 @@ class SearchPlan:
             return None
         found = max(1.0, self._rows * self._share)
         passing = max(est.combined(self.rest, planner.origins), est.SHARE_MIN)
-        fetched = min(found, FIRST_ROWS / passing) if first_rows else found
+        fetched = min(found, wanted / passing)
         cost = START_COST + fetched * (_FETCH_COST + TEST_COST)
         cost += AVOIDED_COST * planner.avoids("indexscan")
         rival += found * passing * TEST_COST + _sort_cost(found * passing)

@@ -18,6 +18,7 @@ from sql.binder import bound as b
 from sql.planner.join_keys import equality_sides
 from sql.planner.joins import join_nodes
 from sql.planner.plan import NOTHING
+from sql.planner.repeated_sides import RepeatedSide
 from sql.planner.walk import (
     conjuncts,
     free_columns,
@@ -74,7 +75,8 @@ def _try(planner: Planner, node: PlanNode, condition: Any) -> PlanNode | None:
         return None
     node = planner.finish(node, before)
     needed = used_columns(tuple(across)) & own
-    right = planner.plan(source, inside, needed, NOTHING)
+    side = RepeatedSide(planner, source, inside, needed, NOTHING)
+    right = side.plan([])
     logical = (
         source
         if isinstance(source, b.TableScan | b.HierarchyScan | b.VirtualScan | b.GuardedPlan)
@@ -88,6 +90,7 @@ def _try(planner: Planner, node: PlanNode, condition: Any) -> PlanNode | None:
         across,
         set(node.layout),
         logical=logical,
+        side=side,
     )
 
 

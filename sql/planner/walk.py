@@ -283,6 +283,23 @@ def substitute(expression: Any, replacements: dict[int, Any]) -> Any:
     return rewrite(expression, change)
 
 
+def set_arms(plan: b.SetOperationPlan) -> list[Any]:
+    """Return the inputs; those of a chain of UNIONs at once, for such chains are long.
+
+    Above a UNION without ALL it does not matter what the left one has twice.
+    """
+    arms: list[Any] = [plan.right]
+    left = plan.left
+    while (
+        isinstance(left, b.SetOperationPlan)
+        and plan.operator == left.operator == "union"
+        and (left.all or not plan.all)
+    ):
+        arms.append(left.right)
+        left = left.left
+    return [left, *reversed(arms)]
+
+
 def conjuncts(condition: Any) -> list[Any]:
     """Split a condition at its ANDs; what all branches of an OR ask for stands alone, too."""
     if condition is None:

@@ -113,6 +113,9 @@ EFFECTS: Final = {
     "enable_hashjoin": Effect(
         "off", f"{_PLAN} JOIN (SELECT c FROM t) u USING (c)", "Hash Join", "Nested Loop"
     ),
+    "enable_incremental_sort": Effect(
+        "off", f"{_PLAN} ORDER BY b, c LIMIT 1", "Incremental Sort", "Seq Scan"
+    ),
     "enable_indexonlyscan": Effect("off", f"{_PLAN} WHERE b = 1", "Index Only Scan", "Index Scan"),
     "enable_nestloop": Effect(
         "off",

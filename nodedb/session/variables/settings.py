@@ -764,6 +764,7 @@ _METHODS: Final = (
     "enable_hashjoin",
     "enable_nestloop",
     "enable_sort",
+    "enable_incremental_sort",
     "enable_partition_pruning",
     "constraint_exclusion",
 )

@@ -4684,7 +4684,7 @@ WITHOUT_EFFECT: Final = (
         """
         cpu_index_tuple_cost cpu_operator_cost cpu_tuple_cost
         cursor_tuple_fraction default_statistics_target effective_cache_size enable_async_append
-        enable_gathermerge enable_hashagg enable_incremental_sort
+        enable_gathermerge enable_hashagg
         enable_material enable_memoize enable_mergejoin
         enable_parallel_append enable_parallel_hash
         enable_tidscan force_parallel_mode from_collapse_limit geqo geqo_effort geqo_generations

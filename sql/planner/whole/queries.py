@@ -18,6 +18,8 @@ from sql.executor.join import (
     StoredRowFinder,
 )
 from sql.executor.lookup import LookupNode
+from sql.executor.node import FEW_ROWS
+from sql.executor.presorted import GroupAggregateNode, IncrementalSortNode
 from sql.executor.scan import (
     EmptyNode,
     FunctionScanNode,
@@ -76,7 +78,7 @@ def _table_scan(writer: PlanWriter, node: TableScanNode) -> Iterator[Flow]:
     spans = "None"
     if node.spans is not None:
         spans = writer.apply(node.spans, "context", is_async=node.spans_async)
-    hint = node.limit_hint
+    hint = node.first_batch or node.limit_hint
     first = str(writer.first_rows.get(node)) if hint is None else writer.bound(hint)
     batch, name = writer.temp(), writer.constant(site)
     with writer.block(f"for {batch} in store.scan_now({name}, {spans}, {first}, allowance):"):
@@ -140,13 +142,39 @@ def _append(writer: PlanWriter, node: AppendNode) -> Iterator[Flow]:
 
 
 def _sort(writer: PlanWriter, node: SortNode) -> Iterator[Flow]:
-    rows = writer.rows(node.children[0])
+    yield _sorted(writer, node, writer.rows(node.children[0]))
+
+
+def _incremental_sort(writer: PlanWriter, node: IncrementalSortNode) -> Iterator[Flow]:
+    if node.bound is None:
+        _refuse_long_input(node)
+    rows = writer.local("[]")
+    bound = writer.local("None" if node.bound is None else writer.bound(node.bound))
+    with writer.batches(node.children[0]) as flow:
+        writer.line(f"{rows} += {flow.rows}")
+        if flow.is_repeated:
+            writer.line(f"if {writer.apply(node.are_enough, rows, bound)}: break")
+    yield _sorted(writer, node, rows)
+
+
+def _group_aggregate(writer: PlanWriter, node: GroupAggregateNode) -> Iterator[Flow]:
+    _refuse_long_input(node)
+    yield from _aggregate(writer, node)
+
+
+def _refuse_long_input(node: IncrementalSortNode | GroupAggregateNode) -> None:
+    """Its operator stops when a limit does, but the text would read all of the input."""
+    if node.children[0].rows > FEW_ROWS:
+        raise NotCompilable
+
+
+def _sorted(writer: PlanWriter, node: SortNode, rows: str) -> Flow:
     keys = writer.local(writer.invoke(node._keys, rows, "context"))
     order = writer.apply(node._positions, keys)
     if node.bound is not None:
         order = f"{order}[:{writer.bound(node.bound)}]"
     writer.line(f"if len({rows}) > 1: {rows} = [{rows}[at] for at in {order}]")
-    yield Flow(rows)
+    return Flow(rows)
 
 
 def _limit(writer: PlanWriter, node: LimitNode) -> Iterator[Flow]:
@@ -249,6 +277,8 @@ QUERY_EMITTERS: Final[dict[type, Emitter]] = {
     UniqueNode: _unique,
     AppendNode: _append,
     SortNode: _sort,
+    IncrementalSortNode: _incremental_sort,
+    GroupAggregateNode: _group_aggregate,
     LimitNode: _limit,
     AggregateNode: _aggregate,
     NestedLoopNode: _nested_loop,
