@@ -298,7 +298,7 @@ class LockRowsNode(PlanNode):
         matches: Sequence[tuple[LoopCode, frozenset[int]]] = (),
     ) -> None:
         super().__init__(child.layout, (child,))
-        self._targets = tuple(targets)
+        self.targets = tuple(targets)
         self._recheck = recheck
         self._matches = tuple(matches)
         self.order = child.order
@@ -330,7 +330,7 @@ class LockRowsNode(PlanNode):
     async def _lock_batch(self, rows: list[Row], context: ExecutionContext) -> list[Row]:
         current: list[Row | None] = list(rows)
         changed = [False] * len(rows)
-        for target in self._targets:
+        for target in self.targets:
             await self._lock_target(target, current, changed, context)
         for at, row in enumerate(current):
             if row is not None and changed[at]:

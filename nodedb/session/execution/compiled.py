@@ -82,7 +82,7 @@ def attempt(
     context.cache = {**cache, SLOTS: {}}
     context.may_wait, context.allowance = False, allowance or Allowance()
     write = rows = None
-    if whole.is_writing:
+    if whole.is_writing or whole.is_locking:
         write = TentativeWrite(session, transaction)
         context.cache[DEFERRED] = None if is_alone else session.block.deferred
     try:
@@ -138,7 +138,7 @@ def admit_now(
     manager = session.node.transactions
     if not lock_now(session, plan, transaction):
         return None
-    if plan.is_writing and not _may_write(session, plan, transaction):
+    if not plan.is_read_only and not _may_write(session, plan, transaction):
         return None
     is_partial: bool | None = False
     if manager.coordination.needs_catch_up and plan.site is not ExecutionSite.HERE:
@@ -150,6 +150,7 @@ def admit_now(
     store = manager.statement_store(transaction)
     if store.routed is not None:
         store.routed.is_partial = is_partial
+        store.routed.is_led_here = True  # Otherwise the attempt ends, and the store with it.
     return store
 
 

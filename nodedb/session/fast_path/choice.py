@@ -79,8 +79,10 @@ def _query(
     session: Session, prepared: PreparedStatement, plan: PreparedPlan
 ) -> FastCompiled | None:
     """Return the fast path of a query that has a compiled plan."""
-    if not plan.is_read_only or plan.materialized or plan.plan.reach:
+    if plan.materialized or plan.plan.reach:
         return None
+    if not plan.is_read_only:
+        return FastCompiled(session, prepared, plan)
     if plan.site <= ExecutionSite.ROWS:
         return FastTableQuery(session, prepared, plan)
     # A function such as ``txid_current`` leaves more to commit than a reader does.

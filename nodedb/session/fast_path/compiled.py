@@ -48,7 +48,7 @@ class FastCompiled(FastStatement):
         now = self.start_clock()
         context = self._context(parameters, now, now if is_alone else block.started_at)
         whole = plan.compiled_for(context, session.settings.get)
-        if whole is None:
+        if whole is None or (whole.is_locking and is_alone):  # Its commit may have to wait.
             return None
         transaction = block.ensure_transaction(now)
         try:

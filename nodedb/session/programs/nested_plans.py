@@ -121,7 +121,7 @@ class NestedPlan:
             stack.before_effect()  # Only a compiled caller has a snapshot to share without that.
         context = session.make_context(values, None)
         whole = plan.compiled_for(context, session.settings.get)
-        if whole is None:
+        if whole is None or whole.is_locking:
             return None
         session.block.has_snapshot = True
         if not is_volatile:
@@ -195,7 +195,10 @@ class NestedPlan:
         suited = preparing.suited_plan(self._session, self.plan, context)
         stops = limit > 0 and not self.plan.is_writing
         execution: Execution
-        if (found := compiled.rows_if_due(self._session, self.plan, suited, context)) is not None:
+        found = None
+        if not (stops and suited.whole is not None and suited.whole.is_locking):
+            found = compiled.rows_if_due(self._session, self.plan, suited, context)
+        if found is not None:
             execution = DoneExecution(found, context)
         else:
             root = self._paced_root(suited, limit) if stops else suited.root

@@ -22,4 +22,5 @@ was done, and operators run the statement from the start. So only operators repo
 **Writes.** ``writes`` has the emitters of INSERT, UPDATE and DELETE, and ``foreign_keys`` what
 follows their rows. A write takes a lock only if it is free, and else gives up. Then
 ``nodedb.session.execution.tentative`` takes back its rows, its locks and its sequence values.
+``locking`` has the emitter of FOR UPDATE, which gives up in the same way.
 """

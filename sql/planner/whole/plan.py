@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 from sql.binder import bound as b
 from sql.executor.scan import StageNode, TableScanNode
 from sql.planner.walk import called_functions, walk
+from sql.planner.whole.locking import LOCK_EMITTERS, locks_at_top
 from sql.planner.whole.queries import QUERY_EMITTERS
 from sql.planner.whole.writer import NotCompilable, PlanWriter
 from sql.planner.whole.writes import WRITE_EMITTERS
@@ -46,6 +47,7 @@ class WholePlan:
         "_misses",
         "_root",
         "_sub_plans",
+        "is_locking",
         "is_writing",
         "pause",
         "run",
@@ -59,6 +61,8 @@ class WholePlan:
         self._is_refused = False
         self._misses = 0
         self.is_writing = type(root) in WRITE_EMITTERS
+        self.is_locking = locks_at_top(root)
+        """It is a query that locks the rows that it returns."""
         self.pause = FIRST_EXECUTIONS
         """How many executions operators take before the function is tried (again)."""
         self.run: Callable[[ExecutionContext], list[Row]] | None = None
@@ -96,6 +100,8 @@ class WholePlan:
         if not (_may_take_back(plan) if self.is_writing else _may_repeat_all(plan)):
             raise NotCompilable
         emitters = EMITTERS | WRITE_EMITTERS if self.is_writing else EMITTERS
+        if self.is_locking:
+            emitters = EMITTERS | LOCK_EMITTERS
         compiled = PlanWriter(emitters).function(self._root)
         for sub_plan in self._sub_plans:
             sub_plan.compiled = _compile_subquery(sub_plan)

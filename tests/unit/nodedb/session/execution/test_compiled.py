@@ -252,3 +252,45 @@ def test_a_simple_query_without_literals_gets_a_fast_path(shop: Sessions) -> Non
     fast, parameters = user.session.query_fast_path(text)
     assert fast.run_with(parameters) is True
     assert fast.rows == [(4,)]
+
+
+def _queue() -> tuple[User, User]:
+    sessions = Sessions()
+    user = _user(sessions, "always")
+    user.run("CREATE TABLE job (id int PRIMARY KEY, due int); CREATE INDEX ON job (due)")
+    user.run("INSERT INTO job SELECT n, 10 - n FROM generate_series(1, 5) n")
+    return user, _user(sessions, "never")
+
+
+FREE_JOBS = "SELECT id FROM job ORDER BY id FOR UPDATE SKIP LOCKED"
+
+
+@pytest.mark.parametrize("run", [_in_portal, _on_fast_path])
+def test_a_locking_clause_locks_what_its_limit_takes(run: Any) -> None:
+    user, other = _queue()
+    user.prepare("SELECT id FROM job ORDER BY due LIMIT $1 OFFSET 1 FOR UPDATE SKIP LOCKED", "q")
+    assert _in_portal(user, "1") == [(4,)]
+    assert _plan(user).has_run_compiled
+    user.run("BEGIN")
+    assert run(user, "2") == [(4,), (3,)]
+    assert other.run(FREE_JOBS) == [(1,), (2,)]
+
+
+def test_a_locking_clause_that_gives_up_keeps_no_lock() -> None:
+    user, other = _queue()
+    user.prepare("SELECT id FROM job ORDER BY due LIMIT $1 FOR UPDATE SKIP LOCKED", "q")
+    _in_portal(user, "1")
+    other.run("BEGIN; SELECT FROM job WHERE id = 4 FOR SHARE")
+    user.run("BEGIN")
+    assert _on_fast_path(user, "2") is None
+    assert user.sessions.user().run(FREE_JOBS) == [(1,), (2,), (3,), (5,)]
+    assert _in_portal(user, "2") == [(5,), (3,)]
+
+
+def test_a_read_only_transaction_locks_no_row() -> None:
+    user, _ = _queue()
+    user.prepare("SELECT id FROM job WHERE due = $1 FOR UPDATE", "q")
+    _in_portal(user, "5")
+    user.run("BEGIN READ ONLY")
+    assert _on_fast_path(user, "5") is None
+    assert user.execute_fails("5", name="q").startswith("25006")
