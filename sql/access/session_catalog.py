@@ -288,10 +288,11 @@ class SessionCatalog:
 
     def relation_by_id(self, relation_id: int) -> BindableRelation | None:
         """Find a relation by OID, virtual tables included."""
+        system = self.virtual_tables.by_oid.get(relation_id)
+        if system is not None:
+            return system
         found = self.snapshot.get(relation_id)
-        if isinstance(found, (Table, View, Sequence)):
-            return found
-        return self.virtual_tables.by_oid.get(relation_id)
+        return found if isinstance(found, (Table, View, Sequence)) else None
 
     def is_visible(self, schema_id: int, name: str) -> bool:
         """Tell whether an unqualified relation or index name finds the object in this schema."""

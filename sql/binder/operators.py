@@ -116,6 +116,8 @@ def _choose(
         (place, Candidate(each, _operand_types(each)))
         for place, each in own or on_path(catalog, named, name.schema)
     ]
+    if resolver.choose_operator([each for _, each in placed], left, right) is None:
+        return builtin  # No user's operator takes these types.
     if sees_builtins:
         placed += [(0, each) for each in resolver.operator_candidates(name.name)]
     best = resolver.choose_operator(without_hidden(placed), left, right)

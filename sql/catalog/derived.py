@@ -22,7 +22,9 @@ if TYPE_CHECKING:
 
 SNAPSHOTS_MAX: Final = 8
 ValueT = TypeVar("ValueT")
-_cache: Final[OrderedDict[object, dict[int, dict[Hashable, Any]]]] = OrderedDict()
+_Cache = OrderedDict[object, dict[int, dict["Hashable", Any]]]
+_cache: Final[_Cache] = OrderedDict()
+_of_definitions: Final[_Cache] = OrderedDict()
 
 
 def derived(
@@ -32,14 +34,33 @@ def derived(
 
     The caller must not change it.
     """
-    identity = snapshot.identity
-    by_database = _cache.get(identity)
+    return _kept(_cache, snapshot.identity, snapshot, key, compute)
+
+
+def derived_from_definitions(
+    snapshot: CatalogSnapshot, key: Hashable, compute: Callable[[CatalogSnapshot], ValueT]
+) -> ValueT:
+    """Do the same for a value that no relation or temporary schema has a part in.
+
+    It is kept while those come and go (``CatalogSnapshot.definitions``).
+    """
+    return _kept(_of_definitions, snapshot.definitions, snapshot, key, compute)
+
+
+def _kept(
+    cache: _Cache,
+    identity: object,
+    snapshot: CatalogSnapshot,
+    key: Hashable,
+    compute: Callable[[CatalogSnapshot], ValueT],
+) -> ValueT:
+    by_database = cache.get(identity)
     if by_database is None:
-        by_database = _cache[identity] = defaultdict(dict)
-        if len(_cache) > SNAPSHOTS_MAX:
-            _cache.popitem(last=False)
+        by_database = cache[identity] = defaultdict(dict)
+        if len(cache) > SNAPSHOTS_MAX:
+            cache.popitem(last=False)
     else:
-        _cache.move_to_end(identity)
+        cache.move_to_end(identity)
     values = by_database[snapshot.database_id]
     if key not in values:
         values[key] = compute(snapshot)

@@ -410,8 +410,11 @@ class CatalogSnapshot:
         self, kind: type[DescriptorT], parent_id: int, name: str, signature: tuple[int, ...] = ()
     ) -> DescriptorT | None:
         """Find the one of those ``named`` so that has a signature."""
-        named = self.named(kind, parent_id, name)
-        return next((each for each in named if each.signature == signature), None)
+        for number in self._named.get((kind.NAMES, parent_id, name)) or ():
+            found = self._by_id.get(number)
+            if isinstance(found, kind) and found.signature == signature:
+                return found
+        return None
 
     def namesake(self, descriptor: Descriptor) -> Descriptor | None:
         """Find the object that has the name which a descriptor claims."""

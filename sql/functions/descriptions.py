@@ -7,12 +7,16 @@ from typing import Final
 
 from sql.catalog.catalog import relation_oid
 from sql.catalog.collations import predefined
+from sql.catalog.derived import derived_from_definitions
 from sql.catalog.descriptor import (
     PG_CATALOG_ID,
     Database,
     Descriptor,
     LargeObject,
     Role,
+    Sequence,
+    Table,
+    View,
 )
 from sql.catalog.extensions import EXTENSIONS, AvailableExtension
 from sql.catalog.listed_parts import column_comments, listed_parts
@@ -44,7 +48,12 @@ _LANGUAGE_COMMENTS: Final = {
 
 
 def built_in_comments(snapshot: CatalogSnapshot, database_id: int) -> dict[tuple[int, int], str]:
-    """Return the comments on built-in objects, by (catalog, OID)."""
+    """Return the comments on built-in objects, by (catalog, OID). Do not change the result."""
+    key = "built-in comments", database_id
+    return derived_from_definitions(snapshot, key, lambda _: _find_comments(snapshot, database_id))
+
+
+def _find_comments(snapshot: CatalogSnapshot, database_id: int) -> dict[tuple[int, int], str]:
     found = {
         (PG_NAMESPACE, PG_CATALOG_ID): "system catalog schema",
         (PG_EXTENSION, PLPGSQL_EXTENSION): ALL_EXTENSIONS["plpgsql"].comment,
@@ -71,8 +80,11 @@ def _object_description(context: ExecutionContext, oid: int, class_name: str = "
         large := snapshot.find(LargeObject, context.catalog.database_id, str(oid))
     ):
         return large.comment
+    owner = snapshot.get(oid)
+    if class_name == "pg_class" and isinstance(owner, Table | View | Sequence):
+        return owner.comment or None
     index = snapshot.index_by_id(oid)
-    owner = index.table if index else snapshot.get(oid) or snapshot.owner_of_part(oid)
+    owner = index.table if index else owner or snapshot.owner_of_part(oid)
     if isinstance(owner, Database | Role):
         return None
     comments = (

@@ -57,7 +57,10 @@ from sql.types.record import Fields
 from sql.types.scalar_text import oid_in
 
 _TOAST_SCHEMA_ID: Final = 99
+_SHADOWED: Final = "pg_stat_statements"
+"""The one relation of pg_catalog that a later schema of the path may hide."""
 _PART: Final = re.compile(r'\s*(?:"((?:[^"]|"")+)"|([^\s".][^\s.]*))\s*(\.|$)')
+_IN_PG_CLASS: Final = BindableRelation | Composite
 _TEXT_SEARCH: Final[dict[SqlType, type[TextSearchObject]]] = {
     REGCONFIG: TextSearchConfiguration,
     REGDICTIONARY: TextSearchDictionary,
@@ -297,7 +300,7 @@ class RegResolver:
         """Return the name and the schema of anything in pg_class."""
         snapshot = self._catalog.snapshot
         relation = self._catalog.relation_by_id(oid) or snapshot.get(oid)
-        if isinstance(relation, BindableRelation | Composite):
+        if isinstance(relation, _IN_PG_CLASS):
             return relation.name, relation.schema_id
         found = snapshot.index_by_id(oid)
         if found is None:
@@ -321,7 +324,17 @@ class RegResolver:
         None for no such relation.
         """
         place = self.relation_place(oid)
-        return None if place is None else self._relation_in_path(place[0]) == oid
+        if place is None:
+            return None
+        name, own_schema_id = place
+        if name == _SHADOWED:
+            return self._relation_in_path(name) == oid
+        for schema_id in self._catalog.search_path_ids():
+            if schema_id == own_schema_id:
+                return True
+            if self._oid(self._catalog.relation_in(schema_id, name), schema_id, name) is not None:
+                break
+        return False
 
     def _relation_in_path(self, name: str) -> int | None:
         for schema_id in self._catalog.search_path_ids():

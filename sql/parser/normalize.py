@@ -36,6 +36,8 @@ LITERALS_MAX: Final = 64
 """More literals than this come from bulk loads, each with a shape of its own."""
 TEXT_CHARACTERS_MAX: Final = 4096
 VERDICTS_MAX: Final = 1024
+_TEXTS_MAX: Final = 32
+"""The last texts are remembered: the fast path asks first, and then the general path."""
 
 _BEFORE_NO_NUMBER: Final = with_non_ascii("A-Za-z0-9_$.")
 _CUT: Final = re.compile(
@@ -51,6 +53,7 @@ _CUT: Final = re.compile(
 _DIGITS_ALIKE: Final = bytes.maketrans(b"123456789", b"0" * 9)
 _MARKERS: Final = tuple(f"${number}" for number in range(1, LITERALS_MAX + 2))
 _VERBS: Final = frozenset(("select", "insert", "update", "delete"))
+_BEGINS_WITH_VERB: Final = re.compile(rf"\s*(?:{'|'.join(sorted(_VERBS))})", re.IGNORECASE).match
 _MAY_PRECEDE: Final = frozenset(
     (
         "=",
@@ -130,8 +133,13 @@ def normalize_literals(text: str) -> tuple[str, tuple[tuple[LiteralKind, str], .
     Each literal is (kind, value): digits as written, or the string with its quotes undone. A
     trailing semicolon is dropped.
     """
-    if "$" in text or len(text) > TEXT_CHARACTERS_MAX:
+    if len(text) > TEXT_CHARACTERS_MAX or not _BEGINS_WITH_VERB(text) or "$" in text:
         return None
+    return _cut_literals(text)
+
+
+@lru_cache(maxsize=_TEXTS_MAX)
+def _cut_literals(text: str) -> tuple[str, tuple[tuple[LiteralKind, str], ...]] | None:
     parts = _CUT.split(text)
     literals: list[tuple[LiteralKind, str]] = []
     for index in range(1, len(parts), 2):

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from sql.access import acl
 from sql.access.session_catalog import SessionCatalog
 from sql.catalog.base import Descriptor, InSchema
-from sql.catalog.derived import derived
+from sql.catalog.derived import derived, derived_from_definitions
 from sql.catalog.descriptor import (
     INFORMATION_SCHEMA_ID,
     PG_CATALOG_ID,
@@ -93,7 +93,11 @@ class CatalogView:
     @cached_property
     def definitions(self) -> list[Descriptor]:
         """The database's objects that are no relations: types, routines, operators, casts..."""
-        found = self.snapshot.all(Descriptor)
+        key = "definitions", self.database_id
+        return derived_from_definitions(self.snapshot, key, self._find_definitions)
+
+    def _find_definitions(self, snapshot: CatalogSnapshot) -> list[Descriptor]:
+        found = snapshot.all(Descriptor)
         return [each for each in found if each.NAMES != Table.NAMES and self.has(each)]
 
     @property

@@ -17,7 +17,7 @@ from functools import cache, partial
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.catalog.catalog import Catalog, VirtualTable
-from sql.catalog.derived import derived
+from sql.catalog.derived import derived, derived_from_definitions
 from sql.catalog.descriptor import (
     INFORMATION_SCHEMA_ID,
 )
@@ -79,6 +79,15 @@ _CLUSTER_VIEWS: Final = _STATISTICS_VIEWS | frozenset(
     )
 )
 """Other nodes may be asked for their rows."""
+_OF_DEFINITIONS: Final = frozenset(
+    (
+        *("pg_am", "pg_amop", "pg_amproc", "pg_opclass", "pg_opfamily", "pg_collation"),
+        *("pg_cast", "pg_enum", "pg_language", "pg_operator", "pg_range"),
+        *("pg_auth_members", "pg_roles", "pg_user"),
+        *(f"pg_ts_{kind}" for kind in ("config", "config_map", "dict", "parser", "template")),
+    )
+)
+"""No change of a relation changes their rows."""
 
 
 _COARSE: Final = (
@@ -147,7 +156,7 @@ def live_table(name: str) -> Callable[[LiveProducer], LiveProducer]:
 
 
 def _arrange(records: Iterable[Record], names: tuple[str, ...]) -> list[Row]:
-    return [tuple([record.get(name) for name in names]) for record in records]
+    return [tuple(map(record.get, names)) for record in records]
 
 
 class _Source:
@@ -171,6 +180,7 @@ class _Source:
         self._kept = None
         if producer is not None and name in KEPT:
             self._kept = RowsByRelation(name, lambda view: _arrange(producer(view), self._columns))
+        self._derived = derived_from_definitions if name in _OF_DEFINITIONS else derived
         self._built_in: list[Row] | None = None
         self._built_in_by: dict[int, RowsByValue] = {}
         self._others: tuple[tuple[object, ...], list[Row]] = (), []
@@ -186,7 +196,7 @@ class _Source:
                 self._built_in = self._make(context, view)
             return self._built_in
         make = self._kept.all if self._kept is not None else partial(self._make, context)
-        return derived(view.snapshot, ("rows", *self._whose(context)), lambda _: make(view))
+        return self._derived(view.snapshot, ("rows", *self._whose(context)), lambda _: make(view))
 
     def find(self, context: ExecutionContext, position: int) -> Callable[[Datum], SequenceOf[Row]]:
         """Return what gives the rows with a value in a column."""
@@ -198,7 +208,7 @@ class _Source:
         elif self._name in _BUILT_IN:
             by_value = self._built_in_by.setdefault(position, RowsByValue(position, locate))
         else:
-            by_value = derived(view.snapshot, key, lambda _: RowsByValue(position, locate))
+            by_value = self._derived(view.snapshot, key, lambda _: RowsByValue(position, locate))
         rows = Rows(
             view,
             partial(self.rows, context),
@@ -294,6 +304,6 @@ def listed_tables() -> tuple[VirtualTable, ...]:
                 row_count=_row_count(key),
             )
         )
-    unknown = {*LOCATED, *_PRODUCERS, *_BY_ROLE, *_LIVE} - known
+    unknown = {*LOCATED, *_OF_DEFINITIONS, *_PRODUCERS, *_BY_ROLE, *_LIVE} - known
     assert not unknown, unknown
     return tuple(result)
