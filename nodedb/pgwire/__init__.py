@@ -9,7 +9,7 @@ the connection calls the session (``nodedb.session.context.api``), and ``results
 For example, a driver sends Bind, Describe, Execute and Sync in one packet. The first time, the
 connection decodes them one by one. If the statement has a fast path, it keeps a
 ``templates.Template``. It then recognises the next such packet as a whole and answers it in the
-call that received it.
+call that received it. The same goes for a packet with the Parse of an unnamed statement in front.
 
 If another node coordinates transactions, a ``gate.Gate`` decides where each batch of messages runs.
 ``forwarding`` is the gateway's side of that, and ``forwarded_session`` the coordinator's.

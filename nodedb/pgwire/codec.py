@@ -504,12 +504,21 @@ class FrontendDecoder:
         self._offset = 0
         self._mark = -1
 
-    def sole_execution(self, following: bytes) -> bytes | None:
-        """Return what was fed last if it is the message returned last and ``following``."""
+    def sole_execution(self, following: bytes) -> tuple[bytes, bytes] | None:
+        """Return what was fed last, if that is the message returned last and ``following``.
+
+        One other message may stand in front. It is returned first, or b"" if there is none.
+        """
         data = self._data
         if len(data) < _HEADER_BYTES or len(data) != self._offset + len(following):
             return None
-        return data if 1 + _int32(data, 1)[0] == self._offset else None
+        first_end = 1 + _int32(data, 1)[0]
+        if first_end == self._offset:
+            return b"", data
+        if not 0 < first_end <= self._offset - _HEADER_BYTES:
+            return None
+        is_second = first_end + 1 + _int32(data, first_end + 1)[0] == self._offset
+        return (data[:first_end], data[first_end:]) if is_second else None
 
     def next_message(self) -> m.FrontendMessage | None:
         """Return the next complete message, or None when more bytes are needed.

@@ -61,6 +61,7 @@ from nodedb.pgwire.templates import (
     SYNC,
     Template,
     head_of,
+    is_unnamed_parse,
     query_text,
     recognise,
 )
@@ -671,6 +672,8 @@ class Connection:
                 template, fast_path, values, formats = known
                 if gate is not None and gate.takes(fast_path):
                     return self._send_at_once(data)
+                if template.repeat_parse is not None:
+                    template.repeat_parse()
                 outcome = fast_path.run(values, formats)
             else:
                 template = None
@@ -763,8 +766,8 @@ class Connection:
         self, session: FrontEndSession, bind: m.Bind, following: bytes, fast_path: FastPath
     ) -> None:
         """Have the next execution of a statement that came as one packet recognised whole."""
-        data = self.decoder.sole_execution(following)
-        if data is None:
+        parse, data = self.decoder.sole_execution(following) or (b"", b"")
+        if not data or (parse and (bind.statement or not is_unnamed_parse(parse))):
             return
         encode = description = None
         if fast_path.columns is not None:
@@ -775,9 +778,11 @@ class Connection:
         head = head_of(description, is_described=following is DESCRIBE_EXECUTE_SYNC)
         if len(self._templates) >= _TEMPLATES_MAX:
             self._templates.clear()
-        self._templates[bind.statement.encode()] = Template(
-            data, bind, following, fast_path, head, encode
-        )
+        template = Template(data, bind, following, fast_path, head, encode)
+        if parse:
+            template.head = backend.PARSE_COMPLETE + head
+            template.repeat_parse = session.parse_repeater()
+        self._templates[parse or bind.statement.encode()] = template
 
     def _go_on(self) -> None:
         """Continue a fast-path statement after the commit or the row that it waited for."""

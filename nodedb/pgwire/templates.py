@@ -5,6 +5,9 @@ next execution's packet differs from the last one's only in the parameters. A ``
 what stays the same, so that recognising it and taking the parameters out costs two comparisons and
 a loop over the values. Whatever does not fit exactly goes to ``nodedb.pgwire.codec`` as usual.
 
+A driver that does not name its statements puts the same Parse message in front each time. Their
+templates are found by that message, and those of named statements by the name.
+
 Source: PostgreSQL docs, "Message Formats": Bind.
 """
 
@@ -26,7 +29,9 @@ if TYPE_CHECKING:
     from nodedb.session.context.api import FastPath
 
 BIND_TAG: Final = ord("B")
+_PARSE_TAG: Final = ord("P")
 _QUERY_TAG: Final = ord("Q")
+_PARSE_BYTES_MAX: Final = 4096
 NAME_OFFSET: Final = 6
 """Where the statement's name begins in a Bind: after tag, length and an empty portal name."""
 _BODY_OFFSET: Final = 5
@@ -58,7 +63,8 @@ class Template:
     """Recognises the executions of one prepared statement, and knows the frame of its answer.
 
     ``head`` is sent before the rows. ``encode`` is None when rows have to be encoded as the
-    session's settings are just then.
+    session's settings are just then. ``repeat_parse`` has to be called before each run if the
+    packet begins with a Parse message.
     """
 
     __slots__ = (
@@ -75,6 +81,7 @@ class Template:
         "fast_path",
         "formats",
         "head",
+        "repeat_parse",
         "result_formats",
     )
 
@@ -107,6 +114,7 @@ class Template:
         self.fast_path = fast_path
         self.head = head
         self.encode = encode
+        self.repeat_parse: Callable[[], None] | None = None
 
     def values_of(self, data: bytes) -> Sequence[bytes | None] | None:
         """Return the parameters of an execution, None when the packet is anything else.
@@ -152,12 +160,24 @@ def recognise(
     templates: dict[bytes, Template], data: bytes
 ) -> tuple[Template, FastPath, Sequence[bytes | None], Sequence[int]] | None:
     """Return what a packet executes, with parameters and their formats; None: nothing known."""
-    if data[0] != BIND_TAG:
+    if data[0] == BIND_TAG:
+        template = templates.get(data[NAME_OFFSET : data.find(0, NAME_OFFSET)])
+    elif data[0] == _PARSE_TAG and len(data) > _BODY_OFFSET:
+        end = 1 + _int32(data, 1)[0]
+        if not _BODY_OFFSET < end < min(len(data), _PARSE_BYTES_MAX) or data[end] != BIND_TAG:
+            return None
+        template, data = templates.get(data[:end]), data[end:]
+    else:
         return None
-    template = templates.get(data[NAME_OFFSET : data.find(0, NAME_OFFSET)])
     if template is None or (values := template.values_of(data)) is None:
         return None
     return template, template.fast_path, values, template.formats
+
+
+def is_unnamed_parse(message: bytes) -> bool:
+    """Tell whether a message is a Parse that ``recognise`` may find in front of an execution."""
+    is_short = len(message) < _PARSE_BYTES_MAX
+    return is_short and message[0] == _PARSE_TAG and message[_BODY_OFFSET] == 0
 
 
 def head_of(row_description: bytes | None, *, is_described: bool) -> bytes:

@@ -33,9 +33,9 @@ from nodedb.session.context.portals import close_execution, rewind
 from nodedb.session.context.prepared import ParsedSimple, Portal, PreparedStatement, declared_types
 from nodedb.session.execution import admission, constraints, cursors, preparing, restart
 from nodedb.session.fast_path import waiting
-from nodedb.session.fast_path.choice import FastStatement, fast_path_of
 from nodedb.session.function_calls import prepare_call
 from nodedb.session.plans.plan_cache import is_dml
+from nodedb.session.repeated import RepeatedStatements
 from nodedb.session.request import Request
 from nodedb.session.simple import SimpleQueries
 from nodedb.session.statements.ddl.temporary import drop_temporary, try_to_drop_temporary
@@ -61,6 +61,7 @@ if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
     from nodedb.session.context.database_statistics import SessionEnding
     from nodedb.session.context.forwarding import Forwarding
+    from nodedb.session.fast_path.choice import FastStatement
     from sql.catalog.descriptor import Table
     from sql.functions.programs import RoutineCaller
     from sql.types.base import Datum, SqlType
@@ -78,6 +79,7 @@ class Session:
         "_notices",
         "_notifications",
         "_portals",
+        "_repeated",
         "_settings",
         "_simple",
         "context",
@@ -98,6 +100,7 @@ class Session:
         self.on_notified: Callable[[], None] = _nothing
         """Called when the client has been given all notifications."""
         self._simple = SimpleQueries(context, self.request)
+        self._repeated = RepeatedStatements(context)
         # The context's own, for what each answer asks.
         self._block = context.block
         self._notices = context.notices
@@ -293,19 +296,20 @@ class Session:
         """Return what runs a prepared statement in one synchronous call, None if it takes more."""
         session = self.context
         prepared = session.prepared.get(name)
-        if prepared is None or (
-            prepared.plan is not None
-            and (
-                prepared.plan_snapshot is not session.node.metadata.catalog
-                or prepared.plan_epoch != self._settings.search_path_version
-            )
-        ):
-            return None
-        fast_path = fast_path_of(session, prepared)
+        fast_path = None if prepared is None else self._repeated.fast_path(prepared)
         if fast_path is not None:
             # A Parse before it has begun a request, which the fast path does not end.
             session.is_running = False
         return fast_path
+
+    def parse_repeater(self) -> Callable[[], None]:
+        """Return what makes the present unnamed statement the unnamed one again."""
+        return partial(self._set_unnamed, self.context.prepared[""])
+
+    def _set_unnamed(self, prepared: PreparedStatement) -> None:
+        if self.context.prepared.get("") is not prepared:
+            self._forget_statement("")
+        self.context.prepared[""] = prepared
 
     async def execute_without_portal(
         self, statement: str, values: Sequence[bytes | None], formats: Sequence[int]
@@ -325,6 +329,10 @@ class Session:
         if name and name in session.prepared:
             raise DuplicatePreparedStatement(f'prepared statement "{name}" already exists')
         self._forget_statement(name)
+        known = None if name else self._repeated.unnamed(text, parameter_oids)
+        if known and known.plan and not await admission.has_waited_for(session, known.plan):
+            session.prepared[name] = known
+            return
         statement = reading.parse_one(session, text)
         declared = declared_types(session.catalog(), parameter_oids)
         prepared = PreparedStatement(name, text, statement, declared)
@@ -338,6 +346,8 @@ class Session:
             prepared.parameter_types = preparing.plan_carried(session, prepared)
         if name:
             holdings.grow(session, holdings.statement_bytes(prepared))
+        else:
+            self._repeated.keep_unnamed(prepared, parameter_oids)
         session.prepared[name] = prepared
 
     async def bind(
@@ -553,6 +563,7 @@ class Session:
         # comes late: it should not be much.
         session.prepared.clear()
         self._simple.forget()
+        self._repeated.forget()
         session.forget_catalog()
 
 

@@ -250,6 +250,12 @@ class FrontEndSession(Protocol):
     def query_fast_path(self, text: str) -> tuple[FastPath, tuple[Datum, ...]] | None:
         """Return the fast path and the parameters of a simple query, if it has such."""
 
+    def parse_repeater(self) -> Callable[[], None]:
+        """Return what makes the present unnamed statement the unnamed one again.
+
+        That stands for a Parse message only if the statement's fast path then accepts to run.
+        """
+
     async def execute_without_portal(
         self, statement: str, values: Sequence[bytes | None], formats: Sequence[int]
     ) -> AnswerAtOnce | None:

@@ -101,6 +101,10 @@ class PreparedStatement:
             tuple[Sequence[int], FormatContext, Callable[..., tuple[Datum, ...]]] | None
         ) = None
 
+    def take_types(self, parameter_types: tuple[SqlType, ...]) -> None:
+        """Read the parameters as these types from now on."""
+        self.parameter_types, self._decoders = parameter_types, None
+
     def carrying(self, query: Statement) -> PreparedStatement:
         """Return the query inside this utility statement, with its parameters and variables."""
         carried = PreparedStatement("", "", query, self.parameter_types)

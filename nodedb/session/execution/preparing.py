@@ -113,7 +113,7 @@ def plan(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan:
     else:
         prepared.columns = columns
     if known is None or made.bound.parameters != prepared.parameter_types:
-        prepared.parameter_types = made.bound.parameters
+        prepared.take_types(made.bound.parameters)
     prepared.plan = made
     prepared.plan_key = key
     prepared.plan_snapshot = None if key is None else snapshot

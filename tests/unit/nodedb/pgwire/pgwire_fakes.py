@@ -217,6 +217,10 @@ class FakeSession:
         answer = self.at_once.get(name)
         return None if answer is None else FakeFastPath(self, answer)
 
+    def parse_repeater(self) -> Any:
+        text = self.statements[""]
+        return lambda: self.statements.update({"": text})
+
     def query_fast_path(self, text: str) -> Any:
         fast_path = self.fast_path(text)
         return None if fast_path is None else (fast_path, ())

@@ -845,3 +845,20 @@ def test_an_interrupt_amid_a_pipeline_is_the_error_of_its_next_message() -> None
         "ErrorResponse S='ERROR' C='40001' M='lost'",
         "ReadyForQuery I",
     ]
+
+
+def test_a_known_parse_in_front_is_answered_without_the_coroutine() -> None:
+    harness = Harness().login()
+    harness.session.at_once[""] = SEVEN
+    packets = {text: parse(text) + execution("", parameters=[b"1"]) for text in ("one", "two")}
+    first = harness.send(packets["one"])
+    assert first_words(first) == ["ParseComplete", *PACKET_ANSWER]
+    harness.send(packets["two"])
+    fed = Fed(harness)
+    for text in ("one", "two", "one"):
+        assert harness.send(packets[text]) == first
+        assert harness.session.statements[""] == text
+    assert fed.count == 0
+    for _ in range(2):
+        harness.send(parse("one", "named") + execution("", parameters=[b"1"]))
+    assert fed.count == 2
