@@ -13,7 +13,7 @@ Source: PostgreSQL docs, "The Schema Search Path", "search_path (string)", "Priv
 
 from __future__ import annotations
 
-from functools import cached_property
+from functools import cached_property, lru_cache
 from typing import TYPE_CHECKING, Final
 
 from sql.access import acl
@@ -58,6 +58,17 @@ class VirtualTables:
     def __init__(self, tables: tuple[VirtualTable, ...] = ()) -> None:
         self.by_name = {(table.schema_id, table.name): table for table in tables}
         self.by_oid = {table.oid: table for table in tables}
+
+
+@lru_cache(maxsize=64)
+def _visibility(tables: VirtualTables, first_id: int, searched: frozenset[int]) -> dict[int, bool]:
+    """Decide on the system tables in the first schema of a path, and in those that it lacks."""
+    return {
+        oid: table.schema_id == first_id
+        for oid, table in tables.by_oid.items()
+        if table.schema_id not in searched
+        or (table.schema_id == first_id and table.name != _STATEMENTS)
+    }
 
 
 class SessionCatalog:
@@ -163,6 +174,13 @@ class SessionCatalog:
         if self.temp_schema_id and self.temp_schema_id not in path:
             path = (self.temp_schema_id, *path)
         return path
+
+    @cached_property
+    def system_visibility(self) -> dict[int, bool]:
+        """Whether bare names find system tables, by OID, as far as the path alone decides that."""
+        first_id = self._path[0] if self._path[0] in _BUILTIN_SCHEMA_BY_ID else 0
+        searched = frozenset(_BUILTIN_SCHEMA_BY_ID).intersection(self._path)
+        return _visibility(self.virtual_tables, first_id, searched)
 
     def search_path_ids(self) -> tuple[int, ...]:
         """Return the effective path.

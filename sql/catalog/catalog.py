@@ -75,6 +75,10 @@ class Catalog(Protocol):
     def awaits_temporary_schema(self) -> bool:
         """Whether the path begins with the temporary schema, which is not made yet."""
 
+    @property
+    def system_visibility(self) -> dict[int, bool]:
+        """Whether bare names find system tables, by OID, as far as the path alone decides that."""
+
     def search_path_ids(self) -> tuple[int, ...]:
         """Return the ids of the existing schemas on the effective path.
 

@@ -185,7 +185,9 @@ def _user_by_id(context: ExecutionContext, oid: int) -> str:
 
 @implements("pg_table_is_visible(oid)", context=True)
 def _table_is_visible(context: ExecutionContext, oid: int) -> bool | None:
-    return RegResolver(context.catalog).is_visible(oid)
+    # Clients ask this of all of pg_class, in which the system tables often outnumber their own.
+    known = context.catalog.system_visibility.get(oid)
+    return RegResolver(context.catalog).is_visible(oid) if known is None else known
 
 
 @implements("pg_type_is_visible(oid)", context=True)

@@ -108,9 +108,10 @@ class RowsByRelation:
     def _holds(self, entry: _Entry, view: CatalogView, subject: Descriptor | None) -> bool:
         if entry.subject is not subject:
             return False
-        for number, target in zip(entry.target_ids, entry.targets, strict=True):
-            if view.snapshot.get(number) is not target:
-                return False
+        if entry.targets and not all(
+            map(is_, map(view.snapshot.get, entry.target_ids), entry.targets)
+        ):
+            return False
         if not entry.others and subject is not None:
             return True
         others = self._others(view, subject)

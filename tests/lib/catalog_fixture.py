@@ -136,6 +136,10 @@ class FixtureCatalog:
             stored, (), schema_version=1, next_id=next_id
         )
 
+    @property
+    def system_visibility(self) -> dict[int, bool]:
+        return {}
+
     def search_path_ids(self) -> tuple[int, ...]:
         return (PG_CATALOG_ID, PUBLIC_SCHEMA_ID)
 

@@ -89,6 +89,10 @@ class SmallCatalog:
             next_id=30000,
         )
 
+    @property
+    def system_visibility(self) -> dict[int, bool]:
+        return {}
+
     def search_path_ids(self) -> tuple[int, ...]:
         return (11, 2200)
 

@@ -35,6 +35,12 @@ CHANGES = [
     ("SELECT * FROM v", "CREATE OR REPLACE VIEW v AS SELECT a + 1 AS a FROM t"),
     ("SELECT a FROM late", "GRANT SELECT ON late TO ann"),
     ("SELECT count(*) FROM pg_authid", "ALTER ROLE ann SUPERUSER"),
+    ("SELECT count(*) FROM pg_roles", "CREATE ROLE bob"),
+    ("SELECT enumlabel FROM pg_enum", "ALTER TYPE mood RENAME VALUE 'ok' TO 'fine'"),
+    ("SELECT count(*) FROM pg_collation WHERE collname = 'c'", 'CREATE COLLATION c FROM "C"'),
+    ("SELECT count(*) FROM pg_namespace", "CREATE SCHEMA more"),
+    ("SELECT obj_description('t'::regclass, 'pg_class')", "COMMENT ON TABLE t IS 'ours'"),
+    ("SELECT pg_table_is_visible('public.t'::regclass)", "CREATE TYPE ann.t AS (a int)"),
     ("SELECT one()", "CREATE OR REPLACE FUNCTION one() RETURNS int LANGUAGE sql RETURN 2"),
     ("SELECT one()", "REVOKE EXECUTE ON FUNCTION one FROM PUBLIC"),
     ("SELECT length(1::text::name)", "CREATE FUNCTION length(name) RETURNS int RETURN 9"),
@@ -98,6 +104,28 @@ def test_a_change_that_concerns_a_statement_is_seen(owner: User, text: str, chan
     assert before != committed == alone(owner, text)
     assert uncommitted != before
     assert uncommitted == committed or "regclass" in text  # Objects get new OIDs each time.
+
+
+@pytest.mark.parametrize(
+    ("path", "visible"),
+    [
+        ("public", ["pg_catalog.pg_am", "pg_catalog.pg_class", "public.tables"]),
+        ("public, pg_catalog", ["pg_catalog.pg_class", "public.pg_am", "public.tables"]),
+        (
+            "information_schema, public",
+            ["information_schema.tables", "pg_catalog.pg_am", "pg_catalog.pg_class"],
+        ),
+    ],
+)
+def test_the_path_decides_which_relations_are_visible(
+    owner: User, path: str, visible: list[str]
+) -> None:
+    owner.run(f"CREATE TABLE public.pg_am (); CREATE TABLE tables (); SET search_path = {path}")
+    found = owner.run(
+        "SELECT relnamespace::regnamespace || '.' || relname FROM pg_class"
+        " WHERE relname IN ('pg_am', 'pg_class', 'tables') AND pg_table_is_visible(oid) ORDER BY 1"
+    )
+    assert found == [(name,) for name in visible]
 
 
 def test_others_get_no_rights_from_an_uncommitted_grant(owner: User) -> None:
