@@ -42,6 +42,8 @@ def indexed_column(
         case b.ProjectPlan():
             made = {c.id: e for c, e in zip(plan.columns, plan.expressions, strict=True)}
             return _below(planner, plan.input, made, column, conditions)
+        case b.CteScan() if plan.cte_id in planner.cte_inline:
+            return _renamed(planner, plan, planner.cte_inline[plan.cte_id].plan, column, conditions)
         case b.SetOperationPlan(operator="union", all=True):
             return _in_arms(planner, plan, column, conditions)
         case b.JoinPlan(kind="inner" | "left" | "right"):
@@ -73,14 +75,20 @@ def _below(
     return indexed_column(planner, source, made[plain].id + column - plain, conditions)
 
 
+def _renamed(
+    planner: Planner, plan: Any, source: Any, column: int, conditions: list[Any]
+) -> IndexedColumn | None:
+    pairs = zip(plan.columns, source.columns, strict=True)
+    made = {own.id: b.ColumnVar(c.id, c.type, c.typmod) for own, c in pairs}
+    return _below(planner, source, made, column, conditions)
+
+
 def _in_arms(
     planner: Planner, plan: b.SetOperationPlan, column: int, conditions: list[Any]
 ) -> IndexedColumn | None:
     found = []
     for arm in set_arms(plan):
-        pairs = zip(plan.columns, arm.columns, strict=True)
-        made = {own.id: b.ColumnVar(c.id, c.type, c.typmod) for own, c in pairs}
-        if (each := _below(planner, arm, made, column, conditions)) is None:
+        if (each := _renamed(planner, plan, arm, column, conditions)) is None:
             return None
         found.append(each)
     rows, values, has_nulls, is_joined = zip(*found, strict=True)

@@ -519,11 +519,11 @@ def _is_better_repeated(
         lookup = find_lookup(side.logical, keys, planner.origins)
     if lookup is not None and len(keys) == len(conditions):
         return False
-    if used_columns(tuple(side.taken(conditions))).isdisjoint(left.layout):
-        return False
     runs = _rows_read(planner, left)
     rival = join_cost(runs, right, keys, lookup)
-    return side.cost(right, conditions, runs, rival, has_keys=bool(keys)) < rival
+    if side.cost(right, conditions, runs, rival, has_keys=bool(keys)) >= rival:
+        return False
+    return not used_columns(tuple(side.taken(conditions))).isdisjoint(left.layout)
 
 
 def _join_rows(

@@ -7,6 +7,7 @@ indexes, in views and UNION ALL too. Equalities with a plain table have the chea
 
 from __future__ import annotations
 
+from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
@@ -60,17 +61,19 @@ class RepeatedSide:
         return min(rival, runs * cost) if cost <= most else rival
 
     def _run_cost(self, conditions: list[Any]) -> float:
-        planner, taken = self._planner, self.taken(conditions)
-        whole = self.logical, *self._conditions, *conditions
+        planner = self._planner
+        if planner.avoids("nestloop") or not reads_tables(self.logical):
+            return inf
+        taken = self.taken(conditions)
+        used, own = used_columns(tuple(taken)), {column.id for column in self.logical.columns}
         if (
-            planner.avoids("nestloop")
-            or not used_columns(tuple(taken)) & {column.id for column in self.logical.columns}
-            or used_columns(tuple(taken)) <= {column.id for column in self.logical.columns}
-            or not reads_tables(self.logical)
-            or not may_run_ahead(whole)  # Each run would take its own round trips.
+            used.isdisjoint(own)
+            or used <= own
+            # Without lanes each run would take its own round trips.
+            or not may_run_ahead((self.logical, *self._conditions, *conditions))
             or any(type(each) is b.WithPlan for each in walk(self.logical))
         ):
-            return float("inf")
+            return inf
         undo = planner.attempt()
         node = self.plan(taken)
         undo()

@@ -21,6 +21,7 @@ from sql.planner.access import index_keys, usable_indexes
 from sql.planner.codegen import value_function
 from sql.planner.effects import may_run_ahead
 from sql.planner.lazy_parts import LazyParts, PartRequest
+from sql.planner.limits import read_share
 from sql.planner.members import member_plan, member_scan
 from sql.planner.mixed_times import as_written
 from sql.planner.plan import HierarchyFacts, code, sort_specs
@@ -140,6 +141,9 @@ class _Appender:
         has_order = has_order or (want.first_rows and trial.presorted(sample, want.order) > 0)
         node = self._node(request, order, has_order=has_order)
         self._estimate(node, sample, rows)
+        if above and want.ends_early:
+            passing = node.rows * est.combined(above, planner.origins)
+            planner.read_shares[id(node)] = read_share(planner, node, want, passing)
         return planner.finish(node, above)
 
     def _node(

@@ -130,6 +130,7 @@ QUERIES = {
     "select p.id, p.name, count(*) from person p join event e on e.who = p.id group by p.id"
     " order by p.id limit 5": (120, 2),
     f"select day, count(*) from {BOTH} group by day order by day limit 5": (150, 1),
+    "with w as (select * from old) select max(day~) from w": (1, 1),
     "select min(day~), max(day~) from event where who = 7": (2, 2),
     f"select min(day~), max(id~) from {BOTH}": (4, 2),
     # Conditions that drive a nested loop.
