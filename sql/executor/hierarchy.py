@@ -10,13 +10,13 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 from sql.executor.lanes import LANES_MAX, Lanes, appended
-from sql.executor.merge_append import MergingNode
 from sql.executor.node import SLOTS, Batches, PlanNode, close_generator
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from sql.executor.join import LoopCode
+    from sql.executor.merge_append import RowMerger
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row
 
@@ -122,9 +122,13 @@ class HierarchyNode(PlanNode):
         return self.source.part(chosen[0], context).node.few_rows(context, wanted)
 
 
-class MergedHierarchyNode(MergingNode, HierarchyNode):
+class MergedHierarchyNode(HierarchyNode):
     """The rows of all parts in the order that each has."""
+
+    name = "Merge Append"
+    merger: RowMerger
 
     def run(self, context: ExecutionContext) -> Batches:
         """Yield them."""
-        return self.merged(context, partial(self._choose, context), partial(self._node_of, context))
+        choose, node_of = partial(self._choose, context), partial(self._node_of, context)
+        return self.merger.merged(context, choose, node_of, has_lanes=self.has_lanes)

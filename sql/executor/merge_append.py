@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from sql.executor.lanes import Lanes, open_together
 from sql.executor.node import FEW_ROWS, Batches, PlanNode, RowMeter, RunningNode, row_bytes
@@ -16,26 +16,25 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 
-class MergingNode(PlanNode):
-    """Yields the rows of all inputs in the order that each has; ``keys`` are its positions."""
+class RowMerger(NamedTuple):
+    """Merges inputs in the order that each has; ``keys`` are its positions in the rows."""
 
-    name = "Merge Append"
-    keys: tuple[int, ...] = ()
-    specs: Sequence[SortSpec] = ()
-    has_lanes = False
-    """Whether the inputs may begin together, in lanes (``sql.executor.lanes``)."""
+    keys: tuple[int, ...]
+    specs: Sequence[SortSpec]
 
     async def merged(
         self,
         context: ExecutionContext,
         choose: Callable[[], Awaitable[Sequence[int]]],
         node_of: Callable[[int], PlanNode],
+        *,
+        has_lanes: bool,
     ) -> Batches:
         """Yield the rows up to the first that may be followed by one not yet read, and so on."""
         meter = RowMeter(context)
         operators: dict[int, RunningNode] = {}
         waiting: dict[int, list[Row]] = {}
-        state = context.store.lanes if self.has_lanes else None
+        state = context.store.lanes if has_lanes else None
         enough = FEW_ROWS if state is None else 1  # Reading more may cost a round trip.
         try:
             numbers = await choose()
@@ -85,12 +84,18 @@ class MergingNode(PlanNode):
         return batch
 
 
-class MergeAppendNode(MergingNode):
+class MergeAppendNode(PlanNode):
     """UNION ALL of inputs in one order."""
+
+    name = "Merge Append"
+    merger: RowMerger
+    has_lanes = False
+    """Whether the inputs may begin together, in lanes (``sql.executor.lanes``)."""
 
     def run(self, context: ExecutionContext) -> Batches:
         """Yield the rows in that order."""
-        return self.merged(context, self._numbers, self.children.__getitem__)
+        node_of = self.children.__getitem__
+        return self.merger.merged(context, self._numbers, node_of, has_lanes=self.has_lanes)
 
     async def _numbers(self) -> Sequence[int]:
         return range(len(self.children))

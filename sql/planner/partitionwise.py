@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
 from sql.executor.hierarchy import HierarchyNode, MergedHierarchyNode, PartChoice
+from sql.executor.merge_append import RowMerger
 from sql.functions.builtin import REGISTRY
 from sql.functions.partition_bounds import bounds_of
 from sql.functions.tables import SIGNATURE_BY_KEY
@@ -124,8 +125,8 @@ def plan_sort_by_parts(
     request = PartRequest(conditions, layout, want)
     choice = _places_left(pruner, range(len(pruner.members)))
     node = MergedHierarchyNode(layout, LazyParts(self, request, logical), choice)
-    node.order, node.specs = order, sort_specs(plan.keys)
-    node.keys = tuple(layout.index(key[0]) for key in order)
+    node.order = order
+    node.merger = RowMerger(tuple(layout.index(key[0]) for key in order), sort_specs(plan.keys))
     node.details.append(("Sort Key", list(plan.keys)))
     return _estimated(self, node, request, logical, (scan,))
 

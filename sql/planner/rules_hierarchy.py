@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Final
 from sql.binder import bound as b
 from sql.errors import SqlError
 from sql.executor.hierarchy import HierarchyNode, MergedHierarchyNode, PartChoice
+from sql.executor.merge_append import RowMerger
 from sql.executor.scan import EmptyNode
 from sql.planner import estimate as est
 from sql.planner.access import index_keys, usable_indexes
@@ -171,8 +172,8 @@ class _Appender:
         node.has_lanes = may_run_ahead((self._scan, *request.conditions))
         node.order = request.want.order
         if isinstance(node, MergedHierarchyNode):
-            node.keys = tuple(request.layout.index(key[0]) for key in want.order)
-            node.specs = sort_specs(order)
+            keys = tuple(request.layout.index(key[0]) for key in want.order)
+            node.merger = RowMerger(keys, sort_specs(order))
             node.details.append(("Sort Key", order))
         return node
 

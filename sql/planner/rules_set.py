@@ -14,7 +14,7 @@ from sql.executor.cte import (
     WithNode,
     WorkTableNode,
 )
-from sql.executor.merge_append import MergeAppendNode
+from sql.executor.merge_append import MergeAppendNode, RowMerger
 from sql.executor.set_operations import (
     AppendNode,
     DistinctNode,
@@ -141,7 +141,7 @@ def _merged(
 
     pairs = zip(sides, wants, strict=True)
     node = MergeAppendNode(layout, [planner.sort(s, items(s.layout), own) for s, own in pairs])
-    node.keys, node.specs = keys, sort_specs(items(layout))
+    node.merger = RowMerger(keys, sort_specs(items(layout)))
     node.order = planner.order_keys(items(layout))
     node.startup_cost = sum(side.startup_cost for side in node.children)
     node.details.append(("Sort Key", items(layout)))
