@@ -15,16 +15,17 @@ from collections import Counter
 from itertools import repeat
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from sortedcontainers import SortedList  # type: ignore[import-untyped]  # ships no types
-
 from nodedb.runtime.memory import STEP_BYTES, UNLIMITED, NodeMemory
 from nodedb.runtime.waiter import Interrupts
 from nodedb.txn.large_buffer import COMMAND, OLDER, PAYLOAD, BufferedWrite, KeyBatch, LargeBuffer
 from nodedb.txn.moves import RowMove, note_move
+from nodedb.txn.sorted_writes import IndexWrites, SortedWrites
 from sql.errors import OutOfMemory, QueryCanceled
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Sequence
+
+    from sortedcontainers import SortedList  # type: ignore[import-untyped]  # ships no types
 
     from nodedb.kv.completions import CompletionRecord
     from nodedb.kv.locks.table import LockRequest
@@ -78,16 +79,6 @@ class UndoMark(NamedTuple):
     unchecked: "dict[bytes, UniqueCheck] | None" = None
     deferred: "dict[bytes, UniqueCheck] | None" = None
     """What waited to be checked there, None for nothing."""
-
-
-class _IndexKeys:
-    """The sorted buffered keys of one index, and how far into the undo log they are taken from."""
-
-    __slots__ = ("keys", "taken")
-
-    def __init__(self) -> None:
-        self.keys: SortedList[bytes] = SortedList()
-        self.taken = 0
 
 
 def _is_initially_deferred(index: "Index") -> bool:
@@ -226,7 +217,7 @@ class Transaction:
         self.reads: ReadSet | None = None
         self.snapshot = 0
         self.began = began
-        self._sorted: dict[bytes, _IndexKeys] = {}
+        self._sorted: SortedWrites | None = None
         self.bytes_max = bytes_max
         self._memory = memory
         free = memory.free_bytes
@@ -356,19 +347,25 @@ class Transaction:
     ) -> "SortedList[bytes] | None":
         """Return the sorted buffered keys of ``start``'s index, None when there are none.
 
-        They may hold keys that were undone, and keys twice. Those that only ``before_command`` and
-        later ones have written may be missing.
+        They may hold keys that were undone. Those that only ``before_command`` and later ones have
+        written may be missing.
         """
-        if not self.writes:
-            return None
-        return self._sort(start, before_command, len(self.undo)).keys or None
+        written = self.index_writes(start, before_command)
+        return None if written is None else written.keys
+
+    def index_writes(self, start: bytes, before_command: int) -> IndexWrites | None:
+        """Return what has the keys of ``keys_between``."""
+        return self._sort(start, before_command, 0) if self.writes else None
 
     def is_unsorted(self, start: bytes, before_command: int) -> bool:
         """Tell whether ``keys_between`` would take long, unless ``sort_some`` is called first."""
         if len(self.undo) <= SORTED_AT_ONCE:
             return False
-        index_keys = self._sorted.get(start[:PREFIX_BYTES])
-        taken = 0 if index_keys is None else index_keys.taken
+        taken = 0
+        if self._sorted is not None:
+            taken, written = self._sorted.taken, self._sorted.indexes.get(start[:PREFIX_BYTES])
+            if written is not None and len(written.unsorted) > SORTED_AT_ONCE:
+                return True
         # A later entry may only seem old, because an earlier command has written its key too.
         return self._is_seen(taken, before_command) and self._is_seen(
             taken + SORTED_AT_ONCE, before_command
@@ -378,17 +375,16 @@ class Transaction:
         """Do a few milliseconds of the work of ``keys_between``."""
         self._sort(start, before_command, SORTED_AT_ONCE)
 
-    def _sort(self, start: bytes, before_command: int, count: int) -> _IndexKeys:
-        prefix = start[:PREFIX_BYTES]
-        index_keys = self._sorted.get(prefix)
-        if index_keys is None:
-            index_keys = self._sorted[prefix] = _IndexKeys()
-        taken = index_keys.taken
-        if self._is_seen(taken, before_command):
-            fresh = self.undo[taken : taken + count]
-            index_keys.keys.update({key for key in fresh if key.startswith(prefix)})
-            index_keys.taken += len(fresh)
-        return index_keys
+    def _sort(self, start: bytes, before_command: int, count: int) -> IndexWrites | None:
+        """Sort ``count`` more keys of an index, or with 0 all of them."""
+        if self._sorted is None:
+            self._sorted = SortedWrites()
+        if self._is_seen(self._sorted.taken, before_command):
+            self._sorted.take(self.undo, count or len(self.undo))
+        written = self._sorted.indexes.get(start[:PREFIX_BYTES])
+        if written is not None and written.unsorted:
+            written.sort(count or len(written.unsorted), self.writes, len(self.undo))
+        return written
 
     def _is_seen(self, at: int, before_command: int) -> bool:
         """Tell whether an entry of the undo log, or a later one, may be of an earlier command.
@@ -435,8 +431,8 @@ class Transaction:
                 del writes[key]
             else:
                 writes[key] = older
-        for index_keys in self._sorted.values():
-            index_keys.taken = min(index_keys.taken, len(undo))
+        if self._sorted is not None:
+            self._sorted.undo_to(len(undo))
         return runs
 
     def keep_first(self, count: int) -> None:
@@ -452,7 +448,7 @@ class Transaction:
                 newest_first.append(older)
             writes[key] = newest_first[-kept]
             self.byte_count += sum(len(key) + len(each[PAYLOAD]) for each in newest_first[-kept:])
-        self.writes, self.undo, self._sorted = writes, undo, {}
+        self.writes, self.undo, self._sorted = writes, undo, None
         if len(writes) >= LARGE_KEYS:
             self._enlarge()
 
@@ -481,4 +477,4 @@ class Transaction:
     def forget_undo(self) -> None:
         """Give up what only later statements or a rollback to a mark would need."""
         self.undo = []
-        self._sorted = {}
+        self._sorted = None

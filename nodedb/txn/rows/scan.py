@@ -38,6 +38,8 @@ _FEW_BYTES: Final = 1 << 16
 """Several ranges share a batch up to this size, because each batch has a fixed cost."""
 _RUN_ROWS_MIN: Final = 32
 """Fewer rows are found one by one."""
+_STRETCH_KEYS_MIN: Final = 16
+"""Fewer buffered keys of an index are as quick to pass as to remember."""
 EMPTY_READS_MAX: Final = 4
 """A scan yields to the event loop after this many consecutive reads that find no row."""
 
@@ -53,6 +55,7 @@ class BufferedScan:
         "_give_way",
         "_group",
         "_limit",
+        "_origin",
         "_ranges",
         "_reads",
         "_reverse",
@@ -87,6 +90,8 @@ class BufferedScan:
         self._timestamp = timestamp
         self._before_command = before_command
         self._reverse = reverse
+        self._origin: bytes | None = None
+        """Where the reads began that have found no row since, in the present range."""
         self._limit = min(max(limit or FIRST_BATCH_ROWS, 1), BATCH_ROWS)
 
     @property
@@ -122,11 +127,12 @@ class BufferedScan:
             if start >= end:
                 continue
             room = limit - len(found)
-            items, bound = self._group.scan(
-                start, end, self._timestamp, room, reverse=self._reverse
-            )
             if self._transaction.writes:
-                items, bound = self._merge(items, start, end, bound, room)
+                items, bound = self._read_merged(start, end, room)
+            else:
+                items, bound = self._group.scan(
+                    start, end, self._timestamp, room, reverse=self._reverse
+                )
             if self._reads is not None:
                 self._take_down(start, end, bound)
             if bound is not None:
@@ -141,6 +147,38 @@ class BufferedScan:
         fitting = BATCH_BYTES * len(found) // byte_count if byte_count > BATCH_BYTES else BATCH_ROWS
         self._limit = max(1, min(limit * 4, fitting, BATCH_ROWS))
         return found
+
+    def _read_merged(self, start: bytes, end: bytes, limit: int) -> tuple[list[Item], bytes | None]:
+        """Read as ``DataGroup.scan`` does, with the transaction's earlier writes.
+
+        Skip what an earlier scan from the same place has found empty, and add to that.
+        """
+        transaction, group, reverse = self._transaction, self._group, self._reverse
+        timestamp, written = self._timestamp, transaction.index_writes(start, self._before_command)
+        if written is None or len(written.keys) < _STRETCH_KEYS_MIN:
+            self._origin = None
+            items, bound = group.scan(start, end, timestamp, limit, reverse=reverse)
+            return self._merge(items, start, end, bound, limit) if written else (items, bound)
+        edge = end if reverse else start
+        origin, self._origin = self._origin or edge, None
+        stretch = written.stretches.get((origin, reverse))
+        if stretch is not None and not stretch.holds_for(group, timestamp, self._before_command):
+            del written.stretches[origin, reverse]
+            stretch = None
+        if stretch is not None:
+            start = start if reverse else max(start, stretch.end)
+            end = min(end, stretch.start) if reverse else end
+            if start >= end:
+                return [], None
+        items, bound = group.scan(start, end, timestamp, limit, reverse=reverse)
+        items, bound = self._merge(items, start, end, bound, limit)
+        if not items and bound is not None:
+            if stretch is None:
+                origin, stretch = edge, written.add_stretch(edge, group, timestamp, reverse=reverse)
+            self._origin = origin
+            passed = (bound, end) if reverse else (start, bound)
+            written.extend(stretch, *passed, transaction.writes, len(transaction.undo))
+        return items, bound
 
     def _sort_some(self) -> bool:
         """Sort part of a large write buffer for the next range; False if none is needed."""

@@ -234,7 +234,7 @@ def test_own_writes_are_sorted_incrementally_and_only_for_later_statements() -> 
     rows, view = rows_of(range(4 * SORTED_AT_ONCE)), session.store()
     node.finish(view.insert(session.access, rows))
     assert Task(read_all(view.scan(PLAIN))).result() == []
-    assert not any(each.keys for each in session.transaction._sorted.values())
+    assert not session.transaction._sorted.indexes
     node.transactions.end_statement(session.transaction)
     task = Task(read_all(session.store().scan(PLAIN)))
     assert turns_of(node, task) >= 3

@@ -1,0 +1,151 @@
+"""A transaction's buffered keys in the order of their indexes, for its own scans.
+
+Nothing is sorted until a scan asks. Each entry of the undo log is then dealt to its index once, and
+only the index that is scanned sorts its share.
+
+A transaction that works off a queue deletes the first rows of an index, and each of its later scans
+would pass all of them again. So an index also remembers where scans began and found no row
+(``EmptyStretch``). ``nodedb.kv.dead_ranges`` does the same for committed deletions.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from itertools import filterfalse, groupby
+from operator import itemgetter
+from typing import TYPE_CHECKING, Final
+
+from sortedcontainers import SortedList  # type: ignore[import-untyped]  # ships no types
+
+from nodedb.kv.keys import HEADER, PREFIX
+from nodedb.txn.large_buffer import COMMAND, PAYLOAD
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from nodedb.kv.group import DataGroup
+    from nodedb.txn.large_buffer import BufferedWrite, LargeBuffer
+
+    Writes = dict[bytes, BufferedWrite] | LargeBuffer
+
+STRETCHES_MAX: Final = 16
+"""Of one index; the oldest is forgotten."""
+RECHECKED_KEYS_MAX: Final = 1 << 15
+RECHECKED_BYTES_MAX: Final = 16 << 20
+"""A longer stretch is forgotten when others commit: looking it over would keep them waiting."""
+_prefix_of: Final = itemgetter(slice(PREFIX.size))
+
+
+class EmptyStretch:
+    """Keys of [start, end) among which the transaction finds no row.
+
+    Each row that ``group`` had there at the timestamp ``since`` has been deleted by the
+    transaction, and so has each sorted key that it wrote there itself. These deletions are among
+    the first ``undo_count`` entries of the undo log, and are by commands below ``command``.
+    """
+
+    __slots__ = ("command", "end", "group", "is_reverse", "since", "start", "undo_count")
+
+    def __init__(self, origin: bytes, group: DataGroup, timestamp: int, *, reverse: bool) -> None:
+        """Begin without keys, where a scan begins."""
+        self.start = self.end = origin
+        self.is_reverse = reverse
+        self.group = group
+        self.since = min(timestamp, group.last_timestamp)
+        self.command = self.undo_count = 0
+
+    def holds_for(self, group: DataGroup, timestamp: int, before_command: int) -> bool:
+        """Tell whether a reader finds no row in it. The reader has waited for pending commits."""
+        if group is not self.group or timestamp < self.since or before_command < self.command:
+            return False
+        newest = min(timestamp, group.last_timestamp)
+        if newest > self.since:
+            values, rest = group.rows.scan_values(
+                self.start, self.end, RECHECKED_KEYS_MAX, RECHECKED_BYTES_MAX
+            )
+            if rest is not None or (values and HEADER.unpack_from(max(values))[0] > self.since):
+                return False
+            self.since = newest
+        return True
+
+    def follow(self, keys: Iterable[bytes], writes: Writes, undo_count: int) -> None:
+        """Take account of buffered keys: the stretch ends before any that has a row."""
+        for key in keys:
+            if self.start <= key < self.end and (write := writes.get(key)) is not None:
+                if not write[PAYLOAD]:
+                    self.command = max(self.command, write[COMMAND] + 1)
+                    self.undo_count = undo_count
+                elif self.is_reverse:
+                    self.start = key + b"\0"
+                else:
+                    self.end = key
+
+
+class IndexWrites:
+    """The buffered keys of one index. They may include keys whose writes were undone."""
+
+    __slots__ = ("keys", "stretches", "unsorted")
+
+    def __init__(self) -> None:
+        self.keys: SortedList[bytes] = SortedList()
+        self.unsorted: list[bytes] = []
+        self.stretches: dict[tuple[bytes, bool], EmptyStretch] = {}
+        """By the place at which their scans begin, and whether those descend."""
+
+    def sort(self, count: int, writes: Writes, undo_count: int) -> None:
+        """Move up to ``count`` keys from ``unsorted`` to ``keys``."""
+        fresh, keys = set(self.unsorted[-count:]), self.keys
+        del self.unsorted[-count:]
+        for stretch in self.stretches.values():
+            stretch.follow(fresh, writes, undo_count)
+        are_new = not keys or max(fresh) < keys[0] or min(fresh) > keys[-1]
+        keys.update(fresh if are_new else list(filterfalse(keys.__contains__, fresh)))
+
+    def add_stretch(
+        self, origin: bytes, group: DataGroup, timestamp: int, *, reverse: bool
+    ) -> EmptyStretch:
+        """Begin a stretch where a scan has begun."""
+        if len(self.stretches) >= STRETCHES_MAX:
+            del self.stretches[next(iter(self.stretches))]
+        made = EmptyStretch(origin, group, timestamp, reverse=reverse)
+        self.stretches[origin, reverse] = made
+        return made
+
+    def extend(
+        self, stretch: EmptyStretch, start: bytes, end: bytes, writes: Writes, undo_count: int
+    ) -> None:
+        """Add [start, end) to a stretch that it adjoins; a reader has just found no row there."""
+        if start >= end:
+            return
+        if stretch.is_reverse and stretch.start == end:
+            stretch.start = start
+        elif not stretch.is_reverse and stretch.end == start:
+            stretch.end = end
+        else:
+            return
+        stretch.follow(self.keys.irange(start, end), writes, undo_count)
+
+
+class SortedWrites:
+    """The buffered keys of all indexes, as far as ``taken`` entries of the undo log."""
+
+    __slots__ = ("indexes", "taken")
+
+    def __init__(self) -> None:
+        self.indexes: defaultdict[bytes, IndexWrites] = defaultdict(IndexWrites)
+        self.taken = 0
+
+    def take(self, undo: list[bytes], count: int) -> None:
+        """Deal the next ``count`` entries of the undo log to their indexes."""
+        fresh = undo[self.taken : self.taken + count]
+        self.taken += len(fresh)
+        for prefix, keys in groupby(fresh, _prefix_of):
+            self.indexes[prefix].unsorted += keys
+
+    def undo_to(self, undo_count: int) -> None:
+        """Take account of a rollback that has left so many entries of the undo log."""
+        self.taken = min(self.taken, undo_count)
+        for index in self.indexes.values():
+            if index.stretches:
+                kept = index.stretches.items()
+                index.stretches = {at: each for at, each in kept if each.undo_count <= undo_count}
