@@ -28,6 +28,7 @@ from sql.functions.implementation import (
     register,
     register_aggregate,
 )
+from sql.functions.json_members import KEPT_CHARACTERS_MAX, members_of
 from sql.functions.json_writer import (
     is_container,
     json_writer,
@@ -36,9 +37,11 @@ from sql.functions.json_writer import (
     write_key,
     write_record,
 )
+from sql.functions.long_text import concatenated
 from sql.types.array import ArrayValue
 from sql.types.base import Datum, SqlType
 from sql.types.json import (
+    LONG_CHARACTERS,
     JsonObject,
     JsonTree,
     check_escapes,
@@ -57,6 +60,8 @@ _scan: Final = _json.JSONDecoder(  # type: ignore[attr-defined]  # not in the ty
 _space: Final = re.compile(r"[ \t\n\r]*").match
 _INTEGER: Final = re.compile(r"[ \t\n\r\f\v]*[+-]?[0-9]+")
 _INDEX_LIMIT: Final = 1 << 31
+_NEAR_ELEMENTS: Final = 8
+"""The first elements of an array are found without reading the others."""
 
 
 def _skip(text: str, at: int) -> int:
@@ -68,9 +73,6 @@ def _skip(text: str, at: int) -> int:
 def is_index(step: str) -> bool:
     """Tell whether a step of a path is the index of an element."""
     return _INTEGER.fullmatch(step) is not None and -_INDEX_LIMIT <= int(step) < _INDEX_LIMIT
-
-
-_read_members: Final = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
 
 
 def members(text: str) -> Iterator[tuple[str, str]]:
@@ -107,10 +109,10 @@ def member(text: str, key: str) -> str | None:
     """Return the value of a key as text (the last one's, if repeated), or None."""
     if json_kind(text) != "{":
         return None
-    try:
-        raw = _read_members(text).get(key)
-    except (msgspec.DecodeError, RecursionError):
+    found = members_of(text)
+    if not isinstance(found, dict):
         return next((value for name, value in reversed(list(members(text))) if name == key), None)
+    raw = found.get(key)
     return None if raw is None else bytes(raw).decode()
 
 
@@ -118,6 +120,8 @@ def element(text: str, index: int) -> str | None:
     """Return an array's element as text; negative indexes count from the end."""
     if json_kind(text) != "[":
         return None
+    if not 0 <= index < _NEAR_ELEMENTS and (found := _all_elements(text)) is not None:
+        return str(found[index], "utf-8") if -len(found) <= index < len(found) else None
     if index < 0:
         values = list(items(text))
         return values[index] if -index <= len(values) else None
@@ -125,6 +129,12 @@ def element(text: str, index: int) -> str | None:
         if position == index:
             return value
     return None
+
+
+def _all_elements(text: str) -> list[msgspec.Raw] | None:
+    """Return an array's elements; None leaves it to ``items``, which can be suspended."""
+    found = members_of(text) if len(text) <= KEPT_CHARACTERS_MAX else None
+    return found if isinstance(found, list) else None
 
 
 def _jsonb_element(text: str, index: int) -> str | None:
@@ -236,7 +246,8 @@ def _array_length(text: str) -> int:
     if kind != "[":
         what = "non-array" if kind == "{" else "scalar"
         raise InvalidParameterValue(f"cannot get array length of a {what}")
-    return sum(1 for _ in items(text))
+    found = _all_elements(text)
+    return sum(1 for _ in items(text)) if found is None else len(found)
 
 
 def _object_keys(name: str) -> Callable[[str], list[str]]:
@@ -355,7 +366,11 @@ def _existing(text: str) -> frozenset[str]:
     return frozenset([tree]) if isinstance(tree, str) else frozenset()
 
 
-register("jsonb_exists(jsonb,text)", lambda text, key: key in _existing(text))
+@implements("jsonb_exists(jsonb,text)")
+def _exists(text: str, key: str) -> bool:
+    is_short_object = text[0] == "{" and len(text) <= LONG_CHARACTERS
+    found = members_of(text) if is_short_object else None
+    return key in (found if isinstance(found, dict) else _existing(text))
 
 
 @implements("jsonb_exists_any(jsonb,_text)")
@@ -370,12 +385,12 @@ def _exists_all(text: str, keys: ArrayValue) -> bool:
 
 @implements("jsonb_concat(jsonb,jsonb)")
 def _concat(a: str, b: str) -> str:
-    left, right = jsonb_level(a), jsonb_level(b)
-    if isinstance(left, dict) and isinstance(right, dict):
-        return jsonb_canonical({**left, **right})
-    left_items = left if isinstance(left, list) else [left]
-    right_items = right if isinstance(right, list) else [right]
-    return jsonb_canonical(left_items + right_items)
+    if a[0] == b[0] == "{":
+        return jsonb_canonical(jsonb_level(a) | jsonb_level(b))
+    # The text between an array's brackets is that of its elements.
+    head = a[:-1] if a[0] == "[" else f"[{a}"
+    tail = b[1:] if b[0] == "[" else f"{b}]"
+    return concatenated(head, tail if head == "[" or tail == "]" else f", {tail}")
 
 
 def _container(text: str) -> JsonTree:

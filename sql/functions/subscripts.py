@@ -12,6 +12,8 @@ from itertools import product
 from math import prod
 from typing import Final
 
+import msgspec
+
 from sql.errors import (
     ArraySubscriptError,
     InvalidParameterValue,
@@ -30,7 +32,7 @@ from sql.types.array import (
 )
 from sql.types.base import Datum, SqlType
 from sql.types.catalog import INT4, JSONB, TEXT
-from sql.types.json import JsonTree, jsonb_canonical, jsonb_tree
+from sql.types.json import JsonTree, jsonb_canonical, jsonb_level
 from sql.types.methods import ExtensionType
 
 _Bounds = tuple[int | None, int | None]
@@ -205,7 +207,9 @@ def _step_into(
     if level == len(path):
         return value
     step = path[level]
-    if tree is _MISSING:
+    if isinstance(tree, msgspec.Raw):
+        tree = jsonb_level(tree)
+    elif tree is _MISSING:
         tree = [] if isinstance(step, int) else {}
     if isinstance(tree, dict):
         key = str(step)
@@ -248,8 +252,8 @@ def set_jsonb(old: str | None, value: str | None, *path: Datum) -> str:
     """Set a member by keys (str) and indexes (int); NULL is stored as JSON's null. 22004, 22023."""
     if any(step is None for step in path):
         raise NullValueNotAllowed("jsonb subscript in assignment must not be null")
-    tree = _MISSING if old is None else jsonb_tree(old)
-    new = None if value is None else jsonb_tree(value)
+    tree = _MISSING if old is None else jsonb_level(old)
+    new = None if value is None else msgspec.Raw(value.encode())
     return jsonb_canonical(_step_into(tree, path, new))
 
 

@@ -10,7 +10,7 @@ Source: PostgreSQL docs, "JSON Types"; RFC 8259.
 
 import json as _json
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from decimal import Decimal
 from typing import Any, Final
@@ -60,15 +60,15 @@ def _number(text: str) -> int | Decimal:
 
 
 def _sorted_dict(pairs: list[tuple[str, JsonTree]]) -> dict[str, JsonTree]:
-    if len(pairs) < 2:
-        return dict(pairs)
     tree = dict(pairs)
-    return {key: tree[key] for key in sorted(tree, key=_key_order)}
+    return tree if len(tree) < 2 else {key: tree[key] for key in in_key_order(tree)}
 
 
-def _key_order(key: str) -> tuple[int, bytes]:
-    encoded = key.encode()
-    return len(encoded), encoded
+def in_key_order(keys: Iterable[str]) -> list[str]:
+    """Sort keys as ``jsonb`` and ``hstore`` do: by their length in bytes, then by the bytes."""
+    ordered = sorted(keys)  # By code points, which is by bytes too.
+    ordered.sort(key=len if "".join(ordered).isascii() else _byte_count)
+    return ordered
 
 
 def _encoded_object(pairs: list[tuple[str, JsonTree]]) -> msgspec.Raw:
@@ -78,9 +78,7 @@ def _encoded_object(pairs: list[tuple[str, JsonTree]]) -> msgspec.Raw:
     """
     members = dict(pairs)
     if len(members) > 1:
-        keys = sorted(members)  # By code points, which is by bytes too.
-        keys.sort(key=len if "".join(keys).isascii() else _byte_count)
-        members = {key: members[key] for key in keys}
+        members = {key: members[key] for key in in_key_order(members)}
     for value in members.values():
         if type(value) is list and len(value) > _ITEMS_AT_ONCE:
             return _spaced_object(members)
@@ -296,21 +294,31 @@ def jsonb_canonical(tree: JsonTree) -> str:
         case Decimal():
             return numeric_out(tree)
         case JsonObject():
-            return _object_text(_sorted_dict(list(tree)))
+            return _object_text(dict(tree))
         case dict():
-            return _object_text(_sorted_dict(list(tree.items())))
+            return _object_text(tree)
         case list() | tuple():
-            return "[" + ", ".join([jsonb_canonical(item) for item in tree]) + "]"
+            return "[" + ", ".join(_texts(tree)) + "]"
         case msgspec.Raw():
             return str(tree, "utf-8")
         case _:
             raise AssertionError(f"not a JSON tree: {tree!r}")
 
 
+def _texts(trees: Iterable[JsonTree]) -> list[str]:
+    """Write the members of a container, most of which may be text already."""
+    raw = msgspec.Raw
+    return [str(each, "utf-8") if type(each) is raw else jsonb_canonical(each) for each in trees]
+
+
 def _object_text(tree: dict[str, JsonTree]) -> str:
-    return (
-        "{" + ", ".join([f"{quote_json(key)}: {jsonb_canonical(tree[key])}" for key in tree]) + "}"
-    )
+    if not tree:
+        return "{}"
+    keys = in_key_order(tree)
+    values = _texts(map(tree.__getitem__, keys))
+    if _NEEDS_ESCAPE.search("".join(keys)):
+        keys = [key.translate(_CONTROL_ESCAPES) for key in keys]
+    return '{"' + ', "'.join(map('": '.join, zip(keys, values, strict=True))) + "}"
 
 
 def jsonb_order(text: str) -> tuple[Any, ...]:

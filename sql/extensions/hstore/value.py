@@ -17,6 +17,7 @@ from sql.functions.hashing import hash_bytes
 from sql.types.binary import bad_format, too_short
 from sql.types.catalog import TEXT
 from sql.types.io import binary_input
+from sql.types.json import in_key_order
 from sql.types.methods import KeySubscripts, Order, Storage, TypeMethods, bytes_key
 
 Pair = tuple[str, str | None]
@@ -36,14 +37,10 @@ _IS_NULL: Final = 1 << 30
 _read_text: Final = binary_input(TEXT)
 
 
-def _key_order(key: str) -> tuple[int, str]:
-    return len(key) if key.isascii() else len(key.encode()), key
-
-
 def from_mapping(found: Mapping[str, str | None]) -> Hstore:
     """Return the datum of keys in any order."""
-    keys = tuple(sorted(found, key=_key_order))
-    return keys, tuple([found[key] for key in keys])
+    keys = tuple(in_key_order(found))
+    return keys, tuple(map(found.__getitem__, keys))
 
 
 def from_pairs(given: Iterable[tuple[str | None, str | None]]) -> Hstore:
