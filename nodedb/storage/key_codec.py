@@ -21,6 +21,7 @@ from decimal import Decimal
 from functools import lru_cache
 from typing import Any, Final, NamedTuple
 
+from nodedb.storage.generated import code_of
 from nodedb.storage.key_parts import (
     INVERTED,
     array_key,
@@ -179,7 +180,7 @@ def key_encoder(columns: Sequence[KeyColumn], prefix: bytes = b"") -> KeyEncoder
     body.append(f"    return {' + '.join((['prefix'] if prefix else []) + parts)}")
     values = "".join(f"v{number}, " for number in range(len(columns)))
     source = "\n".join(["def encode(row):", f"    ({values}) = row", *body])
-    exec(source, names)  # noqa: S102  built from the tables above only
+    exec(code_of(source, "exec"), names)  # noqa: S102  built from the tables above only
     # Taken out: a function that stands in its own globals is garbage only the collector finds.
     encoder: KeyEncoder = names.pop("encode")
     return encoder
@@ -197,7 +198,7 @@ def keys_encoder(
         key = f"{fused} if {' and '.join(tests)} else {key}" if tests else fused
     values = "".join(f" for v{n} in (row[{position:d}],)" for n, position in enumerate(positions))
     source = f"lambda rows: [{key} for row in rows{values}]"
-    encoder: Callable[[Sequence[Row]], list[bytes]] = eval(source, names)  # noqa: S307  as above
+    encoder: Callable[[Sequence[Row]], list[bytes]] = eval(code_of(source, "eval"), names)  # noqa: S307  as above
     return encoder
 
 
@@ -461,7 +462,8 @@ def key_decoder(columns: Sequence[KeyColumn], prefix_bytes: int = 0) -> KeyDecod
             indent *= 2
         lines += [indent + line for line in _decoding_lines(number, column, names)]
     lines.append(f"    return ({''.join(f'v{number}, ' for number in range(len(columns)))})")
-    exec("\n".join(lines), names)  # noqa: S102  built from the tables above only
+    source = "\n".join(lines)
+    exec(code_of(source, "exec"), names)  # noqa: S102  built from the tables above only
     decoder: KeyDecoder = names.pop("decode")
     return decoder
 

@@ -31,6 +31,7 @@ from typing import Any, Final, NamedTuple, NoReturn
 import msgspec
 from msgspec.msgpack import Ext
 
+from nodedb.storage.generated import code_of
 from nodedb.storage.long_values import MARK, HasLongValues
 from nodedb.storage.stamps import STAMP_CODE, STAMP_HEAD, is_stamp, unstamped
 from sql.errors import DatatypeMismatch
@@ -364,7 +365,7 @@ def _row_function(functions: Sequence[Callable[[Any], Any] | None]) -> Callable[
     """Compile the function that converts the columns which need it; nulls stay."""
     names, values, results = _conversion_source(functions)
     source = f"def convert(row):\n    ({values}) = row\n    return ({results})"
-    exec(source, names)  # noqa: S102  numbered names only
+    exec(code_of(source, "exec"), names)  # noqa: S102  numbered names only
     convert: Callable[[Row], Row] = names.pop("convert")
     return convert
 
@@ -377,7 +378,7 @@ def _rows_function(
         return list
     names, values, results = _conversion_source(functions)
     source = f"def convert(rows):\n    return [({results}) for ({values}) in rows]"
-    exec(source, names)  # noqa: S102  numbered names only
+    exec(code_of(source, "exec"), names)  # noqa: S102  numbered names only
     convert: Callable[[list[Row]], list[Row]] = names.pop("convert")
     return convert
 
@@ -393,7 +394,8 @@ def _fields_function(
         if function is not None:
             value = f"f{number}({value}) if {value} is not None else None"
         results.append(f"{value}, ")
-    return eval(f"lambda rows: [({''.join(results)}) for s in rows]", names)  # type: ignore[no-any-return]  # noqa: S307
+    source = f"lambda rows: [({''.join(results)}) for s in rows]"
+    return eval(code_of(source, "eval"), names)  # type: ignore[no-any-return]  # noqa: S307
 
 
 def _conversion_source(

@@ -22,6 +22,7 @@ from zlib import crc32
 
 from cluster.ids import VSHARD_COUNT
 from nodedb.kv.keys import PREFIX, VSHARDS, index_prefix, vshard_of_key, vshards_of_keys
+from nodedb.storage.generated import code_of
 from nodedb.storage.key_codec import (
     KeyColumn,
     is_decodable,
@@ -260,13 +261,14 @@ def entry_reader(
     in_values = " for c in (clustering(p),)" if "c[" in row else ""
     if count:
         source = f"lambda entries: [{row} for e, p in entries for k in (key(e),){in_values}]"
-        return EntryReader(eval(source, names), None)  # noqa: S307  built from positions only
-    of_entries = eval(f"lambda entries: [{row} for _, p in entries{in_values}]", names)  # noqa: S307
+        return EntryReader(eval(code_of(source, "eval"), names), None)  # noqa: S307  built from positions only
+    source = f"lambda entries: [{row} for _, p in entries{in_values}]"
+    of_entries = eval(code_of(source, "eval"), names)  # noqa: S307
     if in_values:
         source = f"lambda values, skipped: [{row} for c in clusterings(values, skipped)]"
     else:
         source = f"lambda values, skipped: [{row}] * len(values)"
-    return EntryReader(of_entries, eval(source, names))  # noqa: S307
+    return EntryReader(of_entries, eval(code_of(source, "eval"), names))  # noqa: S307
 
 
 def _ordered_type(table: Table, index: Index, key: IndexKey) -> SqlType:

@@ -247,14 +247,14 @@ async def backfill_index(
 async def _backfill(
     session: SessionContext, table: Table, index: Index, progress: BuildCounters
 ) -> None:
-    cursor, context = await _scan(session, table)
-    access = table_access(session.catalog(), table)
     only = replace(table, indexes=(index,))
+    cursor, context = await _scan(session, only)
+    access = table_access(session.catalog(), only)
     store: StatementStore = context.store
     progress.begin_phase(SCANNING_TABLE)
     while batch := await cursor.next_batch():
         try:
-            await store.add_index_entries(access._replace(table=only), index.index_id, batch)
+            await store.add_index_entries(access, index.index_id, batch)
         except UniqueViolation as error:
             raise duplicated_key(session, error, table) from error
         progress.row_count += len(batch)
