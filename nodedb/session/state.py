@@ -43,6 +43,7 @@ from nodedb.session.variables.newer_variables import known_everywhere, known_her
 from sql.ast import utility as u
 from sql.catalog.derived import derived
 from sql.catalog.foreign import ForeignServer
+from sql.catalog.groups import written_in
 from sql.catalog.routines import PYTHON_LANGUAGE, Routine
 from sql.errors import SqlError
 from sql.parser import parse_statements
@@ -328,7 +329,7 @@ def _keeps_state_in_processes(snapshot: CatalogSnapshot) -> bool:
     A foreign server's files and addresses are those of the client's node too.
     """
     return any(True for _ in snapshot.all(ForeignServer)) or any(
-        routine.language == PYTHON_LANGUAGE for routine in snapshot.all(Routine)
+        snapshot.members(written_in(PYTHON_LANGUAGE), Routine)
     )
 
 

@@ -31,6 +31,7 @@ from sql.catalog.descriptor import (
     Table,
     View,
 )
+from sql.catalog.groups import called
 from sql.catalog.large_objects import STORE_SCHEMA
 from sql.catalog.routines import Routine, UserCast, UserOperator
 from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES, CatalogSnapshot
@@ -41,7 +42,6 @@ from sql.types.locales import PLAIN, Locale
 if TYPE_CHECKING:
     from sql.catalog.base import TypeDescriptor
     from sql.catalog.catalog import BindableRelation
-    from sql.catalog.snapshot import DescriptorT
     from sql.span import Span
     from sql.types.base import SqlType
 
@@ -274,11 +274,11 @@ class SessionCatalog:
 
     def routines_named(self, name: str) -> tuple[Routine, ...]:
         """Return users' routines of a name, of all schemas of the database."""
-        return self._by_name(Routine).get(name, ())
+        return tuple(self.snapshot.members(called(Routine, name), Routine))
 
     def operators_named(self, name: str) -> tuple[UserOperator, ...]:
         """Return users' operators of a name, shells too, of all schemas of the database."""
-        return self._by_name(UserOperator).get(name, ())
+        return tuple(self.snapshot.members(called(UserOperator, name), UserOperator))
 
     def default_locale(self) -> Locale:
         """Return what the database's default collation does."""
@@ -288,15 +288,6 @@ class SessionCatalog:
     def user_casts(self) -> tuple[UserCast, ...]:
         """Return the casts that users have made in the database."""
         return tuple(self.snapshot.named(UserCast, self.database_id, ""))
-
-    def _by_name(self, kind: type[DescriptorT]) -> dict[str, tuple[DescriptorT, ...]]:
-        def gather(snapshot: CatalogSnapshot) -> dict[str, tuple[DescriptorT, ...]]:
-            result: dict[str, tuple[DescriptorT, ...]] = {}
-            for each in snapshot.all(kind):
-                result[each.name] = (*result.get(each.name, ()), each)
-            return result
-
-        return derived(self.snapshot, ("by name", kind), gather)
 
     def _searched(self, name: str, schema: str) -> tuple[int, ...]:
         if not schema:

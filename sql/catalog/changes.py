@@ -173,21 +173,41 @@ NOBODY: Final = Author()
 class OverlayMark(NamedTuple):
     """An overlay's state at a savepoint."""
 
-    puts: dict[int, AnyDescriptor]
-    deletes: dict[int, int]
+    steps: int
+    """The length of the overlay's journal."""
+    base: CatalogSnapshot
+    snapshot: CatalogSnapshot
     next_id: int
     statements: int
     replacements: int
 
+    def is_changed(self, descriptor_id: int) -> bool:
+        """Tell whether the transaction had made, changed or dropped an object by then."""
+        return self.snapshot.get(descriptor_id) is not self.base.get(descriptor_id)
+
+
+class _Step(NamedTuple):
+    """What an overlay had of an id before that was put or deleted."""
+
+    id: int
+    put: AnyDescriptor | None
+    deleted_version: int | None
+
 
 class CatalogOverlay:
-    """One transaction's uncommitted catalog changes over ``base``."""
+    """One transaction's uncommitted catalog changes over ``base``.
+
+    It keeps a journal of its steps, so that a mark, a rollback and the checks after a statement
+    cost as much as that statement has changed, and not as much as the whole transaction has.
+    """
 
     __slots__ = (
         "_allocate",
         "_allocated",
+        "_checked",
         "_deletes",
         "_is_stale",
+        "_journal",
         "_newer",
         "_next_id",
         "_puts",
@@ -217,6 +237,9 @@ class CatalogOverlay:
         self._newer: dict[int, AnyDescriptor | None] = {}
         """What was put, or deleted, since ``_snapshot`` was made."""
         self._is_stale = False
+        self._journal: list[_Step] = []
+        self._checked = 0
+        """So many steps are known not to conflict with ``base``."""
 
     @property
     def snapshot(self) -> CatalogSnapshot:
@@ -255,9 +278,14 @@ class CatalogOverlay:
         if descriptor.version != version:
             descriptor = msgspec.structs.replace(descriptor, version=version)
         descriptor.introduce()
+        self._note_step(descriptor.id)
         self._puts[descriptor.id] = descriptor
         self._deletes.pop(descriptor.id, None)
         self._newer[descriptor.id] = descriptor
+
+    def _note_step(self, descriptor_id: int) -> None:
+        put, version = self._puts.get(descriptor_id), self._deletes.get(descriptor_id)
+        self._journal.append(_Step(descriptor_id, put, version))
 
     def get(self, descriptor_id: int) -> AnyDescriptor | None:
         """Do as ``snapshot.get``, without making the snapshot."""
@@ -268,6 +296,7 @@ class CatalogOverlay:
 
     def delete(self, descriptor_id: int) -> None:
         """Delete a descriptor."""
+        self._note_step(descriptor_id)
         self._puts.pop(descriptor_id, None)
         old = self.base.get(descriptor_id)
         if old is not None:
@@ -303,17 +332,34 @@ class CatalogOverlay:
     def mark(self) -> OverlayMark:
         """Remember the current state for ``rollback``."""
         counts = len(self.statements), len(self.replacements)
-        return OverlayMark(dict(self._puts), dict(self._deletes), self._next_id, *counts)
+        return OverlayMark(len(self._journal), self.base, self.snapshot, self._next_id, *counts)
 
     def rollback(self, mark: OverlayMark) -> None:
-        """Return to the state at ``mark``, which stays usable."""
-        self._puts = dict(mark.puts)
-        self._deletes = dict(mark.deletes)
+        """Return to the state at ``mark``, which stays usable. Later marks do not."""
+        for descriptor_id, put, version in self._steps_since(mark.steps).values():
+            self._puts.pop(descriptor_id, None)
+            self._deletes.pop(descriptor_id, None)
+            if put is not None:
+                self._puts[descriptor_id] = put
+            if version is not None:
+                self._deletes[descriptor_id] = version
+        del self._journal[mark.steps :]
+        is_same_base = mark.base is self.base
+        self._checked = min(self._checked, mark.steps) if is_same_base else 0
+        self._snapshot, self._newer = mark.snapshot if is_same_base else None, {}
         self._next_id = mark.next_id
         del self.statements[mark.statements :]
         del self.replacements[mark.replacements :]
-        self._snapshot = None
         self._is_stale = False
+
+    def _steps_since(self, count: int) -> dict[int, _Step]:
+        """Return the first step of each id after so many steps."""
+        return {step.id: step for step in reversed(self._journal[count:])}
+
+    def replaced_since(self, mark: OverlayMark) -> dict[int, AnyDescriptor]:
+        """Return what had been put before a mark, and was put again or deleted after it."""
+        steps = self._steps_since(mark.steps).values()
+        return {step.id: step.put for step in steps if step.put is not None}
 
     def changed_since(
         self, mark: OverlayMark
@@ -322,8 +368,12 @@ class CatalogOverlay:
 
         ``before`` is the committed descriptor, None for a new one; ``after`` is None when deleted.
         """
-        ids = {i for i, put in self._puts.items() if mark.puts.get(i) is not put}
-        ids |= self._deletes.keys() - mark.deletes.keys()
+        ids = [
+            number
+            for number, put, version in self._steps_since(mark.steps).values()
+            if self._puts.get(number, put) is not put
+            or (number in self._deletes and version is None)
+        ]
         return [(self.base.get(i), self._puts.get(i)) for i in sorted(ids)]
 
     def changes(self, author: Author = NOBODY) -> CatalogChange | None:
@@ -347,7 +397,7 @@ class CatalogOverlay:
             return
         self.base = newer
         self._next_id = max(self._next_id, newer.next_id)
-        self._snapshot = None
+        self._snapshot, self._checked = None, 0
 
     def conflict(self, newer: CatalogSnapshot) -> SqlError | None:
         """Return the error that forbids committing on top of ``newer``, None if there is none.
@@ -356,15 +406,33 @@ class CatalogOverlay:
         (40001) when an object we changed, or one we rely on, was changed or dropped. Running the
         statement, or the transaction, again cures the latter.
         """
+        return self._conflict(newer, self._puts.values(), self._deletes.items())
+
+    def new_conflict(self) -> SqlError | None:
+        """Do as ``conflict`` with the base, for what has changed since this last found none."""
+        ids = sorted(self._steps_since(self._checked))
+        puts = [self._puts[each] for each in ids if each in self._puts]
+        deletes = [(each, self._deletes[each]) for each in ids if each in self._deletes]
+        error = self._conflict(self.base, puts, deletes)
+        if error is None:
+            self._checked = len(self._journal)
+        return error
+
+    def _conflict(
+        self,
+        newer: CatalogSnapshot,
+        puts: Collection[AnyDescriptor],
+        deletes: Iterable[tuple[int, int]],
+    ) -> SqlError | None:
         is_stale = self._is_stale or self.is_outdated()
-        if is_stale or any(self._is_replaced(newer, put) for put in self._puts.values()):
+        if is_stale or any(self._is_replaced(newer, put) for put in puts):
             return SerializationFailure("could not serialize access due to concurrent update")
-        for descriptor_id, version in self._deletes.items():
+        for descriptor_id, version in deletes:
             now = newer.get(descriptor_id)
             if now is None or now.version != version:
                 return SerializationFailure("could not serialize access due to concurrent update")
-        copied = in_new_databases([put for put in self._puts.values() if newer.get(put.id) is None])
-        for descriptor in self._puts.values():
+        copied = in_new_databases([put for put in puts if newer.get(put.id) is None])
+        for descriptor in puts:
             if descriptor.parent_id in copied and newer.get(descriptor.owner) is not None:
                 continue
             error = self._taken(newer, descriptor) or self._orphaned(newer, descriptor)

@@ -8,11 +8,20 @@ progress.
 from __future__ import annotations
 
 from collections import OrderedDict, defaultdict
+from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import msgspec
 
-from sql.catalog.descriptor import AnyDescriptor, Relation, Sequence, StoredQuery, Table, View
+from sql.catalog.descriptor import (
+    AnyDescriptor,
+    Relation,
+    Schema,
+    Sequence,
+    StoredQuery,
+    Table,
+    View,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterable, Iterator
@@ -77,7 +86,10 @@ def relations(snapshot: CatalogSnapshot) -> Iterator[Relation]:
 
 def contents(snapshot: CatalogSnapshot, *database_ids: int) -> list[AnyDescriptor]:
     """Return everything in some databases, their schemas included, in id order."""
-    return [item for item in snapshot.everything() if snapshot.database_of(item) in database_ids]
+    found = [item for number in set(database_ids) for item in snapshot.children(number)]
+    schemas = [item for item in found if isinstance(item, Schema)]
+    found += [item for schema in schemas for item in snapshot.children(schema.id)]
+    return sorted(found, key=attrgetter("id"))
 
 
 def readers(snapshot: CatalogSnapshot) -> Iterator[tuple[View | Table, View | StoredQuery]]:

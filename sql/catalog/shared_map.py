@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 FANOUT: Final = 64
-"""A copy costs this many references; a write as many, and a dictionary of 1/4096 of all."""
+"""A first write copies twice this many references, and a dictionary of 1/4096 of all."""
 KeyT = TypeVar("KeyT")
 ValueT = TypeVar("ValueT")
 
@@ -26,14 +26,14 @@ class SharedMap(Generic[KeyT, ValueT]):
 
     def __init__(self) -> None:
         self._parts: list[list[dict[KeyT, ValueT]]] = [[{}] * FANOUT] * FANOUT
-        self._own: set[tuple[int, ...]] = set()
-        """The places of the lists and dictionaries that no other map has."""
+        self._own: set[int] | None = None
+        """The ``id`` of each list and dictionary that no other map has; None if there is none."""
 
     def copy(self) -> SharedMap[KeyT, ValueT]:
         """Return a map with the same entries."""
-        result: SharedMap[KeyT, ValueT] = SharedMap()
-        result._parts = self._parts.copy()
-        self._own.clear()
+        result: SharedMap[KeyT, ValueT] = object.__new__(SharedMap)
+        result._parts = self._parts
+        result._own = self._own = None
         return result
 
     def get(self, key: KeyT) -> ValueT | None:
@@ -45,10 +45,6 @@ class SharedMap(Generic[KeyT, ValueT]):
         """Tell whether a key is there."""
         code = hash(key)
         return key in self._parts[code // FANOUT % FANOUT][code % FANOUT]
-
-    def __len__(self) -> int:
-        """Return the number of keys."""
-        return sum(map(len, chain.from_iterable(self._parts)))
 
     def values(self) -> Iterator[ValueT]:
         """Yield the values, in no order."""
@@ -64,12 +60,16 @@ class SharedMap(Generic[KeyT, ValueT]):
         return self._writable(key).pop(key, None) if key in self else None
 
     def _writable(self, key: KeyT) -> dict[KeyT, ValueT]:
-        upper, lower = place = divmod(hash(key) % (FANOUT * FANOUT), FANOUT)
-        if (upper,) not in self._own:
-            self._own.add((upper,))
-            self._parts[upper] = self._parts[upper].copy()
+        code, own = hash(key), self._own
+        upper, lower = code // FANOUT % FANOUT, code % FANOUT
+        if own is None:
+            self._parts, self._own = self._parts.copy(), (own := set())
         parts = self._parts[upper]
-        if place not in self._own:
-            self._own.add(place)
-            parts[lower] = parts[lower].copy()
-        return parts[lower]
+        if id(parts) not in own:
+            parts = self._parts[upper] = parts.copy()
+            own.add(id(parts))
+        part = parts[lower]
+        if id(part) not in own:
+            part = parts[lower] = part.copy()
+            own.add(id(part))
+        return part

@@ -13,12 +13,15 @@ which another database's objects do not exist, so no function that takes an OID 
 
 from __future__ import annotations
 
+from functools import cache
+from itertools import chain
 from operator import attrgetter
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Final, NamedTuple, Never, TypeVar, get_args
 
 from sql.ast.utility import INTERNAL_SCHEMA
 from sql.catalog.base import Descriptor, InSchema, SchemaObject, TypeDescriptor
 from sql.catalog.descriptor import (
+    FIRST_USER_ID,
     INFORMATION_SCHEMA_ID,
     INTERNAL_SCHEMA_ID,
     PG_CATALOG_ID,
@@ -33,20 +36,19 @@ from sql.catalog.descriptor import (
     Table,
     View,
 )
-from sql.catalog.mentions import mentioned
-from sql.catalog.publications import Publication
-from sql.catalog.routines import EventTrigger, Routine, UserCast, UserOperator
+from sql.catalog.groups import Group, groups_of, inside, naming_role, needing, roles_in
+from sql.catalog.id_set import NO_IDS, IdSet
+from sql.catalog.routines import Routine, UserCast, UserOperator
 from sql.catalog.shared_map import SharedMap
 from sql.catalog.user_types import Domain, Multirange, Range
 from sql.types.catalog import ROW_ARRAY_OFFSET
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Collection, Iterable, Iterator
 
 DescriptorT = TypeVar("DescriptorT", bound=Descriptor)
 KeyT = TypeVar("KeyT")
-_OFTEN_NONE: Final = (Routine, UserOperator, EventTrigger, Publication)
-"""Kinds that most statements ask for: that there is none is known without a search."""
+_NOTHING: Final[frozenset[Never]] = frozenset()
 BUILTIN_SCHEMA_NAMES: Final = {
     "pg_catalog": PG_CATALOG_ID,
     "information_schema": INFORMATION_SCHEMA_ID,
@@ -131,11 +133,19 @@ _Descriptors = SharedMap[int, AnyDescriptor]
 _ByKind = dict[type, tuple[AnyDescriptor, ...]]
 
 
-def _all_of(kind: type, by_id: _Descriptors, known: _ByKind) -> tuple[AnyDescriptor, ...]:
+@cache
+def _classes_of(kind: type) -> tuple[type, ...]:
+    """Return the classes of descriptors that are a kind."""
+    return tuple(each for each in get_args(AnyDescriptor) if issubclass(each, kind))
+
+
+def _all_of(
+    kind: type, classes: dict[type, IdSet], by_id: _Descriptors, known: _ByKind
+) -> tuple[AnyDescriptor, ...]:
     found = known.get(kind)
     if found is None:
-        of_kind = [d for d in by_id.values() if isinstance(d, kind)]
-        found = known[kind] = tuple(sorted(of_kind, key=attrgetter("id")))
+        ids = chain.from_iterable(classes.get(each, ()) for each in _classes_of(kind))
+        found = known[kind] = tuple(filter(None, map(by_id.get, sorted(ids))))
     return found
 
 
@@ -147,8 +157,10 @@ class CatalogSnapshot:
 
     __slots__ = (
         "_by_id",
+        "_classes",
         "_constraints",
         "_databases",
+        "_groups",
         "_index_names",
         "_index_tables",
         "_named",
@@ -158,7 +170,6 @@ class CatalogSnapshot:
         "_roles",
         "_schemas",
         "_type_owners",
-        "_users",
         "_within",
         "database_id",
         "definitions",
@@ -190,9 +201,10 @@ class CatalogSnapshot:
         """Objects of the other kinds by (space of names, parent, name); overloads share one."""
         self._type_owners: SharedMap[int, int] = SharedMap()
         """Descriptors of types, by the OIDs of all types that they bring."""
-        self._users: SharedMap[int, frozenset[int]] = SharedMap()
-        """The descriptors that mention an object (``sql.catalog.mentions``)."""
-        self._of_kind: _ByKind = dict.fromkeys(_OFTEN_NONE, ())
+        self._groups: SharedMap[Group, IdSet] = SharedMap()
+        """The members of the groups of ``sql.catalog.groups``."""
+        self._classes: dict[type, IdSet] = {}
+        self._of_kind: _ByKind = {}
         """What ``all`` has found."""
 
     def with_changes(
@@ -208,7 +220,8 @@ class CatalogSnapshot:
         Deletes come first, so a name may move from one object to another.
         """
         assert not self.database_id, "only a snapshot of all databases can be changed"
-        new = CatalogSnapshot()
+        new = object.__new__(CatalogSnapshot)
+        new.database_id, new._within = 0, {}
         new.schema_version = schema_version
         new.next_id = next_id
         new._by_id = self._by_id.copy()
@@ -222,7 +235,8 @@ class CatalogSnapshot:
         new._roles = self._roles.copy()
         new._named = self._named.copy()
         new._type_owners = self._type_owners.copy()
-        new._users = self._users.copy()
+        new._groups = self._groups.copy()
+        new._classes = self._classes.copy()
         put_list, deletes = list(puts), list(deletes)
         is_alike = all(map(_leaves_definitions, [*put_list, *map(self.get, deletes)]))
         new.definitions = self.definitions if is_alike else object()
@@ -230,21 +244,44 @@ class CatalogSnapshot:
             # A committed change, not what a transaction sees of its own.
             put_list = [d.committed() if isinstance(d, Enum) else d for d in put_list]
         touched: set[type] = set()
+        replaced: dict[int, AnyDescriptor] = {}
         for descriptor_id in [*deletes, *(d.id for d in put_list)]:
             old = new._by_id.pop(descriptor_id)
             if old is not None:
                 touched.add(type(old))
+                replaced[descriptor_id] = old
                 new._forget(old)
         for descriptor in put_list:
             touched.add(type(descriptor))
+            old = new._by_id.get(descriptor.id) or replaced.pop(descriptor.id, None)
             new._by_id[descriptor.id] = descriptor
             new._remember(descriptor)
+            new._regroup(descriptor.id, old, descriptor)
+        for descriptor_id, old in replaced.items():
+            new._regroup(descriptor_id, old, None)
         new._of_kind = {
-            k: found
-            for k, found in self._of_kind.items()
-            if not any(issubclass(t, k) for t in touched)
+            k: found for k, found in self._of_kind.items() if touched.isdisjoint(_classes_of(k))
         }
         return new
+
+    def _regroup(self, number: int, old: Descriptor | None, new: Descriptor | None) -> None:
+        """Take an id out of the groups that its descriptor has left, and enter it in new ones."""
+        groups, classes = self._groups, self._classes
+        before, named = (_NOTHING, _NOTHING) if old is None else (groups_of(old), roles_in(old))
+        after, naming = (_NOTHING, _NOTHING) if new is None else (groups_of(new), roles_in(new))
+        for group in chain(before - after, map(naming_role, named - naming)):
+            members = groups.pop(group)
+            assert members is not None, group
+            if (rest := members.removing(number)) is not None:
+                groups[group] = rest
+        for group in chain(after - before, map(naming_role, naming - named)):
+            members = groups.get(group)
+            groups[group] = (NO_IDS if members is None else members).adding(number)
+        if type(old) is not type(new):
+            if old is not None and (rest := classes.pop(type(old)).removing(number)) is not None:
+                classes[type(old)] = rest
+            if new is not None:
+                classes[type(new)] = classes.get(type(new), NO_IDS).adding(number)
 
     def within(self, database_id: int) -> CatalogSnapshot:
         """Return what one database sees: its own objects, and all roles and databases."""
@@ -263,8 +300,6 @@ class CatalogSnapshot:
     def _remember(self, descriptor: AnyDescriptor) -> None:
         for oid in _part_ids(descriptor):
             self._part_owners[oid] = descriptor.id
-        for number in mentioned(descriptor):
-            self._users[number] = (self._users.get(number) or frozenset()) | {descriptor.id}
         match descriptor:
             case Database():
                 self._databases[descriptor.name] = descriptor.id
@@ -291,9 +326,6 @@ class CatalogSnapshot:
     def _forget(self, descriptor: AnyDescriptor) -> None:
         for oid in _part_ids(descriptor):
             self._part_owners.pop(oid)
-        for number in mentioned(descriptor):
-            if others := (self._users.pop(number) or frozenset()) - {descriptor.id}:
-                self._users[number] = others
         match descriptor:
             case Database():
                 _forget(self._databases, descriptor.name, descriptor.id)
@@ -326,11 +358,11 @@ class CatalogSnapshot:
     @property
     def relation_count(self) -> int:
         """The number of tables, views and sequences, of all databases."""
-        return len(self._relations)
+        return sum(len(self._classes.get(kind, ())) for kind in (Table, View, Sequence))
 
     def all(self, kind: type[DescriptorT]) -> Iterator[DescriptorT]:
         """Iterate over the descriptors of one class, in id order (for determinism)."""
-        return iter(_all_of(kind, self._by_id, self._of_kind))  # type: ignore[arg-type]
+        return iter(_all_of(kind, self._classes, self._by_id, self._of_kind))  # type: ignore[arg-type]
 
     def all_in_schemas(self) -> Iterator[InSchema]:
         """Iterate over the descriptors that are in a schema, types included, in id order."""
@@ -339,8 +371,27 @@ class CatalogSnapshot:
 
     def users(self, descriptor_id: int, kind: type[DescriptorT]) -> list[DescriptorT]:
         """Return the descriptors of one class that need an object or a type, in id order."""
-        found = map(self._by_id.get, sorted(self._users.get(descriptor_id) or ()))
-        return [descriptor for descriptor in found if isinstance(descriptor, kind)]
+        return list(self.members(needing(descriptor_id), kind))
+
+    def members(self, group: Group, kind: type[DescriptorT]) -> Iterator[DescriptorT]:
+        """Iterate over the descriptors of one class in a group, in id order."""
+        ids = self._groups.get(group)
+        found = map(self._by_id.get, () if ids is None else ids)
+        return (descriptor for descriptor in found if isinstance(descriptor, kind))
+
+    def children(self, parent_id: int) -> list[AnyDescriptor]:
+        """Return what is directly in a schema or a database, in id order."""
+        return self._of_groups([inside(parent_id)])
+
+    def naming_roles(self, role_ids: Collection[int]) -> list[AnyDescriptor]:
+        """Return all that may name one of some roles as ``roles_in`` says, in id order."""
+        if any(number < FIRST_USER_ID for number in role_ids):
+            return self.everything()
+        return self._of_groups(map(naming_role, role_ids))
+
+    def _of_groups(self, groups: Iterable[Group]) -> list[AnyDescriptor]:
+        ids = set(chain.from_iterable(filter(None, map(self._groups.get, groups))))
+        return list(filter(None, map(self._by_id.get, sorted(ids))))
 
     def database(self, name: str) -> Database | None:
         """Find a database by name."""
@@ -435,7 +486,7 @@ class CatalogSnapshot:
 
     def has_any(self, kind: type[Descriptor]) -> bool:
         """Tell whether any database has an object of a class."""
-        return next(self.all(kind), None) is not None
+        return not self._classes.keys().isdisjoint(_classes_of(kind))
 
     def user_type(self, schema_id: int, name: str) -> TypeDescriptor | None:
         """Find a type's descriptor by schema and name."""
@@ -513,9 +564,6 @@ class _DatabaseSnapshot(CatalogSnapshot):
     def all(self, kind: type[DescriptorT]) -> Iterator[DescriptorT]:
         found = self._of_kind.get(kind)
         if found is None:
-            every = _all_of(kind, self._every, self._every_of_kind)
+            every = _all_of(kind, self._classes, self._every, self._every_of_kind)
             found = self._of_kind[kind] = tuple(filter(self._by_id.has, every))
         return iter(found)  # type: ignore[arg-type]
-
-    def has_any(self, kind: type[Descriptor]) -> bool:
-        return bool(_all_of(kind, self._every, self._every_of_kind))

@@ -33,6 +33,7 @@ from sql.catalog.descriptor import (
     View,
 )
 from sql.catalog.extensions import Extension
+from sql.catalog.groups import WITH_DEFAULT_PRIVILEGES
 from sql.catalog.partitioned_indexes import all_indexes, attached_index, partitions_of
 from sql.catalog.routines import UserCast, UserOperator
 from sql.catalog.user_types import Composite, Domain, Multirange, Range
@@ -140,8 +141,8 @@ def _newest_first(item: Dependent) -> tuple[int, int, int]:
 
 
 def _in_schema(snapshot: CatalogSnapshot, schema: Schema) -> Iterator[Dependent]:
-    for item in snapshot.all_in_schemas():
-        if item.schema_id == schema.id and not (isinstance(item, Sequence) and item.owned_by):
+    for item in snapshot.children(schema.id):
+        if not (isinstance(item, Sequence) and item.owned_by):
             # A range cannot be without its multirange.
             number = item.range_id if isinstance(item, Multirange) else item.id
             yield Dependent(ObjectAddress("object", number), automatic=False, order=number)
@@ -537,7 +538,7 @@ async def drop_objects(env: DdlEnvironment, roots: list[ObjectAddress], *, casca
 
 
 def _forget_default_privileges(env: DdlEnvironment, gone: Schema) -> None:
-    for role in env.overlay.snapshot.all(Role):
+    for role in env.overlay.snapshot.members(WITH_DEFAULT_PRIVILEGES, Role):
         kept = tuple(entry for entry in role.default_acls if entry.schema_id != gone.id)
         if kept != role.default_acls:
             env.overlay.put(msgspec.structs.replace(role, default_acls=kept))

@@ -5,6 +5,7 @@ Source: PostgreSQL docs, "GRANT", "REVOKE", "ALTER DEFAULT PRIVILEGES", "Privile
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 import msgspec
@@ -13,7 +14,6 @@ from sql.access import acl
 from sql.ast.drops import DropDetail
 from sql.ast.query import QualifiedName
 from sql.catalog.catalog import VirtualTable
-from sql.catalog.derived import relations
 from sql.catalog.descriptor import (
     SYSTEM_COLUMN_NUMBERS,
     AclItem,
@@ -24,6 +24,7 @@ from sql.catalog.descriptor import (
     Table,
     View,
 )
+from sql.catalog.groups import inside
 from sql.catalog.routines import Routine
 from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES
 from sql.ddl.languages import TRUSTED_LANGUAGES
@@ -164,16 +165,13 @@ def _all_in_schemas(env: DdlEnvironment, statement: Grant) -> list[AnyDescriptor
         schema_id = env.catalog.explicit_schema_id(QualifiedName("", name.name))
         if schema_id is None:
             raise InvalidSchemaName(f'schema "{name.name}" does not exist')
+        members = partial(env.overlay.snapshot.members, inside(schema_id))
         if statement.kind in ROUTINE_KINDS:
-            routines = env.overlay.snapshot.all(Routine)
-            result += (
-                r for r in routines if r.schema_id == schema_id and is_of_kind(r, statement.kind)
-            )
-            continue
-        for relation in relations(env.overlay.snapshot):
-            is_sequence = isinstance(relation, Sequence)
-            if relation.schema_id == schema_id and is_sequence == (statement.kind == "sequence"):
-                result.append(relation)
+            result += (each for each in members(Routine) if is_of_kind(each, statement.kind))
+        elif statement.kind == "sequence":
+            result += members(Sequence)
+        else:
+            result += (*members(Table), *members(View))
     return result
 
 

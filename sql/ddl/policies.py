@@ -97,7 +97,9 @@ async def alter_policy(env: DdlEnvironment, statement: AlterPolicy) -> None:
 async def leave_policies(env: DdlEnvironment, role_ids: set[int]) -> list[ObjectAddress]:
     """Take roles out of the database's policies; returns those that are for nobody else."""
     found = []
-    for table in list(env.overlay.snapshot.all(Table)):
+    for table in env.overlay.snapshot.naming_roles(role_ids):
+        if not isinstance(table, Table):
+            continue
         policies = [each for each in table.policies if not role_ids.isdisjoint(each.role_ids)]
         if not policies or env.overlay.snapshot.database_of(table) != env.catalog.database_id:
             continue

@@ -22,6 +22,7 @@ from sql.catalog.descriptor import (
     Table,
     View,
 )
+from sql.catalog.groups import WITH_DEFAULT_PRIVILEGES, naming_role
 from sql.catalog.user_types import Multirange
 from sql.ddl.address import ObjectAddress
 from sql.ddl.dependency import drop_objects
@@ -52,6 +53,8 @@ from sql.types.catalog import TIMESTAMPTZ
 from sql.types.io import text_input
 
 if TYPE_CHECKING:
+    from collections.abc import Collection
+
     from sql.ast.ddl import (
         AlterRole,
         AlterSettings,
@@ -264,15 +267,16 @@ async def drop_role(env: DdlEnvironment, statement: DropRole) -> str:
                 detail="\n".join(lines),
             )
         env.overlay.delete(role.id)
-        for member in list(env.overlay.snapshot.all(Role)):
+        for member in env.overlay.snapshot.members(naming_role(role.id), Role):
             kept = tuple(m for m in member.member_of if m[0] != role.id)
             if kept != member.member_of:
                 env.overlay.put(msgspec.structs.replace(member, member_of=kept))
     return "DROP ROLE"
 
 
-def _all_objects(env: DdlEnvironment) -> list[AnyDescriptor]:
-    return [item for item in env.overlay.snapshot.everything() if not isinstance(item, Role)]
+def _objects_naming(env: DdlEnvironment, role_ids: Collection[int]) -> list[AnyDescriptor]:
+    found = env.overlay.snapshot.naming_roles(role_ids)
+    return [item for item in found if not isinstance(item, Role)]
 
 
 def _acl_mentions(descriptor: AnyDescriptor, number: int) -> bool:
@@ -288,7 +292,7 @@ async def _mentions(env: DdlEnvironment, number: int) -> list[str]:
     """
     here: list[str] = []
     elsewhere: dict[int, int] = {}
-    for item in _all_objects(env):
+    for item in _objects_naming(env, [number]):
         owned = item.owner == number
         has_privileges = _acl_mentions(item, number)
         policies = item.policies if isinstance(item, Table) else ()
@@ -313,7 +317,7 @@ async def _mentions(env: DdlEnvironment, number: int) -> list[str]:
             unlisted += 1
     lines = here + [f"and {unlisted} other objects"] * bool(unlisted)
     role = env.overlay.snapshot.role_by_id(number)
-    for other in env.overlay.snapshot.all(Role):
+    for other in env.overlay.snapshot.members(WITH_DEFAULT_PRIVILEGES, Role):
         for entry in other.default_acls:
             if other.id == number or any(number in (i.grantee, i.grantor) for i in entry.acl):
                 kind = {
@@ -508,7 +512,7 @@ async def reassign_owned(env: DdlEnvironment, statement: ReassignOwned) -> str:
         env.overlay.snapshot, env.catalog.user_id, env.catalog.database_id
     ):
         raise InsufficientPrivilege(text)
-    for item in _all_objects(env):
+    for item in _objects_naming(env, old_ids):
         if item.owner in old_ids and env.overlay.snapshot.database_of(item) in (
             0,
             env.catalog.database_id,
@@ -531,7 +535,7 @@ async def drop_owned(env: DdlEnvironment, statement: DropOwned) -> str:
     ids = _role_ids(env, statement.roles, "permission denied to drop objects")
     roots = [
         ObjectAddress("object", item.id)
-        for item in _all_objects(env)
+        for item in _objects_naming(env, ids)
         if item.owner in ids
         and not isinstance(item, Database | Multirange)
         and env.overlay.snapshot.database_of(item) == env.catalog.database_id
@@ -540,12 +544,12 @@ async def drop_owned(env: DdlEnvironment, statement: DropOwned) -> str:
     roots += await leave_policies(env, ids)
     if roots:
         await drop_objects(env, roots, cascade=statement.behavior == "cascade")
-    for item in _all_objects(env):
+    for item in _objects_naming(env, ids):
         if env.overlay.snapshot.database_of(item) in (0, env.catalog.database_id) and any(
             _acl_mentions(item, number) for number in ids
         ):
             env.overlay.put(_without_grantees(item, ids))
-    for role in list(env.overlay.snapshot.all(Role)):
+    for role in env.overlay.snapshot.members(WITH_DEFAULT_PRIVILEGES, Role):
         entries = tuple(
             msgspec.structs.replace(e, acl=tuple(i for i in e.acl if i.grantee not in ids))
             for e in role.default_acls

@@ -16,6 +16,7 @@ from sql.ast.ddl import AlterOwner, Rename, SetSchema, SetStatisticsTarget
 from sql.ast.pins import unpinned
 from sql.ast.query import ColumnRef
 from sql.catalog.descriptor import Column, IndexKey, StatisticsObject, Table
+from sql.catalog.groups import with_statistics_object
 from sql.ddl.binding import bind_over
 from sql.ddl.drop_foreign import drop_foreign
 from sql.ddl.names import choose_name, join_column_names
@@ -207,7 +208,7 @@ def with_new_type(
 def _find_in(
     env: DdlEnvironment, schema_id: int, name: str
 ) -> tuple[Table, StatisticsObject] | None:
-    for table in env.overlay.snapshot.all(Table):
+    for table in env.overlay.snapshot.members(with_statistics_object(name), Table):
         if table.schema_id == schema_id:
             for each in table.statistics_objects:
                 if each.name == name:

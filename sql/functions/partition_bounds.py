@@ -8,6 +8,7 @@ Source: PostgreSQL docs, "Table Partitioning", "CREATE TABLE".
 from __future__ import annotations
 
 from bisect import bisect_right
+from copy import copy
 from functools import lru_cache, partial
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
@@ -40,6 +41,7 @@ ABOVE_ALL: Final = (1,)
 _HASH_SEED: Final = 0x7A5B22367996DCFD
 _HASH_SPREAD: Final = 0x49A0F4DD15E5A8E3
 _CONSTANTS_KEPT: Final = 16384
+_LATEST_MAX: Final = 16
 
 
 class PartitionKey(NamedTuple):
@@ -83,6 +85,8 @@ class Bounds:
 
     def __init__(self, catalog: Catalog, table: Table) -> None:
         assert table.partitioning is not None, table.name
+        self._definition = _definition(table)
+        self._partitions = table.partitioning.partitions
         self.strategy = table.partitioning.strategy
         self.keys = tuple(_key(table, key) for key in table.partitioning.keys)
         self.entries = {each.table_id: each for each in table.partitioning.partitions}
@@ -115,11 +119,45 @@ class Bounds:
                 self.by_modulus.setdefault(each.modulus, {})[each.remainder] = each.table_id
             ids = [each.table_id for each in bounded]
         self.lowers = [each.lower for each in self.ranges]
-        self.ids = tuple(filter(None, dict.fromkeys([*ids, self.default_id])))
+        self.ids = _each_once([*ids, self.default_id])
+
+    def continued(self, catalog: Catalog, table: Table) -> Bounds | None:
+        """Return the bounds of a version of the table that has at most one further partition.
+
+        None if that has other changes, or if the catalog has a say in what the bounds mean.
+        """
+        assert table.partitioning is not None, table.name
+        partitions, count = table.partitioning.partitions, len(self._partitions)
+        if (
+            len(partitions) > count + 1
+            or self.strategy == "hash"
+            or table.partitioning.detaching is not None
+            or any(key.type.descriptor_id for key in self.keys)
+            or _definition(table) != self._definition
+            or partitions[:count] != self._partitions
+        ):
+            return None
+        if len(partitions) == count:
+            return self
+        entry, result = partitions[-1], copy(self)
+        if entry.is_default:
+            return None
+        result._partitions = partitions  # noqa: SLF001  its own copy
+        result.entries = self.entries | {entry.table_id: entry}
+        if self.strategy == "list":
+            result._fill_lists(catalog, [entry])  # noqa: SLF001
+            result.ids = _each_once([*result.by_value.values(), result.null_id, self.default_id])
+            return result
+        [added] = self.ranges_of(catalog, [entry])
+        at = bisect_right(self.lowers, added.lower)
+        result.ranges = [*self.ranges[:at], added, *self.ranges[at:]]
+        result.lowers = [*self.lowers[:at], added.lower, *self.lowers[at:]]
+        result.ids = (*self.ids[:at], entry.table_id, *self.ids[at:])
+        return result
 
     def _fill_lists(self, catalog: Catalog, entries: list[PartitionEntry]) -> None:
         (key,) = self.keys
-        pairs = []
+        pairs = list(self.by_value.items())
         for entry in entries:
             for text in entry.values:
                 value = bound_value(catalog, text, key.type)
@@ -188,11 +226,32 @@ class Bounds:
         return result
 
 
+def _each_once(ids: list[int]) -> tuple[int, ...]:
+    return tuple(filter(None, dict.fromkeys(ids)))
+
+
+def _definition(table: Table) -> tuple[object, ...]:
+    """Return all that a table's bounds are made of, besides its partitions."""
+    how = table.partitioning
+    assert how is not None, table.name
+    return table.name, table.columns, how.strategy, how.keys, how.detaching
+
+
+_latest: Final[dict[int, Bounds]] = {}
+"""The bounds that were made last, by table: adding a partition need not decode all others."""
+
+
 def bounds_of(catalog: Catalog, table: Table) -> Bounds:
     """Return a partitioned table's bounds, which stay with its descriptor."""
     found: Bounds | None = table.__dict__.get("bounds")
     if found is None:
-        found = table.__dict__["bounds"] = Bounds(catalog, table)
+        earlier = _latest.get(table.id)
+        found = (earlier and earlier.continued(catalog, table)) or Bounds(catalog, table)
+        if len(_latest) >= _LATEST_MAX:
+            _latest.clear()
+        if found.strategy != "hash":
+            _latest[table.id] = found
+        table.__dict__["bounds"] = found
     return found
 
 

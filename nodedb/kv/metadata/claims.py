@@ -33,12 +33,10 @@ from nodedb.kv.locks.table import (
     SHARE_UPDATE_EXCLUSIVE,
     CatalogResource,
 )
-from sql.access.acl import column_acls
 from sql.catalog.base import TypeDescriptor
 from sql.catalog.changes import in_new_databases
 from sql.catalog.descriptor import (
     FIRST_USER_ID,
-    AclItem,
     AnyDescriptor,
     Database,
     Role,
@@ -48,6 +46,7 @@ from sql.catalog.descriptor import (
     View,
     user_type_id,
 )
+from sql.catalog.groups import roles_in
 from sql.ddl.bootstrap import bootstrap_catalog
 
 if TYPE_CHECKING:
@@ -118,27 +117,15 @@ def _names(descriptor: AnyDescriptor) -> set[tuple[str, int, str]]:
 
 def _needed_objects(descriptor: AnyDescriptor, *, is_copy: bool = False) -> set[int]:
     """Return the roles, schemas, databases, types and routines that an object mentions."""
-    lists: list[tuple[AclItem, ...]] = [descriptor.acl or ()]
     needed = {descriptor.owner, descriptor.parent_id}
     if not is_copy:  # Of a template's object: all that it ``needs`` is new as well.
         needed |= {user_type_id(n.on) or n.on for n in descriptor.needed if n.column is None}
-    match descriptor:
-        case Role():
-            needed |= {role_id for role_id, _ in descriptor.member_of}
-            needed |= {entry[0] for entry in descriptor.settings}
-            for default in descriptor.default_acls:
-                needed |= {default.database_id, default.schema_id}
-                lists.append(default.acl)
-        case Table() | View():
-            lists.extend(column_acls(descriptor).values())
-        case _:
-            pass
-    if isinstance(descriptor, Table):
-        needed.update(*(policy.role_ids for policy in descriptor.policies))
-    for items in lists:
-        for item in items:
-            needed |= {item.grantee, item.grantor}
-    return {number for number in needed if number >= FIRST_USER_ID or number in _DROPPABLE}
+    if isinstance(descriptor, Role):
+        needed |= {entry[0] for entry in descriptor.settings}
+        for default in descriptor.default_acls:
+            needed |= {default.database_id, default.schema_id}
+    droppable = {number for number in needed if number >= FIRST_USER_ID or number in _DROPPABLE}
+    return droppable | roles_in(descriptor)
 
 
 # What a new cluster comes with, and may be changed or dropped like anything else.

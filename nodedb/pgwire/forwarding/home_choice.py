@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Final
 from nodedb.session import state
 from sql.catalog.derived import derived
 from sql.catalog.descriptor import Table
+from sql.catalog.groups import HASHED_TABLES
 
 if TYPE_CHECKING:
     from nodedb.pgwire.forwarding.home_batches import BatchSurvey
@@ -148,4 +149,4 @@ class ExecutorChoice:
 
 
 def _has_hashed_tables(snapshot: CatalogSnapshot) -> bool:
-    return any(not table.home for table in snapshot.all(Table))
+    return any(snapshot.members(HASHED_TABLES, Table))

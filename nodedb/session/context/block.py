@@ -740,7 +740,7 @@ class TransactionBlock:
         """Tell whether a table was made or emptied since the last savepoint, or since BEGIN."""
         before: object = self._metadata.catalog.get(table.id)
         if self._savepoints and (mark := self._savepoints[-1].overlay) is not None:
-            before = mark.puts.get(table.id, before)
+            before = mark.snapshot.get(table.id) if mark.is_changed(table.id) else before
         return getattr(before, "storage_id", 0) != table.storage_id
 
     def _find(self, name: str) -> int:

@@ -94,7 +94,7 @@ async def change_catalog(
                 changed = overlay.changed_since(before)
             if await follow_homes(environment, changed):
                 changed = overlay.changed_since(before)
-            if await release_side_storages(environment, changed, before.puts):
+            if await release_side_storages(environment, changed, overlay.replaced_since(before)):
                 changed = overlay.changed_since(before)
             if not has_version(session.node, STANDARD_DOMAINS_VERSION):
                 for _, after in changed:
@@ -102,7 +102,7 @@ async def change_catalog(
             for claim in claims(changed):
                 await environment.lock(claim)
             overlay = block.ensure_overlay()
-            if overlay.conflict(overlay.base) is None:
+            if overlay.new_conflict() is None:
                 environment.release_unclaimed()
                 if environment.pending_build is not None:
                     await online_index.build(session, environment.pending_build)

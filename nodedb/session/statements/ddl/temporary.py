@@ -15,6 +15,7 @@ from nodedb.session.statements.ddl.ddl import change_catalog, reserve_ids
 from sql.ast.ddl import Drop
 from sql.ast.query import QualifiedName
 from sql.catalog.descriptor import SUPERUSER_ID, Schema, Table
+from sql.catalog.groups import inside
 from sql.ddl.execute import execute_ddl
 from sql.errors import SqlError
 
@@ -30,11 +31,8 @@ async def before_commit(session: SessionContext) -> None:
     if transaction is None or block.state == "failed":
         return
     catalog = session.catalog()
-    tables = [
-        table
-        for table in catalog.snapshot.all(Table)
-        if table.on_commit and table.schema_id == catalog.temp_schema_id
-    ]
+    temporary = catalog.snapshot.members(inside(catalog.temp_schema_id), Table)
+    tables = [table for table in temporary if table.on_commit]
     for table in tables:
         if table.on_commit == "delete rows":
             prefix = storage_prefix(table.storage_id)

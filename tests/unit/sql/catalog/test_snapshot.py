@@ -1,6 +1,9 @@
 """Snapshots of the catalog: each is whole, whatever it shares with the one before."""
 
-from sql.catalog.descriptor import Role, Schema, Table
+import random
+
+from sql.catalog.descriptor import FIRST_USER_ID, AclItem, Role, Schema, Table
+from sql.catalog.id_set import RUN_IDS
 from sql.catalog.snapshot import CatalogSnapshot
 from tests.lib.catalog_fixture import make_table
 
@@ -21,3 +24,33 @@ def test_all_of_a_kind_are_those_of_the_snapshot() -> None:
     assert [*third.all(Role)] == [other, role]
     assert [*first.all(Role)] == [role]
     assert [*first.all(Table)] == []
+
+
+def test_groups_follow_all_changes() -> None:
+    seed = random.randrange(1 << 32)
+    print(f"seed {seed}")
+    chance, roles = random.Random(seed), range(FIRST_USER_ID, FIRST_USER_ID + 3)
+    history: list[tuple[CatalogSnapshot, dict[int, Schema]]] = [(CatalogSnapshot(), {})]
+    for _ in range(200):
+        snapshot, model = chance.choice(history[-3:])
+        ids = chance.sample(range(100, 100 + 3 * RUN_IDS, RUN_IDS // 4), 3)
+        puts = [
+            Schema(
+                id=number,
+                name=f"s{number}",
+                database_id=chance.choice((1, 2)),
+                owner=chance.choice(roles),
+                acl=(AclItem(chance.choice(roles), 10, "U"),),
+            )
+            for number in ids[1:]
+        ]
+        changed = snapshot.with_changes(puts, ids[:2], schema_version=1, next_id=1)
+        kept = {number: each for number, each in model.items() if number != ids[0]}
+        history.append((changed, kept | {each.id: each for each in puts}))
+    for snapshot, model in history:
+        schemas = [model[number] for number in sorted(model)]
+        assert [*snapshot.all(Schema)] == schemas
+        assert snapshot.children(1) == [each for each in schemas if each.database_id == 1]
+        for role in roles:
+            naming = [each for each in schemas if role in (each.owner, each.acl[0].grantee)]
+            assert snapshot.naming_roles([role]) == naming

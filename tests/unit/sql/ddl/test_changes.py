@@ -229,7 +229,8 @@ def test_what_a_transaction_sees_step_by_step_is_what_it_commits(base):
             case 1:
                 marks.append(overlay.mark())
             case 2 if marks:
-                overlay.rollback(chance.choice(marks))
+                del marks[chance.randrange(len(marks)) + 1 :]
+                overlay.rollback(marks[-1])
             case _:
                 holder = overlay.snapshot.schema(5, name)
                 if holder is not None and holder.id != number:
