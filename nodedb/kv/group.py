@@ -700,6 +700,11 @@ class DataGroup:
             return values, bound
         return [], self._pass_over(start, end, bound[:-1], timestamp)
 
+    def holder_of(self, start: bytes, end: bytes) -> "DataGroup":
+        """Return the group whose stored rows answer for a range; a stand-in may refuse."""
+        del start, end
+        return self
+
     def check_range(self, start: bytes, timestamp: int) -> None:
         """Raise the error that a scan of a range would, for a caller that has cached its rows."""
         self.check_readable(timestamp)

@@ -54,6 +54,13 @@ class EmptyStretch:
         self.since = min(timestamp, group.last_timestamp)
         self.command = self.undo_count = 0
 
+    def end_at(self, bound: bytes) -> None:
+        """Reach no further than a scan does, which knows of no pending commits beyond its range."""
+        if self.is_reverse:
+            self.start = max(self.start, bound)
+        else:
+            self.end = min(self.end, bound)
+
     def holds_for(self, group: DataGroup, timestamp: int, before_command: int) -> bool:
         """Tell whether a reader finds no row in it. The reader has waited for pending commits."""
         if group is not self.group or timestamp < self.since or before_command < self.command:

@@ -234,7 +234,8 @@ def _definition(table: Table) -> tuple[object, ...]:
     """Return all that a table's bounds are made of, besides its partitions."""
     how = table.partitioning
     assert how is not None, table.name
-    return table.name, table.columns, how.strategy, how.keys, how.detaching
+    is_old = any(map(is_outdated, how.keys))
+    return table.name, table.columns, how.strategy, how.keys, how.detaching, is_old
 
 
 _latest: Final[dict[int, Bounds]] = {}

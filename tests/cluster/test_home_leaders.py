@@ -95,3 +95,21 @@ def test_a_statement_sees_whole_transactions_and_those_acknowledged_before_it(cl
     with ThreadPoolExecutor(6) as pool:
         list(pool.map(work, cluster.nodes * 2))
     assert query(cluster.nodes[1], "SELECT DISTINCT n FROM home.counter") == [(240,)]
+
+
+@pytest.mark.parametrize("schema", ["home", "hash"])
+@pytest.mark.parametrize("sign", [1, -1])
+def test_a_queue_in_one_block_meets_what_others_put_before_its_head(cluster, schema, sign):
+    first = "min" if sign > 0 else "max"
+    take = f"DELETE FROM queue WHERE id = (SELECT {first}(id) FROM queue) RETURNING abs(id)"
+    with connect(cluster.nodes[0], schema) as worker, connect(cluster.nodes[1], schema) as other:
+        worker.execute(
+            f"CREATE TABLE queue (id int PRIMARY KEY) WITH (distribution = '{schema}');"
+            f"INSERT INTO queue SELECT {sign} * 10 * g FROM generate_series(1, 300) g; ANALYZE queue"
+        )
+        with worker.transaction():
+            taken = [worker.execute(take).fetchone()[0] for _ in range(30)]
+            other.execute(f"INSERT INTO queue VALUES ({sign * 15})")
+            taken += [worker.execute(take).fetchone()[0] for _ in range(2)]
+        worker.execute("DROP TABLE queue")
+    assert taken == [*range(10, 301, 10), 15, 310]

@@ -18,7 +18,7 @@ from nodedb.txn.rows.scan import BufferedScan
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection, Sequence
 
-    from nodedb.kv.group import Item
+    from nodedb.kv.group import DataGroup, Item
     from nodedb.kv.leader.group_leader import GroupLeader
     from nodedb.kv.leader.pending import Pending
     from nodedb.kv.recent_writes import Range, ReadSet
@@ -107,6 +107,12 @@ class HomeRows:
         if not self.shows_keys(keys):
             raise NotLocal
         return self.group.read_values(keys, timestamp)
+
+    def holder_of(self, start: bytes, end: bytes) -> DataGroup:
+        """Return the group whose stored rows answer for a range in this step. Raises NotLocal."""
+        if not self.shows_ranges(((start, end),)):
+            raise NotLocal
+        return self.group
 
     def scan(
         self, start: bytes, end: bytes, timestamp: int, limit: int, *, reverse: bool = False

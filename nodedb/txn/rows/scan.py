@@ -159,12 +159,14 @@ class BufferedScan:
             self._origin = None
             items, bound = group.scan(start, end, timestamp, limit, reverse=reverse)
             return self._merge(items, start, end, bound, limit) if written else (items, bound)
-        edge = end if reverse else start
+        group, edge = group.holder_of(start, end), end if reverse else start
         origin, self._origin = self._origin or edge, None
         stretch = written.stretches.get((origin, reverse))
-        if stretch is not None and not stretch.holds_for(group, timestamp, self._before_command):
-            del written.stretches[origin, reverse]
-            stretch = None
+        if stretch is not None:
+            stretch.end_at(start if reverse else end)
+            if not stretch.holds_for(group, timestamp, self._before_command):
+                del written.stretches[origin, reverse]
+                stretch = None
         if stretch is not None:
             start = start if reverse else max(start, stretch.end)
             end = min(end, stretch.start) if reverse else end
