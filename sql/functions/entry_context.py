@@ -23,6 +23,7 @@ class EntryContext:
     memory: Final = MemoryBudget(_ENTRY_BYTES_MAX)
     store: Final = None
     may_wait: Final = True
+    allowance: Final = None
 
     def __init__(self, table: Table) -> None:
         self.session = IndexSession(table)
