@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import contextlib
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 import pytest
 from psycopg import errors
 
+from cluster.follower_read import ReadRefusal
 from tests.lib import planted_node
 from tests.lib.archived import Archived
 from tests.lib.cluster_process import PATIENT, query, running_cluster, wait_for
@@ -21,6 +23,7 @@ SUMMARY = "SELECT count(*), sum(n) FROM big"
 NONE, ALL = [(ROWS, 0)], [(ROWS, ROWS)]
 SLOT = "SELECT pg_create_logical_replication_slot('s', 'test_decoding')"
 CHANGES = "SELECT data FROM pg_logical_slot_get_changes('s', NULL, NULL)"
+FORWARDED = "nodedb_follower_reads_forwarded_total"
 NOW = "SELECT clock_timestamp()::text FROM pg_sleep(0.02)"
 
 
@@ -60,23 +63,33 @@ def amid_commit(cluster):
 
 
 def stale_readers(cluster):
-    """Return a session at each node, once it reads the present rows from its replicas."""
-    readers = [
-        node.connect(options="-c nodedb.read_consistency=eventual") for node in cluster.nodes
-    ]
-    await_summary(readers, NONE)
-    return readers
+    """Return a session at each node that has read the present rows from the node's replicas.
+
+    One that has asked a leader may be ahead of them, and would then wait for the commit there.
+    """
+
+    def forwarded(node):
+        return sum(node.metric(f'{FORWARDED}{{reason="{why}"}}') for why in ReadRefusal if why)
+
+    def try_at(node):
+        reader = node.connect(options="-c nodedb.read_consistency=eventual")
+        before = forwarded(node)
+        if summaries([reader]) == [NONE] and forwarded(node) == before:
+            return reader
+        return reader.close()
+
+    return [wait_for(partial(try_at, node), SECONDS, "stale read") for node in cluster.nodes]
 
 
 def summaries(readers):
     return [reader.execute(SUMMARY).fetchall() for reader in readers]
 
 
-def await_summary(readers, wanted):
+def await_commit(readers):
     def is_shown():
         found = summaries(readers)
-        assert wanted == NONE or all(each in (NONE, ALL) for each in found), "a part of the commit"
-        return found == [wanted] * len(readers)
+        assert all(each in (NONE, ALL) for each in found), "a part of the commit"
+        return found == [ALL] * len(readers)
 
     wait_for(is_shown, SECONDS, "stale read of the present")
 
@@ -121,7 +134,7 @@ def test_feeds_backups_and_stale_reads(tmp_path, monkeypatch, shape, has_journal
             feed = pool.submit(query, node, CHANGES if has_journal else SLOT)
             moment = pool.submit(archive)
             take_steps(lambda: feed.done() and moment.done())
-        await_summary(readers, ALL)
+        await_commit(readers)
         query(node, "UPDATE big SET n = 2 WHERE id = 1")
         sizes = sizes_of_commits(feed.result()) if has_journal else []
         sizes += sizes_of_commits(query(node, CHANGES))
@@ -154,7 +167,7 @@ def check_the_past(cluster):
     with amid_commit(cluster):
         ((moment,),) = query(leader, NOW)
         query(leader, "SELECT pg_sleep(0.02); UPDATE small SET n = 1")
-    await_summary(readers, ALL)
+    await_commit(readers)
     past = f"SELECT max(big.n), max(small.n) FROM big, small AS OF SYSTEM TIME '{moment}'"
     assert [query(node, past) for node in cluster.nodes] == [[(0, 0)]] * 3, "a later commit"
     assert leader.stop() == 0
