@@ -17,6 +17,7 @@ Each replica removes at its own pace what is at or below ``floor``.
 
 from __future__ import annotations
 
+from itertools import chain
 from typing import TYPE_CHECKING, Final
 
 import msgspec
@@ -30,6 +31,7 @@ from nodedb.kv.keys import (
     SEQUENCE_STORAGE_ID,
     storage_prefix,
 )
+from nodedb.kv.new_versions import RUN_ROWS_MIN
 from nodedb.storage.long_values import CHUNKS_INDEX_ID
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 
@@ -128,9 +130,11 @@ class Journal:
         self.version, self.floor = command.version, max(self.floor, floor)
         self.is_on = command.above is not None
 
-    def note(self, timestamp: int, writes: Iterable[Write]) -> None:
+    def note(self, timestamp: int, writes: list[Write]) -> None:
         """Note the writes of a commit, before they are applied."""
         start, get = _ENTRIES + first_key(timestamp), self._rows.get
+        if len(writes) >= RUN_ROWS_MIN:
+            writes = self._note_new_rows(start, writes)
         for _, key, payload in writes:
             index = key[_INDEX]
             is_row = index == _ROWS
@@ -154,6 +158,22 @@ class Journal:
                 self._put(start + AFTER_REWRITE + key[PREFIX.size :], payload)
             else:
                 self._bury(timestamp, key[PREFIX.size :], payload)
+
+    def _note_new_rows(self, start: bytes, writes: list[Write]) -> list[Write]:
+        """Note a table's rows all at once if their range is empty; return what is left to note."""
+        rows = [write for write in writes if write[1][_INDEX] == _ROWS]
+        keys = [key for _, key, _ in rows]
+        if not keys or (first := min(keys)) < FIRST_TABLE_STORAGE_ID:
+            return writes
+        if self._rows.seek_first(first, max(keys) + b"\0") is not None:
+            return writes
+        head, no_row = start + INSERTED, joined_rows(b"", b"")
+        entries = [(head + key, no_row + payload) for _, key, payload in rows if payload]
+        self._meta.put_many(entries)
+        self.byte_count += sum(map(len, chain.from_iterable(entries)))
+        return [
+            write for write in writes if (index := write[1][_INDEX]) == _CHUNK or index >= _TO_BURY
+        ]
 
     def note_finished(self, timestamp: int, transaction_id: int) -> None:
         """Record when rows become visible that may have waited for a catalog change."""
@@ -212,16 +232,19 @@ class Journal:
 
     def collect(self) -> int:
         """Remove a page of what is at or below the floor; returns its bytes."""
-        before, end = self.byte_count, first_key(self.floor + 1)
-        entries, _ = self._page(b"", end)
-        for key, value in entries:
-            self.byte_count -= len(_ENTRIES) + len(key) + len(value)
-            if key[_SECTION] == _BURIED:
-                chunk_key = _CHUNKS + key[_SECTION.stop :]
+        before, end = self.byte_count, _ENTRIES + first_key(self.floor + 1)
+        values, _ = self._meta.scan_values(_ENTRIES, end, PAGE_ENTRIES, PAGE_BYTES)
+        if not values:
+            return 0
+        keys = self._meta.scan_keys(_ENTRIES, end, len(values))
+        self.byte_count -= sum(map(len, keys)) + sum(map(len, values))
+        section = len(_ENTRIES) + _SECTION.start
+        for key in keys if b"" in values else ():  # The entry of a buried chunk has no value.
+            if key.startswith(_BURIED, section):
+                chunk_key = _CHUNKS + key[section + 1 :]
                 self.byte_count -= len(chunk_key) + len(self._meta.get(chunk_key) or b"")
                 self._meta.delete(chunk_key)
-        if entries:
-            self._meta.delete_range(_ENTRIES, _ENTRIES + end, len(entries))
+        self._meta.delete_range(_ENTRIES, end, len(keys))
         return before - self.byte_count
 
     def is_alike(self, key: bytes) -> bool:

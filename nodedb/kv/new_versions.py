@@ -62,7 +62,10 @@ def by_index(writes: list[Write]) -> Iterator[list[Write]]:
 
 def put_each(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> int:
     """Apply writes in any order; returns their bytes, with those of what they replace."""
-    if len(writes) < RUN_ROWS_MIN or not _are_ascending(writes):
+    if len(writes) < RUN_ROWS_MIN:
+        return _put(spaces, timestamp, writes, None)
+    writes = sorted(writes, key=itemgetter(1))
+    if not _are_ascending(writes):  # A key comes twice.
         return _put(spaces, timestamp, writes, None)
     total = 0
     for start in range(0, len(writes), RUN_ROWS_MAX):

@@ -152,8 +152,9 @@ class CommitDecoding:
                     yield change
                 continue
             while await entries.next_key(run):
-                value = entries.take()
-                yield None if table is None else await self._change(table, value)
+                if table is None:
+                    entries.pass_ready(run)
+                yield None if table is None else await self._change(table, entries.take())
 
     async def _change(self, table: Table, value: bytes) -> ChangedRow:
         """Return an entry's rows; without the columns that were added after it was written."""

@@ -50,6 +50,12 @@ class MergedJournals:
         """Pass the entry of ``next_key``; returns its value."""
         return self._ready.popleft()[1]
 
+    def pass_ready(self, prefix: bytes) -> None:
+        """Pass the next entries with a prefix, as far as they are known without asking."""
+        ready = self._ready
+        while ready and ready[0][0].startswith(prefix):
+            ready.popleft()
+
     def take_ready(self) -> deque[KeyValue]:
         """Pass that entry, and all behind it that are known to follow without asking."""
         ready, self._ready = self._ready, deque()

@@ -55,6 +55,8 @@ def test_a_run_equals_its_single_writes(seed: int, key_bytes: int, tmp_path: Pat
     singly, *in_runs = map(spaces_of, (MemoryEngine(), MemoryEngine(), engine))
     for timestamp in range(2, 30):
         writes = some_writes(chance, key_bytes)
+        if timestamp % 4 == 0:
+            chance.shuffle(writes)
         for write in writes:
             put_each(singly, timestamp, [write])
         for spaces in in_runs:
