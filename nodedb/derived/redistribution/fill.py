@@ -7,12 +7,18 @@ begins again. It compares the storages, and so writes only what differs (PROTOCO
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Final
 
 from nodedb.derived.index_build.lockers import pause_for, wait_for_lockers
 from nodedb.derived.index_build.progress import WAITING_FOR_WRITERS
-from nodedb.derived.redistribution.copy_batch import BATCH_ROWS, CopyBatch, in_batches
+from nodedb.derived.redistribution.copy_batch import (
+    BATCH_BYTES,
+    CopyBatch,
+    batch_rows,
+    in_batches,
+)
 from nodedb.derived.redistribution.written_keys import WrittenKeys
 from nodedb.kv.keys import PREFIX
 from nodedb.kv.locks.table import ROW_UPDATE
@@ -27,6 +33,7 @@ if TYPE_CHECKING:
     from nodedb.derived.redistribution.copy_batch import StoredRow
     from nodedb.kv.group import Item
     from nodedb.txn.manager import TransactionManager
+    from nodedb.txn.rows.scan import BufferedScan
     from nodedb.txn.rows.store import StatementStore
     from nodedb.txn.transaction import Transaction
     from sql.catalog.descriptor import Table
@@ -36,6 +43,8 @@ COPYING: Final = "copying rows"
 CATCHING_UP: Final = "catching up with writers"
 STRETCH_SECONDS: Final = 0.5
 """The pass reads at one snapshot for so long, and then follows the change logs."""
+READ_ROWS: Final = 1024
+"""So many rows are asked for at a time."""
 NEAR_KEYS: Final = 256
 """After a round of at most so many written rows, it is worth locking the table."""
 LOCKED_KEYS_MAX: Final = 2048
@@ -66,6 +75,7 @@ class StorageFill:
         self._target = target
         self._progress = progress
         self._checkpoint = checkpoint
+        self._batch_rows = batch_rows(target.table)
         self._written = WrittenKeys(source)
         self._position: bytes | None = b""
         """Where the pass goes on, as a key without its prefix; None when it is over."""
@@ -129,8 +139,13 @@ class StorageFill:
         if not (keys := sorted(written.keys)):
             return
         async with self._transaction(is_snapshot=True) as reader:
-            for at in range(0, len(keys), BATCH_ROWS):
-                some = keys[at : at + BATCH_ROWS]
+            if self._position is not None:
+                # The pass comes to the later rows anyway, with a snapshot that is no older.
+                ahead = bisect_left(keys, codec_of(self._source).rows.prefix + self._position)
+                written.forget(keys[ahead:], reader.timestamp)
+                del keys[ahead:]
+            for at in range(0, len(keys), READ_ROWS):
+                some = keys[at : at + READ_ROWS]
                 found, skipped = await reader.read_at(some, [written.keys[key][0] for key in some])
                 payloads = [each[skipped:] if each else None for each in found]
                 await self._copy(reader, zip(some, payloads, strict=True))
@@ -140,8 +155,8 @@ class StorageFill:
         clock, (start, end) = self._manager.clock, codec_of(self._source).rows.whole()
         deadline = clock.monotonic() + STRETCH_SECONDS
         async with self._transaction(is_snapshot=True) as reader:
-            scan = reader.scan_keys([(start + position, end)], limit=BATCH_ROWS)
-            while items := await scan.next_batch():
+            scan = reader.scan_keys([(start + position, end)], limit=READ_ROWS)
+            while items := await self._next_rows(scan):
                 following = items[-1][0][PREFIX.size :] + b"\0"
                 await self._copy_range(reader, items, position, following)
                 self._position = position = following
@@ -151,6 +166,17 @@ class StorageFill:
             await self._copy_range(reader, [], position, None)
             self._position = None
 
+    async def _next_rows(self, scan: BufferedScan) -> list[Item]:
+        """Read on until another answer might not fit into the same batch."""
+        items: list[Item] = []
+        byte_count = 0
+        while some := await scan.next_batch():
+            items += some
+            byte_count += sum([len(payload) for _, payload in some])
+            if len(items) + READ_ROWS > self._batch_rows or 2 * byte_count > BATCH_BYTES:
+                break
+        return items
+
     async def _copy_range(
         self, reader: StatementStore, items: list[Item], first: bytes, following: bytes | None
     ) -> None:
@@ -159,22 +185,29 @@ class StorageFill:
         start, end = codec.rows.whole()
         lacking = {start + key[PREFIX.size :]: payload for key, payload in items}
         scan = reader.scan_keys(
-            [(start + first, end if following is None else start + following)], limit=BATCH_ROWS
+            [(start + first, end if following is None else start + following)], limit=READ_ROWS
         )
+        are_new = True
         while copied := await scan.next_batch():
             await self._copy(reader, [(key, None) for key, _ in copied if key not in lacking])
             for key, copy in copied:
-                # A long value has another name in the copy, so its row always counts as different.
-                if MARK in (payload := lacking.get(key, MARK)):
+                if (payload := lacking.get(key)) is None:
                     continue
-                if copy == payload or copy == codec.encode(codec.decode(payload)):
+                # A long value has another name in the copy, so its row always counts as different.
+                if MARK not in payload and (
+                    copy == payload or copy == codec.encode(codec.decode(payload))
+                ):
                     del lacking[key]
-        await self._copy(reader, lacking.items())
+                else:
+                    are_new = False
+        await self._copy(reader, lacking.items(), are_new=are_new)
         await self._checkpoint()
 
-    async def _copy(self, reader: StatementStore, rows: Iterable[StoredRow]) -> None:
-        for stored in in_batches(rows):
-            batch = CopyBatch(reader, self._source, self._target, stored)
+    async def _copy(
+        self, reader: StatementStore, rows: Iterable[StoredRow], *, are_new: bool = False
+    ) -> None:
+        for stored in in_batches(rows, self._batch_rows):
+            batch = CopyBatch(reader, self._source, self._target, stored, are_new=are_new)
             await batch.read()
             while not await self._commit(batch):
                 pass
@@ -185,7 +218,7 @@ class StorageFill:
         try:
             async with self._transaction() as store:
                 await batch.write(store)
-                self._unsure_key = batch.keys[0]
+                self._unsure_key = batch.first_key
         except UniqueViolation:
             async with self._transaction(is_snapshot=True) as store:
                 if await batch.make_way(store):

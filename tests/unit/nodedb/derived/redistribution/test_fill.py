@@ -10,7 +10,7 @@ import pytest
 from msgspec.structs import replace
 
 from nodedb.derived.index_build.progress import BuildCounters
-from nodedb.derived.redistribution import fill
+from nodedb.derived.redistribution import copy_batch, fill
 from nodedb.derived.redistribution.fill import StorageFill
 from nodedb.kv.keys import HEADER, HEADER_BYTES, prefix_range, storage_prefix
 from nodedb.kv.locks.table import ACCESS_EXCLUSIVE
@@ -97,7 +97,8 @@ class FillWorld(World):
 
 @pytest.fixture(autouse=True)
 def small_steps(monkeypatch):
-    monkeypatch.setattr(fill, "BATCH_ROWS", 2)
+    monkeypatch.setattr(fill, "READ_ROWS", 2)
+    monkeypatch.setattr(copy_batch, "BATCH_KEYS", 4)
     monkeypatch.setattr(fill, "STRETCH_SECONDS", -1)
 
 
@@ -143,3 +144,13 @@ def test_a_batch_in_doubt_is_waited_for(filler):
     world.run()
     assert world.at_swap == {}
     assert (world.stored(STORAGE_ID) == {}) == (filler is StorageFill)
+
+
+def test_the_copy_does_not_count_as_writes_to_the_table():
+    world = LateInsert(0, "plain", StorageFill)
+    world.node.transactions.commit = world._commit
+    world.node.finish(world.write("insert"))
+    world.start(0, 0)
+    world.run()
+    assert world.stored(STORAGE_ID) == world.at_swap != {}
+    assert world.node.transactions.written.total(TABLE_ID) == (1, 0, 0)
