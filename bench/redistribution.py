@@ -35,7 +35,8 @@ if TYPE_CHECKING:
 
 WRITERS = 4
 WRITER_PAUSE_SECONDS = 0.02
-LOADED_AT_ONCE = 20_000
+LOADED_AT_ONCE = 4000
+"""Larger inserts would be staged, which costs more for each row."""
 WAIT_SECONDS = 1800
 _CHANGE = re.compile(r"table public\.account: (\w+): .*?id\[bigint\]:(\d+)")
 _PROGRESS = "SELECT coalesce(max(tuples_done), 0) FROM pg_stat_progress_create_index"
