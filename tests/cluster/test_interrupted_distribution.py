@@ -13,7 +13,7 @@ from tests.lib.online_load import Statement
 from tests.lib.redistributed import LONG_LENGTH, rows_of
 from tests.lib.servers import has_spread
 
-pytestmark = [pytest.mark.timeout(400), pytest.mark.distribution("auto")]
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(400), pytest.mark.distribution("auto")]
 ROWS, GATE_ROW = 6000, 5500
 WAIT_SECONDS = 60
 BOTH_WAYS = pytest.mark.parametrize(("start", "end"), [("home", "hash"), ("hash", "home")])
