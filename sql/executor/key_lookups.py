@@ -229,9 +229,14 @@ async def referencing_rows(
         rows += chain(*await store.get_by_index(TableAccess(child), index_id, prefixes))
         await context.checkpoint()
     store.count_scan(by_index(child, index_id), len(wanted), len(rows))
-    # An index of citext finds more than a parent of text asks for.
-    is_wider = any(is_text_like(child.columns[at].type.base) for at in columns)
-    return list(filter(key_of, rows)) if is_wider else rows
+    return list(filter(key_of, rows)) if finds_more(constraint) else rows
+
+
+def finds_more(constraint: Constraint) -> bool:
+    """Tell whether a child's index may find more than is asked for, as one of citext for text."""
+    return any(
+        is_text_like(constraint.child.columns[at].type.base) for at in constraint.key.columns
+    )
 
 
 def child_index(constraint: Constraint) -> tuple[int, list[int]] | None:

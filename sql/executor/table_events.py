@@ -28,8 +28,9 @@ Limits and differences: Triggers and rules
 * Waiting AFTER events and transition tables stay in memory and count against ``query_memory_limit``
   (53200), about 80 bytes an event plus its rows. So do all deferred events of a transaction
   together. A ``WHEN`` condition keeps events out of the queue.
-* Only BEFORE row triggers that just compute keep the fast path. Those that run SQL, raise notices
-  or draw from sequences have rows written one by one.
+* BEFORE row triggers keep the fast path if they just compute, and AFTER row triggers also if they
+  run short statements. BEFORE triggers that run SQL, raise notices or draw from sequences have rows
+  written one by one.
 * ``DISABLE TRIGGER ALL`` and ``session_replication_role = replica`` switch foreign keys off too,
   and nothing is validated afterwards. Deferrable unique constraints stay enforced.
 """
@@ -60,7 +61,7 @@ if TYPE_CHECKING:
     _RowEvent = tuple[Row | None, Row | None, Sequence[TriggerCode]]
     """OLD, NEW, and the triggers whose WHEN held."""
 
-_FOREIGN_KEYS_NAME: Final = "RI_ConstraintTrigger"
+FOREIGN_KEYS_NAME: Final = "RI_ConstraintTrigger"
 _EVENT_BYTES: Final = 80
 """Of a waiting event, without its rows."""
 
@@ -197,7 +198,7 @@ class TableEvents:
         for old, new, codes in events:
             work = keys
             for code in codes:
-                if work is not None and code.trigger.name > _FOREIGN_KEYS_NAME:
+                if work is not None and code.trigger.name > FOREIGN_KEYS_NAME:
                     await _finish_keys(work, old, new, context)
                     work = None
                 if deferred.defers(code.trigger):

@@ -20,7 +20,16 @@ if TYPE_CHECKING:
 class SequenceValues:
     """The last value of each sequence that the session has used."""
 
-    __slots__ = ("_ahead", "_cached", "_expected", "_last", "_values", "tentative", "version")
+    __slots__ = (
+        "_ahead",
+        "_cached",
+        "_expected",
+        "_last",
+        "_values",
+        "tentative",
+        "undo",
+        "version",
+    )
 
     def __init__(self) -> None:
         self._values: dict[int, int] = {}
@@ -33,6 +42,8 @@ class SequenceValues:
         """Grows whenever what currval or lastval returns may have changed."""
         self.tentative: Callable[[Sequence], int] | None = None
         """Stands in for ``nextval`` while a compiled write runs."""
+        self.undo: list[tuple[Callable[[], None], Callable[[], None]]] = []
+        """For each value that it has drawn: what puts it back, and what undoes its ``note``."""
 
     async def draw(self, sequence: Sequence, keeper: SequenceKeeper, interrupts: Interrupts) -> int:
         """Return a shared sequence's next value; the rest of a CACHE stays with the session."""

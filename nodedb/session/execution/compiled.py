@@ -16,7 +16,7 @@ from nodedb.session.execution.tentative import TentativeWrite
 from nodedb.session.plans.execution_site import ExecutionSite
 from nodedb.txn.local_groups import NotLocal
 from sql.errors import SqlError
-from sql.executor.at_once import Allowance
+from sql.executor.at_once import Allowance, GivesUp
 from sql.executor.foreign_keys import DEFERRED
 from sql.executor.modify import AFFECTED
 from sql.executor.node import SLOTS
@@ -88,6 +88,8 @@ def attempt(
     try:
         rows = _run(whole, context)
         if is_alone and write is not None:
+            if session.block.has_waiting_checks():
+                raise GivesUp
             session.block.validate()  # Operators start a statement again that has lost.
     except (SqlError, NotLocal):
         rows = None

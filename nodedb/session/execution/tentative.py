@@ -14,17 +14,15 @@ from nodedb.kv.locks.table import ROW_EXCLUSIVE
 from sql.executor.at_once import GivesUp
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from nodedb.session.context.context import SessionContext
     from nodedb.txn.transaction import Transaction
     from sql.catalog.descriptor import Sequence
 
 
 class TentativeWrite:
-    """One attempt at a write. It is ``SequenceValues.tentative`` until ``end``."""
+    """One attempt at a write. That of a trigger's statement lies within its caller's."""
 
-    __slots__ = ("_deferred", "_draws", "_mark", "_random", "_session", "_transaction")
+    __slots__ = ("_deferred", "_drawn", "_mark", "_outer", "_random", "_session", "_transaction")
 
     def __init__(self, session: SessionContext, transaction: Transaction) -> None:
         self._session = session
@@ -32,9 +30,9 @@ class TentativeWrite:
         self._mark = transaction.mark()
         self._deferred = len(session.block.deferred)
         self._random = session.random.export()
-        self._draws: list[tuple[Callable[[], None], Callable[[], None]]] = []
-        """What puts back each value, and what ``currval`` returned before it."""
-        session.sequence_values.tentative = self.draw
+        values = session.sequence_values
+        self._drawn = len(values.undo)
+        self._outer, values.tentative = values.tentative, self.draw
 
     def draw(self, sequence: Sequence) -> int:
         """Do as ``nextval``. Raises GivesUp if that would have to wait."""
@@ -42,25 +40,28 @@ class TentativeWrite:
         locks, values = session.node.transactions.locks, session.sequence_values
         if not locks.try_acquire(self._transaction, sequence.id, ROW_EXCLUSIVE):
             raise GivesUp
-        drawn = session.node.sequences.draw_now(sequence, len(self._draws) + 1)
+        drawn = session.node.sequences.draw_now(sequence, len(values.undo) + 1)
         if drawn is None:
             raise GivesUp
         value, put_back = drawn
-        self._draws.append((put_back, values.undoing(sequence)))
+        values.undo.append((put_back, values.undoing(sequence)))
         values.note(sequence, value)
         return value
 
     def end(self, *, is_kept: bool) -> None:
         """Keep all that the attempt has done, or nothing."""
         session, transaction = self._session, self._transaction
-        session.sequence_values.tentative = None
+        session.sequence_values.tentative, undo = self._outer, session.sequence_values.undo
         if is_kept:
-            transaction.has_other_effects |= bool(self._draws)
+            if undo and self._outer is None:
+                transaction.has_other_effects = True
+                undo.clear()
             return
         session.node.transactions.rollback_to(transaction, self._mark, release_locks=True)
         session.block.deferred.keep_first(self._deferred)
         if self._random:
             session.random.restore(self._random)
-        for put_back, forget in reversed(self._draws):
+        while len(undo) > self._drawn:
+            put_back, forget = undo.pop()
             put_back()
             forget()

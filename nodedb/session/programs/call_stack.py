@@ -44,6 +44,8 @@ DEPTH_MAX: Final = COMMAND_STEP // 2
 _CALLS_PER_CHECKPOINT: Final = 512
 _LEVELS_PER_PROBE: Final = 4
 _EPOCHS_MAX: Final = 64
+_TENTATIVE_DEPTH_MAX: Final = 8
+"""Triggers that call each other more deeply leave their statement to operators."""
 NOT_CAUGHT: Final = (
     AdminShutdown,
     CannotConnectNow,
@@ -174,6 +176,27 @@ class CallStack:
         """Return the allowance of the compiled plan that has called a program not volatile."""
         allowance: Allowance | None = self._snapshot_owner().caller.allowance
         return allowance
+
+    def trigger_allowance(self) -> Allowance | None:
+        """Return the allowance of the compiled write whose AFTER trigger is running, if one is.
+
+        The trigger's compiled statements are then part of that attempt, and are taken back with it.
+        That does not hold within an exception handler's block, which would need a savepoint.
+        """
+        if (
+            self.context.may_wait
+            or len(self._savepoints) < len(self._subtransactions)
+            or len(self.activations) > _TENTATIVE_DEPTH_MAX
+            or self.session.settings.tracked_statements == "all"
+        ):
+            return None
+        for activation in reversed(self.activations):
+            if not activation.is_volatile:
+                break
+            if activation.caller is not self.context:
+                is_after = activation.trigger is not None and activation.trigger.timing == "AFTER"
+                return activation.caller.allowance if is_after else None
+        return None
 
     def caller_store(self) -> StatementStore:
         """Return the rows as the statement sees them that has called a program not volatile."""

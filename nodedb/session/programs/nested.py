@@ -284,7 +284,7 @@ class NestedStatement:
         """Run a statement that needs no coroutine: it is compiled, or reads one row."""
         stack = self._stack
         if found.compute is None:
-            if found.plan.has_run_compiled:
+            if found.plan.has_run_compiled or not stack.context.may_wait:
                 return found.run_at_once(stack, values)
             if not (found.is_plain_read and stack.activations[-1].is_volatile):
                 return None

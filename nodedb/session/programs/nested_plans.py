@@ -116,9 +116,16 @@ class NestedPlan:
             or session.catalog() is not stack.context.catalog
         ):
             return None
-        allowance = None if is_volatile or stack.in_subtransaction else stack.caller_allowance()
+        if is_volatile:
+            allowance = stack.trigger_allowance()
+        else:
+            allowance = None if stack.in_subtransaction else stack.caller_allowance()
         if allowance is None:
-            stack.before_effect()  # Only a compiled caller has a snapshot to share without that.
+            stack.before_effect()  # Only a compiled caller can share its snapshot or its attempt.
+        elif is_volatile and plan.plan.whole is not None:
+            plan.plan.whole.is_due(
+                is_forced=True
+            )  # Nothing else compiles a point plan's statement.
         context = session.make_context(values, None)
         whole = plan.compiled_for(context, session.settings.get)
         if whole is None or whole.is_locking:
@@ -133,7 +140,7 @@ class NestedPlan:
         transaction.enter_nested()
         try:
             context.store = compiled.admit_now(session, plan, transaction)
-            return None if context.store is None else compiled.attempt(session, whole, context)
+            return context.store and compiled.attempt(session, whole, context, allowance)
         finally:
             transaction.leave_nested()
 

@@ -16,7 +16,7 @@ from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.catalog.publishing import check_identity
 from sql.executor.at_once import GivesUp, ScanSite
 from sql.executor.foreign_keys import DEFERRED, DeferredKeys, needs_parent
-from sql.executor.key_lookups import child_index, index_keys
+from sql.executor.key_lookups import child_index, finds_more, index_keys
 from sql.executor.key_partitions import converted
 from sql.executor.scan_counts import by_index, whole_table
 from sql.executor.target import TargetCode
@@ -164,7 +164,8 @@ class ChildAction:
             wanted = [tuple([converted(child, columns[n], key[n]) for n in order]) for key in keys]
             batches = view.find_now(site, wanted, context.allowance).values()
         rows = [row for batch in batches for row in batch]
-        return list(filter(constraint.finder(keys), rows)) if rows else rows
+        is_exact = order is not None and not finds_more(constraint)
+        return rows if is_exact or not rows else list(filter(constraint.finder(keys), rows))
 
 
 class ShortKeys:

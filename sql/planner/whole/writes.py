@@ -4,20 +4,22 @@ A write collects the rows of its input, and then does to all of them what its op
 batch (``sql.executor.modify``), with the same generated functions. It gives one row for each
 affected row: that of RETURNING, or the table's if there is none.
 
-Left to operators are triggers other than BEFORE ROW ones of an INSERT or UPDATE, exclusion and
-deferrable unique constraints, foreign tables, and statements that name a partitioned table.
+Left to operators are statement triggers, BEFORE DELETE triggers, exclusion and deferrable unique
+constraints, foreign tables, and statements that name a partitioned table.
 """
 
 # ruff: noqa: SLF001  an emitter is a second form of its operator
 
 from __future__ import annotations
 
+from itertools import repeat
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.catalog.keys import key_positions
 from sql.executor.at_once import GivesUp, at_once
 from sql.executor.modify import ChangeNode, InsertNode, UpdateAction
 from sql.executor.triggers import decide, picker
+from sql.planner.whole.after_triggers import ShortTriggers
 from sql.planner.whole.foreign_keys import WRITE_COST, ShortKeys
 from sql.planner.whole.writer import Flow, NotCompilable
 
@@ -27,10 +29,12 @@ if TYPE_CHECKING:
     from sql.executor.join import LoopCode
     from sql.executor.modify import ConflictCode, ModifyNode
     from sql.functions.context import ExecutionContext
+    from sql.planner.whole.after_triggers import RowEvent
     from sql.planner.whole.writer import Emitter, PlanWriter
     from sql.types.base import Row
 
     _OfRow = Callable[[Row, ExecutionContext], Any]
+    _Events = list[RowEvent] | None
 
 
 def _plain(code: LoopCode) -> _OfRow:
@@ -64,21 +68,25 @@ class ShortWrite:
 
     def __init__(self, node: ModifyNode) -> None:
         target = self._target = node.target
-        table, kinds = target.table, () if target.triggers is None else target.triggers.codes
+        table = target.table
         if node.runs_programs or target.foreign or target.exclusions:
             raise NotCompilable
         if any(index.deferrable for index in table.indexes):
             raise NotCompilable
-        for timing, level, operation in kinds:
-            if operation in node.operations and (timing, level) != ("BEFORE", "ROW"):
-                assert target.triggers is not None
-                if target.triggers.of(timing, level, operation, node.operations[operation]):
-                    raise NotCompilable
         self._table, self._access = table, target.access
-        self._keys = None if target.foreign_keys is None else ShortKeys(target.foreign_keys)
+        keys = None if target.foreign_keys is None else ShortKeys(target.foreign_keys)
+        self.after = ShortTriggers.of(node, keys)
+        self._keys = keys if self.after is None else None
         assigned = node.operations.get("UPDATE")
         self._before_update = () if assigned is None else target.before("UPDATE", assigned)
         self._unique_keys = picker(sorted(key_positions(table)))
+
+    def run(self, rows: list[Row], context: ExecutionContext, events: _Events) -> list[Row]:
+        """Write the input's rows, and return what RETURNING is computed from.
+
+        If it has triggers to fire ``after`` that, it adds the old and new rows to ``events``.
+        """
+        raise NotImplementedError
 
     def _decide_update(self, old: Row, new: Row, context: ExecutionContext) -> Row | None:
         """Fire the BEFORE triggers of a locked row, and lock it more if they change its keys."""
@@ -102,13 +110,15 @@ class ShortInsert(ShortWrite):
         verify = self._verify
         return [verify(row, context) for row in rows]
 
-    def run(self, rows: list[Row], context: ExecutionContext) -> list[Row]:
+    def run(self, rows: list[Row], context: ExecutionContext, events: _Events) -> list[Row]:
         """Insert rows, and return them as they are stored."""
         rows = self._accepted(rows, context)
         if rows:
             context.store.insert_now(self._access, rows)
             if self._keys is not None:
                 self._keys.inserted(rows, context)
+            if events is not None:
+                events += zip(repeat(None), rows)
         return rows
 
 
@@ -124,7 +134,7 @@ class ShortUpsert(ShortInsert):
         self._where = None if conflict.where is None else _plain(conflict.where)
         self._verify_update = _verifier(node, node.conflict_policy_check)
 
-    def run(self, rows: list[Row], context: ExecutionContext) -> list[Row]:
+    def run(self, rows: list[Row], context: ExecutionContext, events: _Events) -> list[Row]:
         """Insert rows or update those in their way, and return all that are written."""
         store, access = context.store, self._access
         written, inserted, olds, news = [], [], [], []
@@ -139,6 +149,10 @@ class ShortUpsert(ShortInsert):
                 olds.append(old)
                 news.append(new)
                 written.append(new)
+            else:
+                continue
+            if events is not None:
+                events.append((old, written[-1]))
         if self._keys is not None:
             self._keys.updated(olds, news, context, inserted)
         return written
@@ -199,7 +213,7 @@ class ShortUpdate(ShortChange):
             self._assigned_keys = picker(list(action.keys[0]))
             self._strength = "no key update"
 
-    def run(self, rows: list[Row], context: ExecutionContext) -> list[Row]:
+    def run(self, rows: list[Row], context: ExecutionContext, events: _Events) -> list[Row]:
         """Update the target rows, and return what RETURNING is computed from."""
         olds, rows = self._targets(rows)
         if not olds:
@@ -221,6 +235,8 @@ class ShortUpdate(ShortChange):
             store.update_now(self._access, olds, news)
             if self._keys is not None:
                 self._keys.updated(olds, news, context)
+            if events is not None:
+                events += zip(olds, news, strict=True)
         if not self._is_returned:
             return news
         return [new + row for new, row in zip(news, rows, strict=True)]
@@ -234,7 +250,7 @@ class ShortDelete(ShortChange):
         if node.before:
             raise NotCompilable
 
-    def run(self, rows: list[Row], context: ExecutionContext) -> list[Row]:
+    def run(self, rows: list[Row], context: ExecutionContext, events: _Events) -> list[Row]:
         """Delete the target rows, and return what RETURNING is computed from."""
         olds, rows = self._targets(rows)
         if olds:
@@ -242,31 +258,34 @@ class ShortDelete(ShortChange):
             context.store.delete_now(self._access, olds)
             if self._keys is not None:
                 self._keys.deleted(olds, context)
+            if events is not None:
+                events += zip(olds, repeat(None))
         return rows
 
 
-def _write(
-    writer: PlanWriter, node: ModifyNode, run: Callable[[list[Row], ExecutionContext], list[Row]]
-) -> Flow:
+def _write(writer: PlanWriter, node: ModifyNode, write: ShortWrite) -> Flow:
     rows = writer.rows(node.children[0])
     writer.line(f"allowance.spend({WRITE_COST:d} * len({rows}))")
-    rows = writer.local(writer.apply(run, rows, "context"))
+    events = "None" if write.after is None else writer.local("[]")
+    rows = writer.local(writer.apply(write.run, rows, "context", events))
     if node.returning is not None:
         writer.line(f"if {rows}: {rows} = {writer.invoke(node.returning, rows, 'context')}")
         writer.line(f"if len({rows}) > 1: allowance.spend_on_values({rows})")
+    if write.after is not None:
+        writer.line(writer.apply(write.after.fire, events, "context"))
     return Flow(rows)
 
 
 def _insert(writer: PlanWriter, node: InsertNode) -> Iterator[Flow]:
     conflict = node._conflict
     write = ShortInsert(node) if conflict is None else ShortUpsert(node, conflict)
-    yield _write(writer, node, write.run)
+    yield _write(writer, node, write)
 
 
 def _change(writer: PlanWriter, node: ChangeNode) -> Iterator[Flow]:
     action = node.action
     write = ShortUpdate(node, action) if isinstance(action, UpdateAction) else ShortDelete(node)
-    yield _write(writer, node, write.run)
+    yield _write(writer, node, write)
 
 
 WRITE_EMITTERS: Final[dict[type, Emitter]] = {InsertNode: _insert, ChangeNode: _change}

@@ -32,6 +32,24 @@ BEGIN
     RETURN NEW;
 END $$;
 CREATE TRIGGER stamp BEFORE INSERT OR UPDATE ON stamped FOR EACH ROW EXECUTE FUNCTION stamp();
+CREATE TABLE watched (id int PRIMARY KEY, parent int REFERENCES parent, n int);
+CREATE FUNCTION watch() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    INSERT INTO child (parent, n) VALUES (coalesce(NEW.n, 5), (SELECT count(*) FROM watched));
+    UPDATE parent SET n = n + 1 WHERE id = 1;
+    IF NEW.n = 3 THEN INSERT INTO late VALUES (NEW.id + 500, 999); END IF;
+    IF NEW.n = 20 THEN
+        BEGIN
+            INSERT INTO by_code (code) VALUES ('c1');
+            PERFORM 1 / (NEW.n - 20);
+        EXCEPTION WHEN division_by_zero THEN NULL;
+        END;
+    END IF;
+    RETURN NULL;
+END $$;
+INSERT INTO watched VALUES (2), (3), (4);
+CREATE TRIGGER watch AFTER INSERT OR UPDATE OR DELETE ON watched
+    FOR EACH ROW EXECUTE FUNCTION watch();
 CREATE VIEW small AS SELECT * FROM parent WHERE n < 50 WITH CHECK OPTION;
 INSERT INTO parent SELECT n, 'c' || n, n FROM generate_series(1, 30) n;
 INSERT INTO child (parent) SELECT n % 4 + 1 FROM generate_series(1, 12) n;
@@ -43,6 +61,7 @@ INSERT INTO nulled VALUES (1, 20);
 INSERT INTO stamped (n) VALUES (1), (2);
 """
 TABLES = ("parent", "child", "grandchild", "by_code", "late", "tree", "nulled", "stamped")
+TABLES += ("watched",)
 STATEMENTS = (
     "INSERT INTO child (parent) VALUES ($1) RETURNING id, twice",
     "INSERT INTO child VALUES (DEFAULT, $1, 1), (DEFAULT, 2, 10 / (3 - $1)) RETURNING *",
@@ -74,6 +93,12 @@ STATEMENTS = (
     "DELETE FROM parent WHERE id BETWEEN $1::int + 2 AND $1 + 12",
     "DELETE FROM tree WHERE n = $1",
     "DELETE FROM child USING parent p WHERE p.id = parent AND p.id = $1 RETURNING code",
+    "INSERT INTO watched VALUES ($1::int + 100, 1, $1), ($1 + 200, $1, 1)",
+    "UPDATE watched SET n = $1 WHERE id = 2",
+    "UPDATE watched SET n = $1, parent = $1 WHERE id < 4 RETURNING id",
+    "INSERT INTO watched VALUES (3, 1, $1), (9, 2, 2) ON CONFLICT (id) DO UPDATE SET n = $1",
+    "INSERT INTO watched VALUES ($1::int + 100, 1, $1)",
+    "DELETE FROM watched WHERE id = $1",
 )
 VALUES = ("4", "2", "3", None, "20", "77")
 BLOCKS = ("", "BEGIN", "BEGIN ISOLATION LEVEL SERIALIZABLE")
@@ -216,6 +241,27 @@ def test_values_are_reserved_ahead_of_the_fast_path() -> None:
     assert _in_portal(user, "1") == [(14,)]
     for expected in range(15, 3 * PREALLOCATED):
         assert _on_fast_path(user, "1") == [(expected,)]
+
+
+def test_a_program_counts_and_sees_its_compiled_writes() -> None:
+    user = _shop()
+    user.run(
+        """CREATE FUNCTION add(turns int) RETURNS int[] LANGUAGE plpgsql AS $$
+        DECLARE seen int[]; made int; count int;
+        BEGIN
+            FOR turn IN 1..turns LOOP
+                BEGIN
+                    INSERT INTO child (parent) VALUES (9) RETURNING id INTO made;
+                    UPDATE child SET n = 6 / (turn - 3) WHERE parent = 9;
+                    GET DIAGNOSTICS count = ROW_COUNT;
+                    seen := seen || made || count;
+                EXCEPTION WHEN division_by_zero THEN NULL;
+                END;
+            END LOOP;
+            RETURN seen;
+        END $$"""
+    )
+    assert user.run("SELECT add(4)::text") == [("{14,1,15,2,17,3}",)]
 
 
 def test_a_read_only_block_is_refused() -> None:
