@@ -3,6 +3,8 @@
 A sequence's value is one key of the data group, written ``PREALLOCATED`` values ahead, so most
 calls touch memory only; a crash skips what was reserved and not used, as in PostgreSQL ("Sequence
 Manipulation Functions": gaps may occur). A clean stop or hand-over writes the exact values back.
+Compiled plans cannot wait for that write, so they have it made in the background, and for more
+values while they keep running out.
 
 CREATE SEQUENCE, ALTER SEQUENCE and TRUNCATE RESTART IDENTITY give a sequence a new storage id, as
 PostgreSQL gives it a new file. Until their transaction commits its value lives in memory only
@@ -27,7 +29,7 @@ from nodedb.kv.log_commands import RowWrites, encode_log_command
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.storage.key_codec import prefix_end
 from nodedb.txn.liveness.calls import in_background
-from nodedb.txn.running_sequence import PREALLOCATED_MAX, RunningSequence
+from nodedb.txn.running_sequence import PREALLOCATED, PREALLOCATED_MAX, RunningSequence
 from sql.errors import NumericValueOutOfRange, SqlError
 
 if TYPE_CHECKING:
@@ -146,11 +148,10 @@ class Sequences:
             return None
         return self._take(sequence, running, wanted)
 
-    def draw_now(self, sequence: Sequence, count: int) -> tuple[int, Callable[[], None]] | None:
+    def draw_now(self, sequence: Sequence) -> tuple[int, Callable[[], None]] | None:
         """Draw a value unless that takes waiting or a request, and return what puts it back.
 
-        Values can be put back only in the step that has drawn them, the last one first. ``count``
-        is how many the statement has drawn with this one: as many are reserved for the next one.
+        Values can be put back only in the step that has drawn them, the last one first.
         """
         is_shared = self.is_shared(sequence)
         if not is_shared:
@@ -170,8 +171,8 @@ class Sequences:
             self.home_value_count += drawn is not None
         else:
             drawn = self.draw_reserved(sequence, 1)
-            if count > 1 and drawn is not None and running.needs_more(count):
-                in_background(self._reserve_ahead(sequence, running, count))
+            if drawn is None:  # If reservations keep running out, they grow as in a cluster.
+                running.pace(self._manager.replicator.now())
         return None if drawn is None else (drawn[0], put_back)
 
     async def draw_here(self, sequence: Sequence, wanted: int) -> tuple[int, int]:
@@ -217,6 +218,8 @@ class Sequences:
             if not manager.leader_term:
                 raise LeaderChanged
             # The entry goes to every process, and every session that draws waits for it.
+            running.pace(manager.replicator.now())
+        elif running.ahead > PREALLOCATED:
             running.pace(manager.replicator.now())
         before, count = running.remaining, wanted * -(-running.ahead // wanted)
         first, count = running.stretch(sequence, before + count)

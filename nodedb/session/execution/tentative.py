@@ -40,7 +40,7 @@ class TentativeWrite:
         locks, values = session.node.transactions.locks, session.sequence_values
         if not locks.try_acquire(self._transaction, sequence.id, ROW_EXCLUSIVE):
             raise GivesUp
-        drawn = session.node.sequences.draw_now(sequence, len(values.undo) + 1)
+        drawn = session.node.sequences.draw_now(sequence)
         if drawn is None:
             raise GivesUp
         value, put_back = drawn

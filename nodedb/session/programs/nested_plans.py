@@ -123,9 +123,7 @@ class NestedPlan:
         if allowance is None:
             stack.before_effect()  # Only a compiled caller can share its snapshot or its attempt.
         elif is_volatile and plan.plan.whole is not None:
-            plan.plan.whole.is_due(
-                is_forced=True
-            )  # Nothing else compiles a point plan's statement.
+            plan.plan.whole.is_due(is_forced=True)  # Nothing else compiles a point statement.
         context = session.make_context(values, None)
         whole = plan.compiled_for(context, session.settings.get)
         if whole is None or whole.is_locking:
