@@ -243,6 +243,17 @@ def test_values_are_reserved_ahead_of_the_fast_path() -> None:
         assert _on_fast_path(user, "1") == [(expected,)]
 
 
+def test_reservations_grow_for_statements_of_many_rows() -> None:
+    user = _shop()
+    user.prepare("INSERT INTO child (n) SELECT generate_series(1, $1::int) RETURNING id", "q")
+    drawn, fast = [], None
+    for _ in range(8):
+        fast = _on_fast_path(user, "50")
+        drawn += fast or _in_portal(user, "50")
+    assert fast is not None
+    assert drawn == [(value,) for value in range(14, 414)]
+
+
 def test_a_program_counts_and_sees_its_compiled_writes() -> None:
     user = _shop()
     user.run(
