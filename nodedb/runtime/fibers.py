@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
 from greenlet import getcurrent, greenlet
 
 from nodedb.runtime.waiter import Runner, Waiter
-from sql.functions.long_calls import FALLING_BACK, TakesLong
+from sql.functions.long_calls import FALLING_BACK, NEVER_SUSPENDED, TakesLong
 from sql.functions.programs import INDEX_CALLER
 from sql.types.memory_check import MEMORY_CHECK
 
@@ -146,6 +146,15 @@ def own_fiber() -> Fiber | None:
     fiber = getcurrent()
     frame = sys._getframe()  # noqa: SLF001  no other way is quick
     return fiber if isinstance(fiber, Fiber) and fiber.has_begun(frame) else None
+
+
+def never_suspended_caller(frame: FrameType | None) -> FrameType | None:
+    """Return the frame of such a function that a frame works for, within one runner's step."""
+    while frame is not None and frame.f_code is not _STEP:
+        if frame.f_code in NEVER_SUSPENDED:
+            return frame
+        frame = frame.f_back
+    return None
 
 
 def send_notices() -> None:

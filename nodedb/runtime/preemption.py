@@ -34,7 +34,7 @@ from typing import TYPE_CHECKING, Final
 
 from greenlet import getcurrent
 
-from nodedb.runtime.fibers import Fiber
+from nodedb.runtime.fibers import Fiber, never_suspended_caller
 from nodedb.runtime.workers.library_calls import ComputingProcesses
 from sql.functions.long_calls import (
     FALLING_BACK,
@@ -254,6 +254,8 @@ class Watch:
                 is_suspendable = code in SUSPENDABLE
                 may_wait = kind != _NODE and code.co_flags & _ASYNCHRONOUS
                 if is_value and (may_wait or is_suspendable):
+                    if (caller := never_suspended_caller(frame)) is not None:
+                        return self._suspendable(caller, is_value=True, is_patient=is_patient)
                     fiber = getcurrent()
                     if isinstance(fiber, Fiber) and fiber.has_begun(frame):
                         return fiber

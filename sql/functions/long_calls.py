@@ -24,6 +24,8 @@ _Result = TypeVar("_Result")
 
 FALLING_BACK: Final[dict[CodeType, int]] = {}
 """Functions that handle ``TakesLong``, and after how many ticks they want it."""
+NEVER_SUSPENDED: Final[set[CodeType]] = set()
+"""Those of them under which not even a ``suspendable`` function lets others run."""
 SUSPENDABLE: Final[set[CodeType]] = set()
 """Plain functions of the node in which a value may be computed bit by bit."""
 ON_TICK: Final[list[Callable[[int, FrameType | None], None]]] = []
@@ -97,6 +99,12 @@ def falls_back(ticks: int = 2) -> Callable[[FunctionT], FunctionT]:
         return function
 
     return mark
+
+
+def never_suspended(function: FunctionT) -> FunctionT:
+    """Mark a function that ``falls_back`` whatever it calls, and takes back all that it did."""
+    NEVER_SUSPENDED.add(function.__code__)
+    return falls_back()(function)
 
 
 def suspendable(function: FunctionT) -> FunctionT:

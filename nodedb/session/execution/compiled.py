@@ -20,7 +20,7 @@ from sql.executor.at_once import Allowance, GivesUp
 from sql.executor.foreign_keys import DEFERRED
 from sql.executor.modify import AFFECTED
 from sql.executor.node import SLOTS
-from sql.functions.long_calls import falls_back
+from sql.functions.long_calls import never_suspended
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
@@ -106,7 +106,7 @@ def attempt(
     return rows
 
 
-@falls_back()
+@never_suspended
 def _run(whole: WholePlan, context: ExecutionContext) -> list[Row]:
     assert whole.run is not None
     return whole.run(context)

@@ -8,6 +8,7 @@ from __future__ import annotations
 import gc
 import sys
 import weakref
+from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -17,9 +18,10 @@ from nodedb.pgwire.single_calls import statements_of
 from nodedb.runtime.fibers import FiberRunner
 from nodedb.runtime.preemption import QUIET_TICKS, YOUNG_OBJECTS_MAX, Watch
 from nodedb.session.execution.preparing import PAUSED_ATTEMPTS_MAX
+from nodedb.txn.table_codec import index_values
 from sql.binder import literal, statement
 from sql.errors import QueryCanceled
-from sql.functions.long_calls import TakesLong, falls_back
+from sql.functions.long_calls import TakesLong, falls_back, never_suspended
 from sql.parser import cursor
 from sql.planner import variants
 from sql.plpgsql import language
@@ -301,3 +303,21 @@ def test_ticks_in_different_calls_do_not_add_up() -> None:
         compute(1)
     with pytest.raises(TakesLong):
         compute(2)
+
+
+def test_nothing_is_suspended_under_a_compiled_plan(world: World) -> None:
+    """An index's expression may be elsewhere. A compiled write puts its sequence values back."""
+    names = {"here": sys._getframe}
+    exec(compile("def value(tick): tick(0, here())", "<plan>", "exec"), names)
+    index = SimpleNamespace(columns=None, index_id=2)
+
+    def make(_row: object) -> None:
+        for _ in range(2):
+            names["value"](world.watch.on_tick)
+
+    async def write(entry: Callable[..., Any]) -> None:
+        entry(index, {2: make}, ())
+
+    compiled = never_suspended(lambda *arguments: index_values(*arguments))  # noqa: PLW0108
+    assert world.run(write(index_values)) is None
+    assert world.run(write(compiled)) == TakesLong.sqlstate
