@@ -287,7 +287,7 @@ class Sequences:
     ) -> tuple[bool, StoredValue]:
         """Store a value for a home's leader, if the stored one has the version given (rule 105).
 
-        Tell whether it has, and return what is stored afterwards.
+        Returns True and the value as it was written, or False and the value that is stored instead.
         """
         await self._load(sequence)
         storage_id, (version, last, is_called) = sequence.storage_id, value
@@ -295,23 +295,26 @@ class Sequences:
             raise LeaderChanged
         if (stored := self.stored(sequence))[0] != version:
             return False, stored
+        written = self._manager.allocate_timestamp(), last, is_called
         self._replacing.add(storage_id)
         try:
-            await self._propose(storage_id, last, is_called=is_called)
+            await self._propose(storage_id, written)
         finally:
             self._replacing.remove(storage_id)
-        return True, self.stored(sequence)
+        # Not what is stored now: a deposed leader may have applied its successor's write as well.
+        return True, written
 
     async def _write(self, sequence: Sequence, running: RunningSequence) -> None:
-        await self._propose(
-            sequence.storage_id or sequence.id, running.last, is_called=running.is_called
-        )
+        await self._propose(sequence.storage_id or sequence.id, self._versioned(running))
 
-    def _propose(self, storage_id: int, last: int, *, is_called: bool) -> Waiter[int]:
+    def _versioned(self, running: RunningSequence) -> StoredValue:
+        return self._manager.allocate_timestamp(), running.last, running.is_called
+
+    def _propose(self, storage_id: int, value: StoredValue) -> Waiter[int]:
         key = sequence_key(storage_id)
-        payload = msgspec.msgpack.encode((last, is_called))
+        payload = msgspec.msgpack.encode(value[1:])
         manager = self._manager
-        command = RowWrites(manager.allocate_timestamp(), 0, [(vshard_of(key[6:]), key, payload)])
+        command = RowWrites(value[0], 0, [(vshard_of(key[6:]), key, payload)])
         return manager.replicator.propose(
             manager.group.group_id, encode_log_command(command), command
         )
@@ -374,7 +377,7 @@ class Sequences:
         with suppress(SqlError):  # Without a timestamp or disk space, values are skipped.
             for storage_id, running in reserved:
                 running.set(running.last, is_called=running.is_called)
-                self._propose(storage_id, running.last, is_called=running.is_called)
+                self._propose(storage_id, self._versioned(running))
         return bool(reserved)
 
     async def stop(self) -> None:

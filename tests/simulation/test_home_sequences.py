@@ -133,6 +133,27 @@ def a_late_write_back_fails(world):
     return world.draw(world.remote) > between
 
 
+def a_write_that_is_applied_late_keeps_its_own_version(world):
+    """A deposed metadata leader applies its own write together with its successor's."""
+    world.move(1, X)
+    first, kept = world.leader, world.leader.homes.kept
+    world.draw(first)
+    while not kept.is_writing():
+        kept.draw_reserved(SERIAL, 1, first.liveness.epoch)
+    world.network.cut |= {(node_id, first.node_id) for node_id in world.nodes}
+    world.pass_time(0.05)
+    world.isolate(first)
+    wait_for(world, lambda: world.newest_leader(1) is not first)
+    world.pass_time(1)
+    between = world.draw(world.newest_leader(1))
+    world.network.cut.clear()
+    wait_for(world, lambda: not kept.is_writing() and first.liveness.may_serve)
+    for group_id in (0, 1):
+        world.newest_leader(group_id).replicator.transfer_leadership(group_id, first.node_id)
+    wait_for(world, lambda: first.manager.leader_term)
+    return world.draw(first) > between
+
+
 def _any_tenure(sequences, kept):
     return kept.tenure is not None and sequences._tenure(kept.sequence.home) is not None
 
@@ -146,6 +167,11 @@ def _without_comparing(sequences, sequence, value, replace_here=Sequences.replac
     return replace_here(sequences, sequence, (sequences.stored(sequence)[0], *value[1:]))
 
 
+async def _with_newest_version(sequences, sequence, value, replace_here=Sequences.replace_here):
+    is_written, _ = await replace_here(sequences, sequence, value)
+    return is_written, sequences.stored(sequence)
+
+
 @pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("schedule", "owner", "name", "broken"),
@@ -153,6 +179,12 @@ def _without_comparing(sequences, sequence, value, replace_here=Sequences.replac
         (a_leader_that_returns_discards_its_reservation, HomeSequences, "_is_current", _any_tenure),
         (a_deposed_leader_hands_out_nothing, HomeSequences, "_tenure", _without_lease),
         (a_late_write_back_fails, Sequences, "replace_here", _without_comparing),
+        (
+            a_write_that_is_applied_late_keeps_its_own_version,
+            Sequences,
+            "replace_here",
+            _with_newest_version,
+        ),
     ],
 )
 def test_a_schedule_holds_and_catches_its_canary(monkeypatch, schedule, owner, name, broken):
