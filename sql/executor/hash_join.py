@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.executor.external_sort import Renumbering
 from sql.executor.join import JoinNode, LoopCode, run_code
-from sql.executor.narrowing import Narrowing, open_narrowing
+from sql.executor.narrowing import Narrowing, ReadAhead, open_narrowing
 from sql.executor.node import BATCH_ROWS, HASH_ENTRY_BYTES, Batches, PlanNode, RowMeter, chunks
 from sql.executor.partition import LEVELS_MAX, Partitions
 from sql.executor.spill import SpillFile
@@ -46,6 +46,8 @@ class HashJoinNode(JoinNode):
 
     method = "Hash"
     narrowing: Narrowing | None = None
+    reads_left_first = False
+    """The left side is the cheaper one, and without rows of it no table is built."""
 
     def __init__(
         self,
@@ -80,10 +82,15 @@ class HashJoinNode(JoinNode):
         if (narrowing := self.narrowing) is not None:
             ahead = await open_narrowing(narrowing, self.children[narrowing.side], context)
             left, right = (None, ahead) if narrowing.side else (ahead, None)
-        right = right or self.children[1].open(context)
-        work: list[tuple[Source, Source | None, int]] = [(right, None, 0)]
         count = 0
         try:
+            if self.reads_left_first:
+                left = first = self.children[0].open(context)
+                if not (rows := await first.next_batch()):
+                    return
+                left = ReadAhead([rows], first)
+            right = right or self.children[1].open(context)
+            work: list[tuple[Source, Source | None, int]] = [(right, None, 0)]
             while work:
                 rights, lefts, level = work.pop()
                 table: dict[Any, list[Row]] = {}
@@ -131,7 +138,8 @@ class HashJoinNode(JoinNode):
                     yield batch
                     await context.checkpoint()
         finally:
-            right.close()
+            if right is not None:
+                right.close()
             if left is not None:
                 left.close()
             if late is not None:

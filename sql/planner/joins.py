@@ -28,6 +28,7 @@ from sql.planner import estimate as est
 from sql.planner.effects import may_run_ahead, reads_tables
 from sql.planner.foreign import plan_narrowing
 from sql.planner.hierarchy_joins import plan_looked_up
+from sql.planner.implied import implied_equalities
 from sql.planner.join_keys import (
     behind_guard,
     equality_sides,
@@ -160,7 +161,7 @@ def _joined(
 ) -> PlanNode:
     """Join relations on all the conditions."""
     everything = {c for relation in relations for c in relation.columns}
-    pool += _implied(pool)
+    pool += implied_equalities(pool)
     for relation in relations:
         relation.depends_on &= everything
     joins: list[Any] = []
@@ -188,43 +189,6 @@ def _joined(
         )
         relation.planned = relation.side.plan([])
     return _join_all(planner, relations, joins, needed, want)
-
-
-def _implied(conditions: list[Any]) -> list[Any]:
-    """Return what follows from x = y and x = 1: that y = 1 too, for which there may be an index."""
-    equal: list[tuple[b.ColumnVar, b.ColumnVar, Any]] = []
-    known: dict[int, Any] = {}
-    for condition in conditions:
-        if not (
-            isinstance(condition, b.CallExpr)
-            and condition.operator is not None
-            and condition.operator.comparison == "="
-            and len(condition.args) == 2
-        ):
-            continue
-        one, other = condition.args
-        if isinstance(one, b.ColumnVar) and isinstance(other, b.ColumnVar):
-            if one.type is other.type:
-                equal.append((one, other, condition))
-        elif isinstance(one, b.ColumnVar) and isinstance(other, (b.Const, b.ParameterRef)):
-            known.setdefault(one.id, condition)
-    implied: list[Any] = []
-    is_changed = bool(known)
-    while is_changed:
-        is_changed = False
-        for one, other, link in equal:
-            for here, there in ((one, other), (other, one)):
-                condition = known.get(here.id)
-                if (
-                    condition is None
-                    or there.id in known
-                    or condition.operator is not link.operator
-                ):
-                    continue
-                known[there.id] = replace(condition, args=(there, condition.args[1]))
-                implied.append(known[there.id])
-                is_changed = True
-    return implied
 
 
 def _part_of_or(condition: Any, columns: set[int], everything: set[int]) -> Any | None:
@@ -593,6 +557,11 @@ def _hash_or_loop(
             make_keys=cache(partial(_join_keys, keys, left.layout, right.layout)),
         )
         node.narrowing = plan_narrowing(planner, kind, (left, right), keys, conditions)
+        node.reads_left_first = (
+            kind in {"left", "semi", "anti"}
+            and node.narrowing is None
+            and left.total_cost < right.total_cost
+        )
         node.details.append(("Hash Cond", conditions))
         node.startup_cost = right.total_cost + right.rows * est.CPU_TUPLE
         node.total_cost = node.startup_cost + left.total_cost + left.rows * est.CPU_TUPLE

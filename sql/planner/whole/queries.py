@@ -231,6 +231,15 @@ def _nested_loop(writer: PlanWriter, node: NestedLoopNode) -> Iterator[Flow]:
 
 
 def _hash_join(writer: PlanWriter, node: HashJoinNode) -> Iterator[Flow]:
+    if node.reads_left_first:
+        table = writer.local("None")
+        with writer.batches(node.children[0]) as left, writer.block(f"if {left.rows}:"):
+            with writer.block(f"if {table} is None:"):
+                right = writer.rows(node.children[1])
+                writer.line(f"{table} = {{}}")
+                writer.line(writer.invoke(node._build, right, "context", table))
+            yield _probe(writer, node, left, table)
+        return
     right, table = writer.rows(node.children[1]), writer.local("{}")
     writer.line(writer.invoke(node._build, right, "context", table))
     with writer.block(_has_partners(node, table)), writer.batches(node.children[0]) as left:

@@ -1,0 +1,66 @@
+"""What follows from x = y and x = 1: that y = 1 too, for which there may be an index."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from sql.binder import bound as b
+from sql.binder.labels import without_label
+from sql.functions.builtin import REGISTRY
+from sql.types.compare import compatible
+
+
+def implied_equalities(conditions: list[Any]) -> list[Any]:
+    """Return the equalities with values that follow from conditions and are not among them."""
+    links: list[tuple[int, Any, Any]] = []
+    known: dict[int, b.CallExpr] = {}
+    for condition in filter(_is_equality, conditions):
+        one, other = map(without_label, condition.args)
+        if type(one) is b.ColumnVar and type(other) is b.ColumnVar:
+            if compatible(one.type, other.type):
+                left, right = condition.args
+                links += ((one.id, right, condition.operator), (other.id, left, condition.operator))
+        elif type(one) is b.ColumnVar and _is_value(other):
+            known.setdefault(one.id, condition)
+    implied: list[Any] = []
+    is_changed = bool(known)
+    while is_changed:
+        is_changed = False
+        for here, there, link in links:
+            column = without_label(there).id
+            if here in known and column not in known and (made := _for(there, link, known[here])):
+                known[column] = made
+                implied.append(made)
+                is_changed = True
+    return implied
+
+
+def _is_equality(condition: Any) -> bool:
+    return (
+        type(condition) is b.CallExpr
+        and condition.operator is not None
+        and condition.operator.comparison == "="
+        and len(condition.args) == 2
+    )
+
+
+def _is_value(expression: Any) -> bool:
+    """Tell whether it is a constant or a parameter, as it is or cast by a built-in function."""
+    while type(expression) is b.CastExpr:
+        function = expression.cast and expression.cast.function
+        if function and (function.call or function.volatility != "immutable"):
+            return False
+        expression = expression.operand
+    return type(expression) in {b.Const, b.ParameterRef}
+
+
+def _for(column: Any, link: Any, equality: b.CallExpr) -> b.CallExpr | None:
+    """Return an equality with a value for another column, which ``link`` says is equal."""
+    operator, (own, value) = equality.operator, equality.args
+    assert operator is not None
+    if operator is not link and not (operator.is_builtin and link.is_builtin):
+        return None
+    if own.type.base is not column.type.base:
+        wanted = column.type.base, operator.right
+        operator = next((o for o in REGISTRY.operators["="] if (o.left, o.right) == wanted), None)
+    return operator and b.CallExpr(operator.function, (column, value), equality.type, operator)
