@@ -70,6 +70,12 @@ class StagedNode(PlanNode):
     stage: Stage | None = None
     stage_is_async = False
     filters = False
+    stop_tests: tuple[Callable[[ExecutionContext], bool], ...] = ()
+    """Each may tell that no further row can pass the filter."""
+
+    def is_in_vain(self, context: ExecutionContext) -> bool:
+        """Tell whether the rest of the input need not be read."""
+        return any(test(context) for test in self.stop_tests)
 
     def set_stage(self, stage: Stage, *, is_async: bool, filters: bool) -> None:
         """Fuse a batch function; at planning time only."""
@@ -355,6 +361,8 @@ class TableScanNode(StagedNode):
                 batch = await self.staged(batch, context)
             if batch:
                 yield batch
+            elif self.stop_tests and self.is_in_vain(context):
+                break
             await context.checkpoint()
         if scans:
             store.count_scan(scanned, 1, 0)
@@ -682,6 +690,8 @@ class StageNode(StagedNode):
                     at += len(part)
                     batch = await self.staged(part, context)
                     if not batch:
+                        if self.stop_tests and self.is_in_vain(context):
+                            return
                         continue
                     yield batch
                     if self.widens and not self.is_row_by_row:

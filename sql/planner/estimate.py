@@ -482,8 +482,8 @@ def _bound(condition: Any) -> tuple[b.ColumnVar, str, Any] | None:
     if are_mixed(left.type, right.type):
         return left, comparison, restated(left.type, comparison, right).value
     if not compatible(left.type, right.type):
-        return None
-    return left, comparison, right
+        right = next(side for side in sides if unlabelled(side) is right)  # As varchar for char.
+    return (left, comparison, right) if compatible(left.type, right.type) else None
 
 
 def _joined_bound(

@@ -294,6 +294,8 @@ class Planner:
             stage.node.set_stage(call, is_async=compiled.is_async, filters=bool(stage.conditions))
             stage.node.sub_plans += compiled.sub_plans
             node = stage.node
+            asked = (self.plan_subquery(c) for c in stage.conditions if type(c) is b.SubqueryExpr)
+            node.stop_tests = tuple(s.has_hashed_nothing for s in asked if s.hash_keys is not None)
             if stage.conditions and type(node) is TableScanNode and node.pushdown is None:
                 node.pushdown = ScanPushdown(node.table, stage.layout, stage.conditions)
 
@@ -320,13 +322,12 @@ class Planner:
         own = set(node.layout)
         once = [c for c in conditions if not (used_columns(c) & own) and not is_volatile(c)]
         rest = [c for c in conditions if c not in once]
-        if any(map(has_correlated_subquery, rest)):
+        if joinable := list(filter(_may_be_joined, rest)):
             # A row that fails by itself need not be joined.
-            own_conditions = [c for c in rest if not has_correlated_subquery(c)]
+            own_conditions = [c for c in rest if c not in joinable]
             if own_conditions:
                 node = self.filter(node, own_conditions)
-            rest = [c for c in rest if has_correlated_subquery(c)]
-            node, rest = self._semi_joins(self, node, rest)
+            node, rest = self._semi_joins(self, node, joinable)
         if rest:
             node = self.filter(node, rest)
         if once:
@@ -664,6 +665,11 @@ def run_share(planner: Planner, keys: Sequence[OrderKey], rows: float) -> float:
 def sort_cost(rows: float, run_share: float = 1.0) -> float:
     """Return the cost of sorting rows, in runs of a share of them."""
     return 2 * est.CPU_OPERATOR * rows * log2(rows * run_share + 2)
+
+
+def _may_be_joined(condition: Any) -> bool:
+    is_in = type(condition) is b.SubqueryExpr and bool(condition.equalities)
+    return is_in or has_correlated_subquery(condition)
 
 
 def _is_identity(stage: PendingStage) -> bool:

@@ -18,7 +18,7 @@ from sql.executor.hierarchy import HierarchyNode, MergedHierarchyNode, PartChoic
 from sql.executor.merge_append import RowMerger
 from sql.executor.scan import EmptyNode
 from sql.planner import estimate as est
-from sql.planner.access import index_keys, usable_indexes
+from sql.planner.access import index_keys, sargables, usable_indexes
 from sql.planner.codegen import value_function
 from sql.planner.effects import may_run_ahead
 from sql.planner.lazy_parts import LazyParts, PartRequest
@@ -28,7 +28,7 @@ from sql.planner.mixed_times import as_written
 from sql.planner.plan import HierarchyFacts, code, sort_specs
 from sql.planner.pruning import Pruner
 from sql.planner.restrictions import UNKNOWN
-from sql.planner.rules_scan import in_subquery
+from sql.planner.rules_scan import in_subquery, is_with_null
 from sql.planner.walk import (
     free_columns,
     has_subquery,
@@ -59,7 +59,7 @@ def plan_hierarchy_scan(
     candidates = pruner.pick(pruner.constants)
     for column in scan.columns:
         self.names[column.id] = f"{scan.alias}.{column.name}"
-    if not candidates:
+    if not candidates or _compares_with_null(self, scan, conditions):
         nothing = EmptyNode([column.id for column in scan.columns if column.id in needed])
         return self.filter_once(nothing, [b.Const(False, BOOL)])  # noqa: FBT003
     likely = _likely(self, pruner) or candidates
@@ -75,6 +75,14 @@ def plan_hierarchy_scan(
     facts = HierarchyFacts(scan, conditions, sample, frozenset(keys), len(candidates))
     self.hierarchies[id(scan)] = facts, node, self.applied_to(node)
     return node
+
+
+def _compares_with_null(planner: Planner, scan: b.HierarchyScan, conditions: list[Any]) -> bool:
+    """Tell whether a NULL leaves no row, where there are enough rows to look for that."""
+    if sum(map(est.table_rows, scan.hierarchy.members)) <= est.DEFAULT_ROWS:
+        return False
+    found = sargables(conditions, {column.id for column in scan.columns})
+    return any(is_with_null(planner, each) for each in found)
 
 
 def _with_lists(planner: Planner, scan: b.HierarchyScan, conditions: list[Any]) -> list[Any]:

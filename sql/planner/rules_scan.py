@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from itertools import chain
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
 from sql.binder.labels import without_label
@@ -65,6 +65,9 @@ if TYPE_CHECKING:
     from sql.planner.writer import Compiled
     from sql.types.base import SqlType
 
+_FEW: Final = 10
+"""A scan that is so many times cheaper than the sub-query of an IN gains little by its values."""
+
 
 def plan_one_row(
     self: Planner, _plan: b.OneRow, conditions: list[Any], _needed: set[int], _want: Want
@@ -96,7 +99,6 @@ def plan_table_scan(
     keys = [key for index in (None, *readable.indexes) for key in index_keys(plan, index)]
     indexed = {column for key in keys for column in (key.column, key.equal_column)} & own
     looked_up = [s for c in conditions if (s := in_subquery(self, c, indexed)) is not None]
-    found += looked_up
 
     def read_by(path: AccessPath) -> set[int]:
         """Return the columns that are looked at when a path was taken."""
@@ -105,6 +107,9 @@ def plan_table_scan(
         return needed | used_columns(rest)
 
     choice = choose_paths(self, plan, readable, found, pushed, want, read_by)
+    # Where few rows are read anyway, it may be cheaper to look them up in the sub-query's table.
+    if lists := [s for s in looked_up if not choice.used or _cost(self, s) < choice.cost * _FEW]:
+        choice = choose_paths(self, plan, readable, found + lists, pushed, want, read_by)
     request = ScanRequest(plan, conditions, needed) if table.has_unordered_indexes else None
     search = request and plan_search(self, request, want, choice)
     for sargable in looked_up:
@@ -120,6 +125,8 @@ def plan_table_scan(
     self.non_null[id(node)] = not_null
     self.nodes.append(node)
     never = [s.condition for s in found if s.comparison == "null" and s.column in not_null]
+    if not choice.used and est.table_rows(table) > est.DEFAULT_ROWS:
+        never += [s.condition for s in found if is_with_null(self, s)]
     if never:
         return self.filter_once(node, [b.Const(False, never[0].type)])  # noqa: FBT003
     done = choice.fulfilled
@@ -137,6 +144,18 @@ def plan_table_scan(
         self.nodes.append(node)
         self.searchable[id(node)] = request, self.applied_to(node)
     return node
+
+
+def _cost(self: Planner, listed: Sargable) -> float:
+    return self.sub_plans[id(as_written(listed.values[0]))].node.total_cost
+
+
+def is_with_null(self: Planner, sargable: Sargable) -> bool:
+    """Tell whether a column is compared with a value that is NULL whenever the plan runs."""
+    value = without_label(as_written(sargable.values[0])) if sargable.values else None
+    if type(value) is b.Const:
+        return value.value is None
+    return type(value) is b.ParameterRef and self.origins.outcome(value, value) is est.Outcome.NULL
 
 
 def _read_paths(

@@ -252,6 +252,11 @@ class SubPlan:
                 value = context.cache[self] = await self._hash_rows(context)
         return value
 
+    def has_hashed_nothing(self, context: ExecutionContext) -> bool:
+        """Tell whether the rows have been hashed in this execution, and there were none."""
+        value: HashedResult | None = context.cache.get(self)
+        return value is not None and value.is_empty
+
     async def _hash_rows(self, context: ExecutionContext) -> HashedResult:
         assert self.hash_keys is not None
         result = HashedResult()

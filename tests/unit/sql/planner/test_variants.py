@@ -179,3 +179,10 @@ def test_a_value_that_fails_behind_its_guard_leaves_other_filters_their_index(db
     )
     assert query.access(0, 7) == "Index Only Scan using t_1 on t"
     assert query.access(0, None) == "Seq Scan on t"
+
+
+def test_a_comparison_with_null_spares_a_whole_scan(db: Runner) -> None:
+    query = Prepared(db, "select id from t where state > $1")
+    assert query.access("a") == "Seq Scan on t"
+    assert query.access(None) != "Seq Scan on t"
+    assert query.access("a") == "Seq Scan on t"
