@@ -236,15 +236,34 @@ class ColumnOrigins:
         """
         key = ("outcome", id(written))
         if self.values is None:
-            if self._outcomes < OUTCOMES_MAX and key not in self.guesses:
-                self._outcomes += 1
-                self.guesses[key] = Guess((expression,), lambda given: Outcome.of(given[0]).value)
+            self._guess_outcome(key, Guess((expression,), lambda v: Outcome.of(v[0]).value))
             return None
         try:
             is_measured = key in self.values.measured
             return Outcome.of(self.values.evaluate(expression)) if is_measured else None
         except SqlError:
             return None  # It is for the execution to fail, if it comes to that.
+
+    def is_so(
+        self, question: GuessKey, values: tuple[Any, ...], test: Callable[[Sequence[Datum]], bool]
+    ) -> bool:
+        """Tell whether constants and parameters pass a test whenever the plan runs.
+
+        Tests that differ must differ in their ``question``.
+        """
+        if all(type(each) is b.Const for each in values):
+            return test([each.value for each in values])
+        # The generic plan's guesses keep their expressions, so no other one gets such an id.
+        key = ("so", question, *map(id, values))
+        if self.values is None:
+            self._guess_outcome(key, Guess(values, lambda v: SHARE_MIN if test(v) else 1.0))
+            return False
+        return key in self.values.measured and test(list(map(self.values.evaluate, values)))
+
+    def _guess_outcome(self, key: GuessKey, guess: Guess) -> None:
+        if self._outcomes < OUTCOMES_MAX and key not in self.guesses:
+            self._outcomes += 1
+            self.guesses[key] = guess
 
     def _guess(self, key: GuessKey, guess: Guess) -> None:
         if len(self.guesses) < GUESSES_MAX + self._outcomes:

@@ -21,6 +21,7 @@ from sql.planner import estimate as est
 from sql.planner.access import index_keys, sargables, usable_indexes
 from sql.planner.codegen import value_function
 from sql.planner.effects import may_run_ahead
+from sql.planner.empty_scans import finds_nothing
 from sql.planner.lazy_parts import LazyParts, PartRequest
 from sql.planner.limits import read_share
 from sql.planner.members import member_plan, member_scan
@@ -28,7 +29,7 @@ from sql.planner.mixed_times import as_written
 from sql.planner.plan import HierarchyFacts, code, sort_specs
 from sql.planner.pruning import Pruner
 from sql.planner.restrictions import UNKNOWN
-from sql.planner.rules_scan import in_subquery, is_with_null
+from sql.planner.rules_scan import in_subquery
 from sql.planner.walk import (
     free_columns,
     has_subquery,
@@ -59,7 +60,9 @@ def plan_hierarchy_scan(
     candidates = pruner.pick(pruner.constants)
     for column in scan.columns:
         self.names[column.id] = f"{scan.alias}.{column.name}"
-    if not candidates or _compares_with_null(self, scan, conditions):
+    rows = sum(est.table_rows(pruner.members[number]) for number in candidates)
+    found = sargables(conditions, {column.id for column in scan.columns})
+    if not candidates or finds_nothing(self.origins, scan, rows, found):
         nothing = EmptyNode([column.id for column in scan.columns if column.id in needed])
         return self.filter_once(nothing, [b.Const(False, BOOL)])  # noqa: FBT003
     likely = _likely(self, pruner) or candidates
@@ -75,14 +78,6 @@ def plan_hierarchy_scan(
     facts = HierarchyFacts(scan, conditions, sample, frozenset(keys), len(candidates))
     self.hierarchies[id(scan)] = facts, node, self.applied_to(node)
     return node
-
-
-def _compares_with_null(planner: Planner, scan: b.HierarchyScan, conditions: list[Any]) -> bool:
-    """Tell whether a NULL leaves no row, where there are enough rows to look for that."""
-    if sum(map(est.table_rows, scan.hierarchy.members)) <= est.DEFAULT_ROWS:
-        return False
-    found = sargables(conditions, {column.id for column in scan.columns})
-    return any(is_with_null(planner, each) for each in found)
 
 
 def _with_lists(planner: Planner, scan: b.HierarchyScan, conditions: list[Any]) -> list[Any]:

@@ -31,6 +31,7 @@ from sql.planner.access import (
 from sql.planner.codegen import positions, row_function, value_function
 from sql.planner.draws import drawn_sequences
 from sql.planner.effects import may_run_ahead
+from sql.planner.empty_scans import finds_nothing
 from sql.planner.foreign import plan_foreign_scan
 from sql.planner.indexes import readable_indexes
 from sql.planner.limits import read_share
@@ -51,7 +52,7 @@ from sql.planner.walk import (
     has_subquery,
     used_columns,
 )
-from sql.types.catalog import RECORD, is_row
+from sql.types.catalog import BOOL, RECORD, is_row
 from sql.types.compare import compatible
 
 if TYPE_CHECKING:
@@ -124,11 +125,11 @@ def plan_table_scan(
     ) | {plan.columns[p].id for p in table.clustering_key}
     self.non_null[id(node)] = not_null
     self.nodes.append(node)
-    never = [s.condition for s in found if s.comparison == "null" and s.column in not_null]
-    if not choice.used and est.table_rows(table) > est.DEFAULT_ROWS:
-        never += [s.condition for s in found if is_with_null(self, s)]
-    if never:
-        return self.filter_once(node, [b.Const(False, never[0].type)])  # noqa: FBT003
+    never = any(s.comparison == "null" and s.column in not_null for s in found)
+    if never or (
+        not choice.used and finds_nothing(self.origins, plan, est.table_rows(table), found)
+    ):
+        return self.filter_once(node, [b.Const(False, BOOL)])  # noqa: FBT003
     done = choice.fulfilled
     rest = [c for c in conditions if not any(c is each for each in done)]
     if want.ends_early and any(map(has_semi_join_form, rest)):
@@ -148,14 +149,6 @@ def plan_table_scan(
 
 def _cost(self: Planner, listed: Sargable) -> float:
     return self.sub_plans[id(as_written(listed.values[0]))].node.total_cost
-
-
-def is_with_null(self: Planner, sargable: Sargable) -> bool:
-    """Tell whether a column is compared with a value that is NULL whenever the plan runs."""
-    value = without_label(as_written(sargable.values[0])) if sargable.values else None
-    if type(value) is b.Const:
-        return value.value is None
-    return type(value) is b.ParameterRef and self.origins.outcome(value, value) is est.Outcome.NULL
 
 
 def _read_paths(

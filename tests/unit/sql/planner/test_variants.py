@@ -186,3 +186,11 @@ def test_a_comparison_with_null_spares_a_whole_scan(db: Runner) -> None:
     assert query.access("a") == "Seq Scan on t"
     assert query.access(None) != "Seq Scan on t"
     assert query.access("a") == "Seq Scan on t"
+
+
+@pytest.mark.parametrize(("above", "below"), list(product((">", ">=", "="), ("<", "<="))))
+def test_bounds_that_exclude_each_other_spare_it_too(db: Runner, above: str, below: str) -> None:
+    query = Prepared(db, f"select id from t where state {above} $1 and state {below} $2")
+    for low, high in product(("a", "done", "z"), repeat=2):
+        query.access(low, high)
+    assert "Seq Scan" not in query.access("z", "a")
