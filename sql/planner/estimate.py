@@ -66,7 +66,7 @@ class Guess(NamedTuple):
     measure: Measure
 
 
-class Outcome(Enum):
+class ValueOutcome(Enum):
     """What a value means to a condition around it; each has a share of its own magnitude."""
 
     TRUE = 1.0
@@ -75,7 +75,7 @@ class Outcome(Enum):
     NULL = 1e-4
 
     @classmethod
-    def of(cls, value: Datum) -> Outcome:
+    def of(cls, value: Datum) -> ValueOutcome:
         """Return a value's outcome."""
         return cls.NULL if value is None else cls.FALSE if value is False else cls.TRUE
 
@@ -229,18 +229,18 @@ class ColumnOrigins:
             return False
         return key in self.values.measured and bool(self.values.evaluate(expression) == value)
 
-    def outcome(self, written: Any, expression: Any) -> Outcome | None:
+    def outcome(self, written: Any, expression: Any) -> ValueOutcome | None:
         """Return an expression's outcome in every execution that the plan is for, if it has one.
 
         ``written`` is the part of the bound statement that it stands for.
         """
         key = ("outcome", id(written))
         if self.values is None:
-            self._guess_outcome(key, Guess((expression,), lambda v: Outcome.of(v[0]).value))
+            self._guess_outcome(key, Guess((expression,), lambda v: ValueOutcome.of(v[0]).value))
             return None
         try:
             is_measured = key in self.values.measured
-            return Outcome.of(self.values.evaluate(expression)) if is_measured else None
+            return ValueOutcome.of(self.values.evaluate(expression)) if is_measured else None
         except SqlError:
             return None  # It is for the execution to fail, if it comes to that.
 

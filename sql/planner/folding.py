@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
 from sql.binder.labels import without_label
-from sql.planner.estimate import Outcome, is_evaluable
+from sql.planner.estimate import ValueOutcome, is_evaluable
 from sql.planner.walk import called_functions, children, is_decided, rewrite, used_columns, walk
 from sql.types.catalog import BOOL
 
@@ -33,7 +33,7 @@ _WITHOUT_CONDITIONS: Final = frozenset(
 )
 _ENTERED: Final = frozenset((b.BoolExpr, b.CaseExpr, b.CoalesceExpr, b.CallExpr, b.CastExpr))
 _TRUE: Final = b.Const(True, BOOL)  # noqa: FBT003
-_TRUTHS: Final = {Outcome.TRUE: True, Outcome.FALSE: False, Outcome.NULL: None}
+_TRUTHS: Final = {ValueOutcome.TRUE: True, ValueOutcome.FALSE: False, ValueOutcome.NULL: None}
 
 
 def folded(bound: b.BoundStatement, origins: ColumnOrigins) -> b.BoundStatement:
@@ -113,13 +113,16 @@ class _Folder:
 
     def _junction(self, junction: b.BoolExpr, *, is_filter: bool) -> Any:
         decisive = junction.kind == "or"
-        # An index serves the comparisons of one column together, whichever of them are with NULL.
-        is_mixed = decisive and len(self._columns(junction)) > 1
+        is_mixed = len(self._columns(junction)) > 1
         parts = []
         for operand in junction.operands:
             outcome = self._outcome(operand)
-            if outcome is None and is_mixed and self._compares_with_null(operand):
-                outcome = Outcome.NULL
+            if (
+                outcome is None
+                and decisive
+                and self._compares_with_null(operand, is_mixed=is_mixed)
+            ):
+                outcome = ValueOutcome.NULL
             if outcome is None:
                 part = self._fold(operand, is_filter=is_filter)
             else:
@@ -133,11 +136,14 @@ class _Folder:
                 return b.Const(decisive, BOOL) if is_decided(so_far) else so_far
         return _joined(junction, parts) if parts else b.Const(not decisive, BOOL)
 
-    def _compares_with_null(self, condition: Any) -> bool:
+    def _compares_with_null(self, condition: Any, *, is_mixed: bool) -> bool:
         if type(condition) is not b.CallExpr or not condition.function.strict:
             return False
-        values = (each for each in map(without_label, condition.args) if not self._columns(each))
-        return any(self._outcome(each) is Outcome.NULL for each in values)
+        args = list(map(without_label, condition.args))
+        if not is_mixed and b.ColumnVar in map(type, args):
+            return False  # An index serves the comparisons of one column together anyway.
+        values = (each for each in args if not self._columns(each))
+        return any(self._outcome(each) is ValueOutcome.NULL for each in values)
 
     def _case(self, case: b.CaseExpr, *, is_filter: bool) -> Any:
         """Return the branch that is taken, if all tests up to its own are known."""
@@ -145,7 +151,7 @@ class _Folder:
         is_known = True
         for test, result in case.whens:
             outcome = self._outcome(test, case.operand)
-            if outcome is Outcome.TRUE:
+            if outcome is ValueOutcome.TRUE:
                 taken = result
                 break
             if outcome is None and not _is_decidable(_over(test, case.operand)):
@@ -162,16 +168,16 @@ class _Folder:
         args = coalesce.args
         outcomes = list(map(self._outcome, args[:-1]))
         first = next(
-            (n for n, each in enumerate(outcomes) if each is not Outcome.NULL), len(outcomes)
+            (n for n, each in enumerate(outcomes) if each is not ValueOutcome.NULL), len(outcomes)
         )
         if (first == len(outcomes) or outcomes[first]) and args[first].type is coalesce.type:
             return self._fold(args[first])
         return _with(coalesce, args=self._each(args[first:] if first else args))
 
-    def _outcome(self, expression: Any, operand: Any = None) -> Outcome | None:
+    def _outcome(self, expression: Any, operand: Any = None) -> ValueOutcome | None:
         """Return what an expression is in all executions of the plan, None if that is open."""
         if type(expression) is b.Const:
-            return Outcome.of(expression.value)
+            return ValueOutcome.of(expression.value)
         if self._columns(expression):
             return None
         whole = _over(expression, operand)

@@ -146,6 +146,8 @@ def test_a_comparison_with_null_leaves_an_or(db: Runner) -> None:
     query = Prepared(db, "select id from t where n = $1 or id + n = $2")
     assert query.access(7, None) == "Index Only Scan using t_1 on t"
     assert query.access(7, 20) == "Seq Scan on t"
+    query = Prepared(db, "select id from t where n = $1 or n::numeric = $2")
+    assert query.access(7, None) == "Index Only Scan using t_1 on t"
 
 
 @pytest.mark.parametrize(
