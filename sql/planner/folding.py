@@ -97,6 +97,8 @@ class _Folder:
                 return _with(expression, args=self._each(expression.args))
             case b.CastExpr():
                 return _with(expression, operand=self._fold(expression.operand))
+            case _:
+                pass
         return rewrite(expression, self.in_plan)
 
     def _columns(self, expression: Any) -> set[int]:

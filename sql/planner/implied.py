@@ -63,4 +63,6 @@ def _for(column: Any, link: Any, equality: b.CallExpr) -> b.CallExpr | None:
     if own.type.base is not column.type.base:
         wanted = column.type.base, operator.right
         operator = next((o for o in REGISTRY.operators["="] if (o.left, o.right) == wanted), None)
-    return operator and b.CallExpr(operator.function, (column, value), equality.type, operator)
+    if operator is None:
+        return None
+    return b.CallExpr(operator.function, (column, value), equality.type, operator)

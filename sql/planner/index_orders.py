@@ -62,6 +62,8 @@ def indexed_column(
             return found and found._replace(has_nulls=has_nulls)
         case b.TableScan():
             return _in_table(plan, column, conditions)
+        case _:
+            pass
     return None
 
 

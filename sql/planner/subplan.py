@@ -221,7 +221,7 @@ class SubPlan:
     async def _evaluate_compiled(self, context: ExecutionContext) -> Any:
         """Do as ``evaluate`` in a compiled plan. Only the sub-queries of a test are awaited."""
         is_tested = self.kind in {"any", "all"}
-        kept = MISSING if self.correlated else context.cache.get(self, MISSING)
+        kept: Any = MISSING if self.correlated else context.cache.get(self, MISSING)
         if kept is MISSING:
             kept = self._compiled_rows(context)
             if not is_tested:

@@ -92,7 +92,8 @@ def set_rows(node: ProjectSetNode, rows: list[Row], context: ExecutionContext) -
 
 def _side_by_side(iterators: list[Any], node: FunctionScanNode | ProjectSetNode) -> Iterator[Row]:
     if len(iterators) == 1:
-        return iter(iterators[0])
+        only: Iterator[Row] = iter(iterators[0])
+        return only
     widths = [call.width for call in node.calls]
     return iter(lambda: lockstep(iterators, widths), None)
 

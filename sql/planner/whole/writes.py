@@ -55,10 +55,10 @@ def _verifier(node: ModifyNode, policy: LoopCode | None) -> _OfRow:
     def verify_all(row: Row, context: ExecutionContext) -> Row:
         if permit is not None:
             permit(row if complete is None else complete(row, context), context)
-        row = verify(row, context)
+        verified: Row = verify(row, context)
         if check_views is not None:
-            check_views(row, context)
-        return row
+            check_views(verified, context)
+        return verified
 
     return verify_all
 
