@@ -29,6 +29,7 @@ from sql.functions.implementation import (
     register_aggregate,
 )
 from sql.functions.json_members import KEPT_CHARACTERS_MAX, members_of
+from sql.functions.json_objects import changed_object
 from sql.functions.json_writer import (
     is_container,
     json_writer,
@@ -386,7 +387,8 @@ def _exists_all(text: str, keys: ArrayValue) -> bool:
 @implements("jsonb_concat(jsonb,jsonb)")
 def _concat(a: str, b: str) -> str:
     if a[0] == b[0] == "{":
-        return jsonb_canonical(jsonb_level(a) | jsonb_level(b))
+        added = jsonb_level(b)
+        return changed_object(a, added, lambda tree: tree.update(added))
     # The text between an array's brackets is that of its elements.
     head = a[:-1] if a[0] == "[" else f"[{a}"
     tail = b[1:] if b[0] == "[" else f"{b}]"
@@ -400,10 +402,11 @@ def _container(text: str) -> JsonTree:
     return tree
 
 
-def _without(text: str, keys: frozenset[str]) -> str:
+def _without(text: str, keys: frozenset[str | None]) -> str:
+    if text[0] == "{":
+        named = [key for key in keys if key is not None]
+        return changed_object(text, named, lambda tree: [tree.pop(key, None) for key in named])
     tree = _container(text)
-    if isinstance(tree, dict):
-        return jsonb_canonical({key: value for key, value in tree.items() if key not in keys})
     return jsonb_canonical([v for v in tree if not (isinstance(v, str) and v in keys)])
 
 
@@ -502,13 +505,14 @@ class _PathEdit:
 
 
 def _edit(text: str, path: ArrayValue, mode: str, value: str | None, verb: str) -> str:
-    tree = jsonb_level(text)
-    if not isinstance(tree, list | dict):
+    if text[0] not in "[{":
         raise InvalidParameterValue(f"cannot {verb} path in scalar")
-    if not path.elements or (not tree and mode in ("delete", "replace")):
+    if not path.elements or (text in ("[]", "{}") and mode in ("delete", "replace")):
         return text
-    new = None if value is None else msgspec.Raw(value.encode())
-    return jsonb_canonical(_PathEdit(path, mode, new).apply(tree))
+    edit = _PathEdit(path, mode, None if value is None else msgspec.Raw(value.encode()))
+    if text[0] == "{" and path.elements[0] is not None:
+        return changed_object(text, path.elements[:1], edit.apply)
+    return jsonb_canonical(edit.apply(jsonb_level(text)))
 
 
 @implements("jsonb_delete_path(jsonb,_text)")

@@ -22,6 +22,7 @@ from sql.errors import (
     ProgramLimitExceeded,
 )
 from sql.functions.json_functions import element, is_index, member
+from sql.functions.json_objects import changed_object
 from sql.functions.registry import Function
 from sql.types.array import (
     DIMENSIONS_MAX,
@@ -252,8 +253,10 @@ def set_jsonb(old: str | None, value: str | None, *path: Datum) -> str:
     """Set a member by keys (str) and indexes (int); NULL is stored as JSON's null. 22004, 22023."""
     if any(step is None for step in path):
         raise NullValueNotAllowed("jsonb subscript in assignment must not be null")
-    tree = _MISSING if old is None else jsonb_level(old)
     new = None if value is None else msgspec.Raw(value.encode())
+    if old is not None and old[0] == "{":
+        return changed_object(old, [str(path[0])], lambda tree: _step_into(tree, path, new))
+    tree = _MISSING if old is None else jsonb_level(old)
     return jsonb_canonical(_step_into(tree, path, new))
 
 

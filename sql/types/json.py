@@ -71,6 +71,11 @@ def in_key_order(keys: Iterable[str]) -> list[str]:
     return ordered
 
 
+def key_place(key: str) -> tuple[int, str]:
+    """Return what a key is compared by in that order."""
+    return len(key) if key.isascii() else len(key.encode()), key
+
+
 def _encoded_object(pairs: list[tuple[str, JsonTree]]) -> msgspec.Raw:
     """Write an object as soon as it is read: a tree of all would take ten times the memory.
 

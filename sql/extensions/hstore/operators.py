@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from sql.extensions.hstore.value import MODULE, Hstore, as_dict, fetch, from_mapping
+from sql.extensions.hstore.value import MODULE, Hstore, as_dict, fetch, merged
 from sql.types.array import ArrayValue
 
 _MATCHING: Final = "RESTRICT = matchingsel, JOIN = matchingjoinsel"
@@ -65,7 +65,7 @@ def _without_pairs(store: Hstore, other: Hstore) -> Hstore:
 
 @MODULE.function("hs_concat(hstore, hstore) RETURNS hstore")
 def _joined(left: Hstore, right: Hstore) -> Hstore:
-    return from_mapping(as_dict(left) | as_dict(right))
+    return merged(left, right)
 
 
 @MODULE.function("hs_contains(hstore, hstore) RETURNS boolean")

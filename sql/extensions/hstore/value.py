@@ -7,6 +7,7 @@ order: by their length in bytes, then by those. A row holds the two as lists. An
 
 import re
 import struct
+from bisect import bisect_left
 from collections.abc import Iterable, Mapping
 from itertools import accumulate
 from typing import Final
@@ -17,7 +18,7 @@ from sql.functions.hashing import hash_bytes
 from sql.types.binary import bad_format, too_short
 from sql.types.catalog import TEXT
 from sql.types.io import binary_input
-from sql.types.json import in_key_order
+from sql.types.json import in_key_order, key_place
 from sql.types.methods import KeySubscripts, Order, Storage, TypeMethods, bytes_key
 
 Pair = tuple[str, str | None]
@@ -26,6 +27,10 @@ EMPTY: Final[Hstore] = ((), ())
 PAIRS_MAX: Final = 0x3FFFFFFF // 40
 """As in PostgreSQL, where a pair takes 40 bytes while it is read."""
 
+_SEARCHED_MAX: Final = 64
+"""Among more keys, bisection is quicker than looking at each."""
+_INSERTED_MAX: Final = 8
+"""More pairs are sorted together with the others."""
 _BLANKS: Final = re.compile(r"[ \t\n\r\f]*")
 _QUOTED: Final = r'"((?:[^"\\]++|\\.)*+)"'
 _KEY: Final = re.compile(_QUOTED + r'|(?!")((?:[^\\= \t\n\r\f]++|\\.)++)', re.DOTALL)
@@ -61,13 +66,28 @@ def as_dict(store: Hstore) -> dict[str, str | None]:
 def fetch(store: Hstore, key: str) -> str | None:
     """Return a key's value, None also if there is no such key."""
     keys, values = store
-    return values[keys.index(key)] if key in keys else None
+    if len(keys) <= _SEARCHED_MAX:
+        return values[keys.index(key)] if key in keys else None
+    at = bisect_left(keys, key_place(key), key=key_place)
+    return values[at] if keys[at : at + 1] == (key,) else None
+
+
+def merged(store: Hstore, other: Hstore) -> Hstore:
+    """Return the pairs of both; the other's value counts where both have a key."""
+    keys, values = store
+    if len(keys) <= _SEARCHED_MAX or len(other[0]) > _INSERTED_MAX:
+        return from_mapping(as_dict(store) | as_dict(other))
+    for key, value in zip(*other, strict=True):
+        at = bisect_left(keys, key_place(key), key=key_place)
+        behind = at + (keys[at : at + 1] == (key,))
+        keys, values = (*keys[:at], key, *keys[behind:]), (*values[:at], value, *values[behind:])
+    return keys, values
 
 
 def _put(store: Hstore | None, value: str | None, key: str | None) -> Hstore:
     if key is None:
         raise NullValueNotAllowed("hstore subscript in assignment must not be null")
-    return from_mapping({**as_dict(store or EMPTY), key: value})
+    return merged(store or EMPTY, ((key,), (value,)))
 
 
 class _Reader:
