@@ -29,6 +29,7 @@ from sql.catalog.descriptor import (
     Table,
     View,
 )
+from sql.catalog.long_lists import has_long_lists, with_lists_of, without_lists
 from sql.catalog.snapshot import name_place
 from sql.catalog.user_types import make_known
 from sql.errors import (
@@ -75,11 +76,16 @@ class CatalogChange(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
     def encode(self, timestamp: int = 0) -> bytes:
         """Return the payload of a metadata log entry, with a timestamp if one is given."""
         change = msgspec.structs.replace(self, timestamp=timestamp) if timestamp else self
-        return bytes((FORMAT_VERSION,)) + _ENCODER.encode(change)
+        payload = bytes((FORMAT_VERSION,)) + _ENCODER.encode(change)
+        if timestamp and any(map(has_long_lists, change.puts)):
+            _last_encoded[:] = [(payload, change)]
+        return payload
 
 
 _ENCODER: Final = msgspec.msgpack.Encoder()
 _DECODER: Final = msgspec.msgpack.Decoder(CatalogChange)
+_last_encoded: Final[list[tuple[bytes, CatalogChange]]] = []
+"""The last change with long lists that this process has proposed, until it applies that."""
 
 
 def decode_change(payload: bytes) -> CatalogChange:
@@ -90,7 +96,12 @@ def decode_change(payload: bytes) -> CatalogChange:
     if not payload or payload[0] != FORMAT_VERSION:
         version = payload[0] if payload else None
         raise ValueError(f"catalog change of unknown format version {version}")
-    return _DECODER.decode(memoryview(payload)[1:])
+    if not _last_encoded or _last_encoded[0][0] != payload:
+        return _DECODER.decode(memoryview(payload)[1:])
+    _, own = _last_encoded.pop()
+    short = msgspec.structs.replace(own, puts=tuple(map(without_lists, own.puts)))
+    decoded = _DECODER.decode(_ENCODER.encode(short))
+    return msgspec.structs.replace(decoded, puts=tuple(map(with_lists_of, decoded.puts, own.puts)))
 
 
 def apply_change(snapshot: CatalogSnapshot, change: CatalogChange, index: int) -> CatalogSnapshot:

@@ -49,6 +49,7 @@ if TYPE_CHECKING:
 DescriptorT = TypeVar("DescriptorT", bound=Descriptor)
 KeyT = TypeVar("KeyT")
 _NOTHING: Final[frozenset[Never]] = frozenset()
+_PARTS_KEY: Final = "_nodedb_parts"
 BUILTIN_SCHEMA_NAMES: Final = {
     "pg_catalog": PG_CATALOG_ID,
     "information_schema": INFORMATION_SCHEMA_ID,
@@ -109,6 +110,35 @@ def constraint_names(table: Table) -> set[str]:
     if table.primary_name:
         names.add(table.primary_name)
     return names
+
+
+class _Parts(NamedTuple):
+    """What a snapshot finds inside a descriptor."""
+
+    ids: frozenset[int]
+    indexes: frozenset[tuple[int, str, int]]
+    """Each index's schema, name and OID."""
+    constraints: frozenset[tuple[int, str]]
+    """Each constraint's schema and name."""
+
+
+_NO_PARTS: Final = _Parts(_NOTHING, _NOTHING, _NOTHING)
+
+
+def _parts_of(owner: Descriptor | None) -> _Parts:
+    if owner is None:
+        return _NO_PARTS
+    found: _Parts | None = owner.__dict__.get(_PARTS_KEY)
+    if found is None:
+        ids = frozenset(_part_ids(owner))
+        if isinstance(owner, Table):
+            indexes = frozenset([(owner.schema_id, name, oid) for name, oid in _indexes(owner)])
+            names = frozenset([(owner.schema_id, name) for name in constraint_names(owner)])
+            found = _Parts(ids, indexes, names)
+        else:
+            found = _Parts(ids, _NOTHING, _NOTHING) if ids else _NO_PARTS
+        owner.__dict__[_PARTS_KEY] = found
+    return found
 
 
 def name_place(descriptor: Descriptor) -> tuple[str, int, str]:
@@ -243,22 +273,23 @@ class CatalogSnapshot:
         if schema_version != self.schema_version:
             # A committed change, not what a transaction sees of its own.
             put_list = [d.committed() if isinstance(d, Enum) else d for d in put_list]
+        after: dict[int, AnyDescriptor | None] = dict.fromkeys(deletes)
+        after |= {descriptor.id: descriptor for descriptor in put_list}
+        changes = [(number, self._by_id.get(number), now) for number, now in after.items()]
         touched: set[type] = set()
-        replaced: dict[int, AnyDescriptor] = {}
-        for descriptor_id in [*deletes, *(d.id for d in put_list)]:
-            old = new._by_id.pop(descriptor_id)
+        for number, old, now in changes:
             if old is not None:
                 touched.add(type(old))
-                replaced[descriptor_id] = old
-                new._forget(old)
-        for descriptor in put_list:
-            touched.add(type(descriptor))
-            old = new._by_id.get(descriptor.id) or replaced.pop(descriptor.id, None)
-            new._by_id[descriptor.id] = descriptor
-            new._remember(descriptor)
-            new._regroup(descriptor.id, old, descriptor)
-        for descriptor_id, old in replaced.items():
-            new._regroup(descriptor_id, old, None)
+                new._forget(old, _parts_of(now))
+                if now is None:
+                    new._by_id.pop(number)
+                    new._regroup(number, old, None)
+        for number, old, now in changes:
+            if now is not None:
+                touched.add(type(now))
+                new._by_id[number] = now
+                new._remember(now, _parts_of(old))
+                new._regroup(number, old, now)
         new._of_kind = {
             k: found for k, found in self._of_kind.items() if touched.isdisjoint(_classes_of(k))
         }
@@ -297,9 +328,16 @@ class CatalogSnapshot:
         """What a snapshot shares with those ``within`` it, and with no other."""
         return self._relations
 
-    def _remember(self, descriptor: AnyDescriptor) -> None:
-        for oid in _part_ids(descriptor):
+    def _remember(self, descriptor: AnyDescriptor, known: _Parts) -> None:
+        """Enter a descriptor's names, and those of its parts that are not ``known``."""
+        parts = _parts_of(descriptor)
+        for oid in parts.ids - known.ids:
             self._part_owners[oid] = descriptor.id
+        for schema_id, name, oid in parts.indexes - known.indexes:
+            self._index_names[schema_id, name] = oid
+            self._index_tables[oid] = descriptor.id
+        for key in parts.constraints - known.constraints:
+            self._constraints[key] = (self._constraints.get(key) or 0) + 1
         match descriptor:
             case Database():
                 self._databases[descriptor.name] = descriptor.id
@@ -315,17 +353,18 @@ class CatalogSnapshot:
         if isinstance(descriptor, TypeDescriptor):
             for oid in descriptor.type_oids:
                 self._type_owners[oid] = descriptor.id
-        if isinstance(descriptor, Table):
-            for name, oid in _indexes(descriptor):
-                self._index_names[descriptor.schema_id, name] = oid
-                self._index_tables[oid] = descriptor.id
-            for name in constraint_names(descriptor):
-                key = descriptor.schema_id, name
-                self._constraints[key] = (self._constraints.get(key) or 0) + 1
 
-    def _forget(self, descriptor: AnyDescriptor) -> None:
-        for oid in _part_ids(descriptor):
+    def _forget(self, descriptor: AnyDescriptor, kept: _Parts) -> None:
+        """Remove a descriptor's names, and those of its parts that are not ``kept``."""
+        parts = _parts_of(descriptor)
+        for oid in parts.ids - kept.ids:
             self._part_owners.pop(oid)
+        for schema_id, name, oid in parts.indexes - kept.indexes:
+            _forget(self._index_names, (schema_id, name), oid)
+            self._index_tables.pop(oid)
+        for key in parts.constraints - kept.constraints:
+            if count := (self._constraints.pop(key) or 0) - 1:
+                self._constraints[key] = count
         match descriptor:
             case Database():
                 _forget(self._databases, descriptor.name, descriptor.id)
@@ -342,14 +381,6 @@ class CatalogSnapshot:
         if isinstance(descriptor, TypeDescriptor):
             for oid in descriptor.type_oids:
                 self._type_owners.pop(oid)
-        if isinstance(descriptor, Table):
-            for name, oid in _indexes(descriptor):
-                _forget(self._index_names, (descriptor.schema_id, name), oid)
-                self._index_tables.pop(oid)
-            for name in constraint_names(descriptor):
-                key = descriptor.schema_id, name
-                if count := (self._constraints.pop(key) or 0) - 1:
-                    self._constraints[key] = count
 
     def get(self, descriptor_id: int) -> AnyDescriptor | None:
         """Return any descriptor by id."""

@@ -7,15 +7,18 @@ from msgspec.structs import replace
 
 from sql.catalog.changes import (
     Author,
+    CatalogChange,
     CatalogOverlay,
     IdAllocator,
     apply_change,
     decode_change,
 )
-from sql.catalog.descriptor import FIRST_USER_ID, Role, Schema
+from sql.catalog.descriptor import FIRST_USER_ID, AclItem, Partitioning, Role, Schema
+from sql.catalog.partitions import PartitionEntry
 from sql.catalog.snapshot import CatalogSnapshot
 from sql.ddl.bootstrap import bootstrap_catalog
 from sql.errors import DuplicateSchema, SerializationFailure
+from tests.lib.catalog_fixture import make_table
 
 
 @pytest.fixture
@@ -97,6 +100,21 @@ def test_change_survives_its_encoding(base):
     assert applied.schema_version == 9
     assert applied.schema(5, "s").version == 1
     assert applied.get(2201) is None
+
+
+def test_long_lists_are_taken_over_from_the_change_that_was_encoded(base):
+    acl = tuple(AclItem(number, 10, "r") for number in range(100))
+    entries = tuple(PartitionEntry(table_id=n, lower=(str(n),), upper=(1,)) for n in range(100))
+    partitioning = Partitioning(strategy="range", keys=(), partitions=entries)
+    table = replace(make_table("p", [], [], table_id=20000), acl=acl, partitioning=partitioning)
+    change = CatalogChange(puts=(table, schema(20001)))
+    payload = change.encode(7)
+    assert decode_change(CatalogChange().encode()) == CatalogChange()
+    own, elsewhere = decode_change(payload), decode_change(payload)
+    assert own == elsewhere == replace(change, timestamp=7)
+    assert own.puts[0].partitioning.partitions is entries
+    assert own.puts[0].acl is acl
+    assert elsewhere.puts[0].acl is not acl
 
 
 def test_unknown_format_is_refused(base):
