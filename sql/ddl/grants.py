@@ -5,7 +5,6 @@ Source: PostgreSQL docs, "GRANT", "REVOKE", "ALTER DEFAULT PRIVILEGES", "Privile
 
 from __future__ import annotations
 
-from functools import partial
 from typing import TYPE_CHECKING, Final
 
 import msgspec
@@ -165,13 +164,13 @@ def _all_in_schemas(env: DdlEnvironment, statement: Grant) -> list[AnyDescriptor
         schema_id = env.catalog.explicit_schema_id(QualifiedName("", name.name))
         if schema_id is None:
             raise InvalidSchemaName(f'schema "{name.name}" does not exist')
-        members = partial(env.overlay.snapshot.members, inside(schema_id))
+        members, group = env.overlay.snapshot.members, inside(schema_id)
         if statement.kind in ROUTINE_KINDS:
-            result += (each for each in members(Routine) if is_of_kind(each, statement.kind))
+            result += (each for each in members(group, Routine) if is_of_kind(each, statement.kind))
         elif statement.kind == "sequence":
-            result += members(Sequence)
+            result += members(group, Sequence)
         else:
-            result += (*members(Table), *members(View))
+            result += (*members(group, Table), *members(group, View))
     return result
 
 
