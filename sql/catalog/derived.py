@@ -15,9 +15,7 @@ import msgspec
 
 from sql.catalog.descriptor import (
     AnyDescriptor,
-    Relation,
     Schema,
-    Sequence,
     StoredQuery,
     Table,
     View,
@@ -75,13 +73,6 @@ def _kept(
         values[key] = compute(snapshot)
     result: ValueT = values[key]
     return result
-
-
-def relations(snapshot: CatalogSnapshot) -> Iterator[Relation]:
-    """Yield all tables, then views, then sequences, each in id order."""
-    yield from snapshot.all(Table)
-    yield from snapshot.all(View)
-    yield from snapshot.all(Sequence)
 
 
 def contents(snapshot: CatalogSnapshot, *database_ids: int) -> list[AnyDescriptor]:
