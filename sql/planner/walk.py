@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import fields, replace
 from functools import cache
+from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
 
@@ -29,6 +30,7 @@ _TREE_CLASSES: Final = frozenset(
 _LEAVES: Final = frozenset((b.Const, b.ParameterRef, b.ColumnVar, b.OutputColumn))
 _VALUES: Final = frozenset((b.Const, b.ParameterRef))
 _CLOSED: Final = frozenset((b.SubqueryExpr, b.CteDefinition))
+_PLAIN: Final = frozenset((str, int, bool))
 LIST_MIN: Final = 9
 """So many equalities with one column are a list."""
 
@@ -54,12 +56,18 @@ def _child_fields(cls: Any) -> tuple[str, ...]:
     return tuple(f.name for f in fields(cls) if f.name not in skipped)
 
 
+@cache
+def _child_values(cls: Any) -> Callable[[Any], Any]:
+    """Return what gives the values of those fields: a tuple, or the only one."""
+    names = _child_fields(cls)
+    return attrgetter(*names) if names else lambda _node: ()
+
+
 def children(node: Any) -> list[Any]:
     """Return the bound expressions, plans and columns directly below."""
     found: list[Any] = []
     if type(node) in _TREE_CLASSES:
-        for name in _child_fields(_class(node)):
-            _add_nodes(getattr(node, name), found)
+        _add_nodes(_child_values(_class(node))(node), found)
     return found
 
 
@@ -71,7 +79,7 @@ def _add_nodes(value: Any, found: list[Any]) -> None:
         for item in value:
             if type(item) in _TREE_CLASSES:
                 found.append(item)
-            else:
+            elif item is not None and type(item) not in _PLAIN:
                 _add_nodes(item, found)
     elif isinstance(value, dict):
         for item in value.values():

@@ -380,6 +380,9 @@ async def _validate_foreign_key(
     if is_divided or not all(_may_read_all(catalog, each) for each in (table, parent)):
         await validate_by_lookups(session, table, foreign_key)
         return
+    # Migrations add most keys to empty tables, where planning the join would be all of the work.
+    if not await any_row(session, table, lambda _row, _context: True):
+        return
     pairs = [
         (table.columns[own].name, parent.columns[other].name)
         for own, other in zip(foreign_key.columns, foreign_key.referenced_columns, strict=True)
