@@ -211,7 +211,11 @@ def _step_into(
     if isinstance(tree, msgspec.Raw):
         tree = jsonb_level(tree)
     elif tree is _MISSING:
-        tree = [] if isinstance(step, int) else {}
+        # Below the top, PostgreSQL takes a text for an index too, and a negative one for 0.
+        is_array = is_index(str(step)) if level else isinstance(step, int)
+        if is_array and level and int(step) < 0:
+            return [_step_into(_MISSING, path, value, level + 1)]
+        tree = [] if is_array else {}
     if isinstance(tree, dict):
         key = str(step)
         tree[key] = _step_into(tree.get(key, _MISSING), path, value, level + 1)

@@ -68,3 +68,10 @@ def test_pairs_are_merged_into_a_long_hstore_in_their_order() -> None:
         store, model = merged(store, from_mapping(added)), model | added
         assert store == from_mapping(model)
         assert fetch(store, key := chance.choice(keys)) == model.get(key)
+
+
+def test_a_missing_container_below_the_top_is_an_array_if_its_step_reads_as_an_index() -> None:
+    assert set_jsonb("{}", "7", "a", "1") == '{"a": [null, 7]}'
+    assert set_jsonb("{}", "7", "a", -2, "b") == '{"a": [{"b": 7}]}'
+    assert set_jsonb("{}", "7", "a", "1 ") == '{"a": {"1 ": 7}}'
+    assert set_jsonb(None, "7", "1", "0") == '{"1": [7]}'
