@@ -20,6 +20,7 @@ SECONDS = 90
 ROWS = 5000
 STEPS = 20
 SUMMARY = "SELECT count(*), sum(n) FROM big"
+UPDATE = "UPDATE big SET n = 1"
 NONE, ALL = [(ROWS, 0)], [(ROWS, ROWS)]
 SLOT = "SELECT pg_create_logical_replication_slot('s', 'test_decoding')"
 CHANGES = "SELECT data FROM pg_logical_slot_get_changes('s', NULL, NULL)"
@@ -43,8 +44,11 @@ def braked_cluster(directory, monkeypatch, shape, *canaries):
 
 
 @contextlib.contextmanager
-def amid_commit(cluster):
-    """Keep an UPDATE of all rows half applied. Yields a pool, and a wait for further steps."""
+def amid_commit(cluster, block=None):
+    """Keep an UPDATE of all rows half applied. Yields a pool, and a wait for further steps.
+
+    It is made in the session ``block``, if one is given, where the server cannot try it again.
+    """
     brake = cluster.nodes[0].store.with_name("brake")
     brake.touch()
 
@@ -53,7 +57,11 @@ def amid_commit(cluster):
         wait_for(lambda: brake.stat().st_size >= until or unless(), SECONDS, "further steps")
 
     with ThreadPoolExecutor(8) as pool:
-        update = pool.submit(query, cluster.nodes[0], "UPDATE big SET n = 1")
+        if block is None:
+            update = pool.submit(query, cluster.nodes[0], UPDATE)
+        else:
+            block.execute(f"BEGIN; {UPDATE}")
+            update = pool.submit(block.execute, "COMMIT")
         try:
             take_steps()
             yield pool, take_steps
@@ -190,3 +198,24 @@ def test_canary_a_follower_reads_a_time_amid_a_staged_commit(tmp_path, monkeypat
         pytest.raises(AssertionError, match="a later commit"),
     ):
         check_the_past(cluster)
+
+
+def test_a_second_group_comes_amid_a_staged_commit(tmp_path, monkeypatch):
+    """The switch ends the commit, and no reader of the new coordination finds its rows."""
+    with braked_cluster(tmp_path, monkeypatch, "one group") as cluster:
+        leader, seen = cluster.leader(), []
+
+        def reads_with_two_groups():
+            with contextlib.suppress(errors.OperationalError):
+                is_switched = "several data groups" in leader.log()
+                seen.append(query(leader, SUMMARY))
+                return is_switched
+            return False
+
+        with pytest.raises(errors.SerializationFailure), amid_commit(cluster, leader.connect()):
+            query(leader, "ALTER GROUP 1 SPLIT")
+            wait_for(reads_with_two_groups, SECONDS, "read with two groups")
+        assert [each for each in seen if each != NONE] == []
+        for node in cluster.nodes:
+            ((moment,),) = query(node, NOW)
+            assert query(node, f"{SUMMARY} AS OF SYSTEM TIME '{moment}'") == NONE
