@@ -728,6 +728,7 @@ class Connection:
         if answer is None:
             return False
         decoder.skip(messages)
+        session.note_spared_portal(bind.statement, formats)
         columns = answer.columns
         shape = None
         if columns is not None:
@@ -820,6 +821,8 @@ class Connection:
         self.steps += 1
         out = self.out
         status = session.quiet_status()
+        if status != b"I" and template is not None:
+            session.note_spared_portal(template.statement, template.result_formats)
         if (columns := fast_path.columns) is None:
             head = b"" if template is None else template.head
             if status and not out:

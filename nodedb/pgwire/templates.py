@@ -83,6 +83,7 @@ class Template:
         "head",
         "repeat_parse",
         "result_formats",
+        "statement",
     )
 
     def __init__(
@@ -112,6 +113,7 @@ class Template:
         self.formats: Sequence[int] = codes
         self.result_formats: Sequence[int] = bind.result_formats
         self.fast_path = fast_path
+        self.statement = bind.statement
         self.head = head
         self.encode = encode
         self.repeat_parse: Callable[[], None] | None = None

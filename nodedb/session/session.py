@@ -29,7 +29,7 @@ from nodedb.session.context.api import (
 )
 from nodedb.session.context.leftovers import LONG_TEXT_CHARACTERS, free_gradually
 from nodedb.session.context.long_parameters import decode_long
-from nodedb.session.context.portals import close_execution, rewind
+from nodedb.session.context.portals import rewind
 from nodedb.session.context.prepared import ParsedSimple, Portal, PreparedStatement, declared_types
 from nodedb.session.execution import admission, constraints, cursors, preparing, restart
 from nodedb.session.fast_path import waiting
@@ -207,8 +207,7 @@ class Session:
         """Parse a simple query."""
         self.request.begin(text)
         self._forget_statement("")
-        if "" in self._portals:
-            self._portals.close("")
+        self._portals.close_unnamed()
         parsed = self._simple.parse(text)
         if self._settings.logs_statements:
             self.request.log.note_simple(text, parsed)
@@ -220,7 +219,13 @@ class Session:
 
     def query_fast_path(self, text: str) -> tuple[FastStatement, tuple[Datum, ...]] | None:
         """Return the fast path of a simple query that has run before, and its literals."""
-        return self._simple.fast_path(text)
+        found = self._simple.fast_path(text)
+        if found is not None:  # Whichever path runs it, a simple query ends what is unnamed.
+            if "" in self.context.prepared:
+                self._forget_statement("")
+            if self._block.state != "idle":
+                self._portals.close_unnamed()
+        return found
 
     async def execute_simple(self, statement: ParsedSimple, *, is_last: bool) -> Result:
         """Run one statement of a simple query."""
@@ -302,6 +307,14 @@ class Session:
             session.is_running = False
         return fast_path
 
+    def note_spared_portal(self, statement: str, result_formats: Sequence[int]) -> None:
+        """Note that a statement has run to its end, as if in the unnamed portal."""
+        portals = self._portals
+        if "" in portals:
+            portals.close("")
+        if self._block.state == "open" and (prepared := self.context.prepared.get(statement)):
+            portals.spared = prepared, result_formats
+
     def parse_repeater(self) -> Callable[[], None]:
         """Return what makes the present unnamed statement the unnamed one again."""
         return partial(self._set_unnamed, self.context.prepared[""])
@@ -369,9 +382,7 @@ class Session:
             if portal in self._portals:
                 raise DuplicateCursor(f'cursor "{portal}" already exists')
         else:
-            old = self._portals.pop("", None)
-            if old is not None and old.execution is not None:
-                close_execution(old)
+            self._portals.close_unnamed()
         if prepared.plan is not None:
             while await admission.has_waited_for(session, preparing.plan(session, prepared)):
                 pass
@@ -403,6 +414,11 @@ class Session:
 
     def _portal(self, name: str) -> Portal:
         """Find a portal. Raises InvalidCursorName (34000)."""
+        if self._portals.spared is not None:
+            (prepared, formats), self._portals.spared = self._portals.spared, None
+            spared = Portal("", prepared, (), _spread(formats, prepared.columns))
+            spared.finished, spared.position = True, 1
+            self._portals.keep(spared)
         found = self._portals.get(name)
         if found is None:
             raise InvalidCursorName(f'portal "{name}" does not exist')
@@ -453,7 +469,10 @@ class Session:
 
     async def close_portal(self, name: str) -> None:
         """Forget a portal."""
-        self._portals.close(name)
+        if name:
+            self._portals.close(name)
+        else:
+            self._portals.close_unnamed()
 
     async def sync(self) -> None:
         """End of an extended-query batch: the implicit transaction commits."""

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 PREALLOCATED: Final = 32
 PREALLOCATED_MAX: Final = 1024
 BUSY_SECONDS: Final = 0.5
-"""Where reservations are paced, one that follows another within this time is twice as long."""
+"""In a cluster, a reservation that follows another within this time is twice as long."""
 
 
 class RunningSequence:

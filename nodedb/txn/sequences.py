@@ -3,8 +3,7 @@
 A sequence's value is one key of the data group, written ``PREALLOCATED`` values ahead, so most
 calls touch memory only; a crash skips what was reserved and not used, as in PostgreSQL ("Sequence
 Manipulation Functions": gaps may occur). A clean stop or hand-over writes the exact values back.
-Compiled plans cannot wait for that write, so they have it made in the background, and for more
-values while they keep running out.
+Compiled plans cannot wait for that write, so they have the reservation filled up in the background.
 
 CREATE SEQUENCE, ALTER SEQUENCE and TRUNCATE RESTART IDENTITY give a sequence a new storage id, as
 PostgreSQL gives it a new file. Until their transaction commits its value lives in memory only
@@ -29,7 +28,7 @@ from nodedb.kv.log_commands import RowWrites, encode_log_command
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.storage.key_codec import prefix_end
 from nodedb.txn.liveness.calls import in_background
-from nodedb.txn.running_sequence import PREALLOCATED, PREALLOCATED_MAX, RunningSequence
+from nodedb.txn.running_sequence import PREALLOCATED_MAX, RunningSequence
 from sql.errors import NumericValueOutOfRange, SqlError
 
 if TYPE_CHECKING:
@@ -171,8 +170,6 @@ class Sequences:
             self.home_value_count += drawn is not None
         else:
             drawn = self.draw_reserved(sequence, 1)
-            if drawn is None:  # If reservations keep running out, they grow as in a cluster.
-                running.pace(self._manager.replicator.now())
         return None if drawn is None else (drawn[0], put_back)
 
     async def draw_here(self, sequence: Sequence, wanted: int) -> tuple[int, int]:
@@ -219,10 +216,10 @@ class Sequences:
                 raise LeaderChanged
             # The entry goes to every process, and every session that draws waits for it.
             running.pace(manager.replicator.now())
-        elif running.ahead > PREALLOCATED:
-            running.pace(manager.replicator.now())
         before, count = running.remaining, wanted * -(-running.ahead // wanted)
-        first, count = running.stretch(sequence, before + count)
+        # A standalone node only fills its reservation up, so that a crash skips no more than that.
+        total = before + count if manager.coordination.shares_sequences else count
+        first, count = running.stretch(sequence, total)
         ahead = RunningSequence(first + (count - 1) * sequence.increment, is_called=True)
         generation = running.generation
         with running.writing():

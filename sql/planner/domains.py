@@ -15,9 +15,11 @@ from sql.binder.statement import bind_expression
 from sql.catalog.standard_domains import domain_of
 from sql.catalog.user_types import Domain
 from sql.errors import CheckViolation, FeatureNotSupported, NotNullViolation, UndefinedObject
+from sql.executor.at_once import GivesUp
 from sql.functions.context import ExecutionContext
 from sql.functions.reg import RegResolver
 from sql.planner.codegen import row_function
+from sql.planner.walk import is_volatile
 from sql.types.base import Datum, SqlType
 from sql.types.catalog import known_type
 
@@ -79,4 +81,13 @@ def compile_check(
             "functions that wait are not supported in the check constraint of a domain",
             hint="Call it from a function of your own.",
         )
-    return compiled.call
+    if not is_volatile(bound):
+        return compiled.call
+
+    def check_once(value: Datum, context: ExecutionContext) -> bool | None:
+        if context.allowance is not None:
+            raise GivesUp  # A compiled plan may run twice, and does not know of domains' checks.
+        holds: bool | None = compiled.call(value, context)
+        return holds
+
+    return check_once

@@ -558,6 +558,39 @@ sync
 """.strip("\n").split("\n\n")
 
 
+def _after_fast_path(statement: str, *steps: str) -> str:
+    """Make a script in which a statement is repeated in a block until it needs no portal."""
+    repeated = ["bind - s 1", "describe -", "execute - 0", "sync"] * 7
+    lines = ["query BEGIN", "parse all SELECT id FROM t ORDER BY id", f"parse s {statement}"]
+    return "\n".join([*lines, "sync", *repeated, *steps, "describe -", "execute - 0", "sync"])
+
+
+_SUSPENDED: Final = ("bind - all", "execute - 2", "sync")
+_QUERY: Final = "SELECT v FROM t WHERE id > 5 ORDER BY id"
+SCRIPTS.extend(
+    (
+        _after_fast_path(_QUERY, "execute - 1", "sync"),
+        _after_fast_path("SELECT v FROM t WHERE id = 5"),
+        _after_fast_path("UPDATE t SET v = v + 1 WHERE id > 5"),
+        _after_fast_path("UPDATE t SET v = v + 1 WHERE id > 5 RETURNING v"),
+        _after_fast_path(_QUERY, *_SUSPENDED, "bind - s", "execute - 0", "sync"),
+        _after_fast_path(_QUERY, "close -"),
+        _after_fast_path(_QUERY, "query COMMIT", "query BEGIN"),
+        _after_fast_path(_QUERY, "parse c COMMIT AND CHAIN", "bind p c", "execute p 0", "sync"),
+        _after_fast_path(
+            _QUERY,
+            *["query SELECT v FROM t WHERE id = 5"] * 3,
+            *_SUSPENDED,
+            "query SELECT v FROM t WHERE id = 5",
+        ),
+        "\n".join(
+            ["query SELECT v FROM t WHERE id = 5"] * 3
+            + ["parse - SELECT 1", "sync", "query SELECT v FROM t WHERE id = 5", "bind - -", "sync"]
+        ),
+    )
+)
+
+
 def _bind(portal: str, statement: str, formats: list[int]) -> bytes:
     body = portal.encode() + b"\0" + statement.encode() + b"\0" + struct.pack("!hh", 0, 0)
     return message(b"B", body + struct.pack(f"!{len(formats) + 1}h", len(formats), *formats))

@@ -14,7 +14,7 @@ from contextlib import closing
 from pathlib import Path
 from typing import Final
 
-from tests.fuzz.sql_case import Case, More, Simple
+from tests.fuzz.sql_case import Case, Simple
 from tests.fuzz.sql_conversions import columns_table
 from tests.fuzz.sql_grammar import case_of
 from tests.fuzz.sql_schema import SETUP
@@ -47,9 +47,7 @@ def differences(node: NodeProcess, seed: int, numbers: range) -> Iterator[str]:
     with closing(_side(node, "never")) as never, closing(_side(node, "always")) as always:
         for number in numbers:
             case = case_of(seed, number, "")
-            # The fast path leaves no portal that could be executed once more.
-            needs_portals = any(type(step) is More for step in case.steps)
-            for has_time_limit in (True,) if needs_portals else (True, False, False):
+            for has_time_limit in (True, False, False):
                 expected = _answers(never, case, has_time_limit=has_time_limit)
                 got = _answers(always, case, has_time_limit=has_time_limit)
                 if any(each.error.get("C") == _CANCELED for each in (*expected, *got)):

@@ -250,6 +250,12 @@ class FrontEndSession(Protocol):
     def query_fast_path(self, text: str) -> tuple[FastPath, tuple[Datum, ...]] | None:
         """Return the fast path and the parameters of a simple query, if it has such."""
 
+    def note_spared_portal(self, statement: str, result_formats: Sequence[int]) -> None:
+        """Note that a statement has run without a portal, where Bind asked for the unnamed one.
+
+        In a block the client may still describe or execute that portal.
+        """
+
     def parse_repeater(self) -> Callable[[], None]:
         """Return what makes the present unnamed statement the unnamed one again.
 

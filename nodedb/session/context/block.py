@@ -324,6 +324,7 @@ class TransactionBlock:
         assert transaction is not None
         transaction.is_active = False  # It is counted where it ends.
         self._manager.rollback(transaction)
+        self._portals.spared = None
         self._portals.clear()  # At most the unnamed one, which is not running.
         self.state, self.started_at = "idle", 0
         self.transaction = self.point_store = None
@@ -576,7 +577,7 @@ class TransactionBlock:
             if self.transaction.counts:
                 self.statistics.end_transaction(self.transaction.counts, committed=committed)
         self.state, self.is_lost = "idle", False
-        self.transaction = self.point_store = None
+        self.transaction = self.point_store = self._portals.spared = None
         self.started_at = 0
         self.read_timestamp = self.gateway_timestamp = 0
         self.overlay = None

@@ -11,7 +11,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from nodedb.session.context.prepared import Portal
+    from collections.abc import Sequence
+
+    from nodedb.session.context.prepared import Portal, PreparedStatement
 
 
 class Portals(dict[str, "Portal"]):
@@ -21,6 +23,11 @@ class Portals(dict[str, "Portal"]):
         super().__init__()
         self.made_count = 0
         """Portals made so far: a savepoint's rollback drops the younger ones."""
+        self.spared: tuple[PreparedStatement, Sequence[int]] | None = None
+        """The statement and result formats of an unnamed portal that the fast path has not made.
+
+        It is made when the client next names any portal, since few clients ever ask for it.
+        """
         self._named_count = 0
 
     def keep(self, portal: Portal) -> None:
@@ -34,6 +41,12 @@ class Portals(dict[str, "Portal"]):
         found = self.pop(name, None)
         if found is not None and found.execution is not None:
             close_execution(found)
+
+    def close_unnamed(self) -> None:
+        """Close the unnamed portal, whether it has been made or spared."""
+        self.spared = None
+        if "" in self:
+            self.close("")
 
     def has(self, portal: Portal) -> bool:
         """Tell whether a portal is still open."""

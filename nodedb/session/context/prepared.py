@@ -62,6 +62,7 @@ class PreparedStatement:
         "plan_key",
         "plan_snapshot",
         "prepared_at",
+        "rules",
         "shape",
         "statement",
         "text",
@@ -84,6 +85,8 @@ class PreparedStatement:
         self.plan_key: object = None
         self.plan_snapshot: object = None
         self.plan_epoch = -1
+        self.rules: object = None
+        """The parser's rules when it was first planned, which are those that it was read by."""
         self.columns: tuple[ResultColumn, ...] | None = None
         self.fixed_parameters = False
         self.names: ProgramNames | None = None

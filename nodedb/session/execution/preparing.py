@@ -137,16 +137,21 @@ def _plan_anew(
     """Return a plan that fits its tables as they are, and the key and catalog it was made for."""
     assert prepared.statement is not None
     attempts_left = 0 if prepared.is_shared else PAUSED_ATTEMPTS_MAX
+    rules = session.settings.rules
+    if prepared.rules is None:
+        prepared.rules = rules
+    # Under other rules the text means something else, so the cache must not know the plan by it.
+    text = prepared.text if prepared.rules == rules else ""
     while True:
         snapshot, key = session.catalog().all_databases, _cache_key(session)
         made = session.node.plans.plan(
             as_dml(prepared.statement),
-            prepared.text,
+            text,
             prepared.declared_types,
             _readable_catalog(session),
             plan_key=key,
             fixed_parameters=prepared.fixed_parameters,
-            rules=session.settings.rules,
+            rules=rules,
             avoided=session.settings.avoided_methods,
             names=prepared.names,
             may_pause=attempts_left > 0,

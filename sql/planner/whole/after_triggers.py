@@ -42,6 +42,9 @@ class ShortTriggers:
             codes[operation] = triggers.of("AFTER", "ROW", operation, assigned)
             if any(triggers.of(at, "STATEMENT", operation, assigned) for at in ("BEFORE", "AFTER")):
                 raise NotCompilable
+            before = triggers.of("BEFORE", "ROW", operation, assigned)
+            if not all(code.is_condition_pure for code in (*before, *codes[operation])):
+                raise NotCompilable  # Its WHEN would be evaluated late here, and maybe twice.
         found = [code for each in codes.values() for code in each]
         if any(c.trigger.deferrable or c.call.old_table or c.call.new_table for c in found):
             raise NotCompilable

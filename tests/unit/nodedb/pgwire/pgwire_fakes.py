@@ -217,6 +217,9 @@ class FakeSession:
         answer = self.at_once.get(name)
         return None if answer is None else FakeFastPath(self, answer)
 
+    def note_spared_portal(self, statement: str, result_formats: Any) -> None:
+        pass
+
     def parse_repeater(self) -> Any:
         text = self.statements[""]
         return lambda: self.statements.update({"": text})

@@ -100,6 +100,7 @@ STATEMENTS = (
     "INSERT INTO watched VALUES ($1::int + 100, 1, $1)",
     "DELETE FROM watched WHERE id = $1",
 )
+_SEQUENCE_OID = "SELECT 'child_id_seq'::regclass::oid"
 VALUES = ("4", "2", "3", None, "20", "77")
 BLOCKS = ("", "BEGIN", "BEGIN ISOLATION LEVEL SERIALIZABLE")
 
@@ -243,15 +244,39 @@ def test_values_are_reserved_ahead_of_the_fast_path() -> None:
         assert _on_fast_path(user, "1") == [(expected,)]
 
 
-def test_reservations_grow_for_statements_of_many_rows() -> None:
+def test_a_crash_would_skip_no_more_values_than_without_compiled_plans() -> None:
     user = _shop()
     user.prepare("INSERT INTO child (n) SELECT generate_series(1, $1::int) RETURNING id", "q")
-    drawn, fast = [], None
-    for _ in range(8):
-        fast = _on_fast_path(user, "50")
-        drawn += fast or _in_portal(user, "50")
-    assert fast is not None
-    assert drawn == [(value,) for value in range(14, 414)]
+    sequence = user.context.catalog().relation_by_id(user.run(_SEQUENCE_OID)[0][0])
+    drawn = []
+    for count in ["50"] * 8 + ["1", "3", "12"] * 8:
+        drawn += _on_fast_path(user, count) or _in_portal(user, count)
+        _, stored, _ = user.context.node.sequences.stored(sequence)
+        assert 0 <= stored - drawn[-1][0] <= PREALLOCATED
+    assert drawn == [(value,) for value in range(14, 542)]
+
+
+@pytest.mark.parametrize(
+    "counting",
+    [
+        "CREATE TRIGGER c BEFORE INSERT ON t FOR EACH ROW WHEN ({}) EXECUTE FUNCTION tell()",
+        "CREATE TRIGGER c AFTER INSERT ON t FOR EACH ROW WHEN ({}) EXECUTE FUNCTION tell()",
+        "ALTER TABLE t ADD CHECK ({})",
+        "CREATE DOMAIN d AS int CHECK ({}); ALTER TABLE t ALTER n TYPE d",
+    ],
+)
+def test_a_condition_has_its_effect_once(counting: str) -> None:
+    user = _user(Sessions())
+    user.run(
+        """CREATE TABLE t (n int);
+        CREATE FUNCTION tell() RETURNS trigger LANGUAGE plpgsql AS
+            $$ BEGIN RAISE NOTICE 'so the attempt gives up'; RETURN NEW; END $$;
+        CREATE TRIGGER z AFTER INSERT ON t FOR EACH ROW EXECUTE FUNCTION tell()"""
+    )
+    user.run(counting.format("set_config('a.b', current_setting('a.b') || 'x', false) <> ''"))
+    user.run("SET a.b = ''")
+    user.run("INSERT INTO t VALUES (1), (2)")
+    assert user.run("SHOW a.b") == [("xx",)]
 
 
 def test_a_program_counts_and_sees_its_compiled_writes() -> None:

@@ -89,6 +89,14 @@ def test_a_simple_query_is_recognised_by_its_text_without_literals(user: User) -
     assert found[0].tag == "SELECT 0"
 
 
+def test_a_statement_read_by_former_rules_keeps_its_plan_to_itself(user: User) -> None:
+    user.prepare(r"SELECT 'a\\b'", "old")
+    user.run("SET standard_conforming_strings = off")
+    assert user.execute(name="old") == [(r"a\\b",)]
+    user.prepare(r"SELECT 'a\\b'", "new")
+    assert user.execute(name="new") == [(r"a\b",)]
+
+
 def test_escapes_are_warned_of_once_for_a_text(user: User) -> None:
     user.run("SET standard_conforming_strings = off")
     assert user.run(r"SELECT 'a\\b', 'c\\d'") == [("a\\b", "c\\d")]
