@@ -225,14 +225,14 @@ def test_a_plan_of_an_old_catalog_is_not_shared(world: World) -> None:
     """So it can be suspended when it is made again, too."""
     world.tick_in(*BINDING)
     text = "SELECT n FROM t WHERE id = 1"
-    assert world.run(text, "CREATE TABLE a ()", "CREATE TABLE b ()") == [(10,)]
+    assert world.run(text, "ALTER TABLE t ADD a int", "CREATE TABLE b ()") == [(10,)]
     assert world.pause_count == 2
 
 
 def test_a_statement_that_sessions_share_is_planned_in_one_piece(world: World) -> None:
     user: User = world.user
     (parsed,) = user.session.simple_statements("SELECT n FROM t WHERE n = 10")
-    world.other.run("CREATE TABLE a ()")
+    world.other.run("ALTER TABLE t ADD a int")
     world.tick_in(*BINDING)
     assert world.run(user.session.execute_simple(parsed, is_last=True)).rows == [(10,)]
     assert (world.tick_count, world.pause_count) == (1, 0)

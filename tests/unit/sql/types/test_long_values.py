@@ -89,11 +89,11 @@ def test_canonical_text(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_a_change_reads_only_what_lies_on_its_way(monkeypatch: pytest.MonkeyPatch) -> None:
     items = ", ".join(['{"n": 1.50}'] * 1000)
-    written = []
-    monkeypatch.setattr(json, "quote_json", lambda key: written.append(key) or f'"{key}"')
+    written, write = [], json._object_text
+    monkeypatch.setattr(json, "_object_text", lambda tree: written.extend(tree) or write(tree))
     changed = jsonb_set(f'{{"a": {{"c": 1}}, "b": [{items}]}}', ArrayValue(("a", "b")), "[2.0]")
     assert changed == f'{{"a": {{"b": [2.0], "c": 1}}, "b": [{items}]}}'
-    assert written == ["a", "b", "c", "b"]
+    assert sorted(written) == ["a", "b", "b", "c"]
 
 
 @pytest.mark.parametrize("text", ["{1}", "{-1,2.5,ab-0f}", "{1,}", "{,1}", "{1,,2}", "{1}}", "{}"])

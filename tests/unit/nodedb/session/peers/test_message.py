@@ -15,20 +15,20 @@ STATE = f.SessionState(
     f.SequenceState({16384: 7}, 16384),
 )
 STATE_HEX = (
-    "9695"
+    "9895"
     "81a161a131" "81a162a132" "81a163a133" "9193a164c0a134" "91a3652e66"
     "9197a170a853454c454354203192" "1700" "c2050000"
-    "91a4676f6e65" "91a76368616e6e656c" "9281cd400007cd4000c0"
+    "91a4676f6e65" "91a76368616e6e656c" "9281cd400007cd4000c0" "c0c0"
 )  # fmt: skip
 GOLDEN: list[tuple[int, f.Header | None, bytes, str]] = [
     (f.DATA, None, b"abc", "4400000000616263"),
     (f.PART, None, b"abc", "5400000000616263"),
-    (f.BATCH, f.BatchBegin(3), b"Q", "42000000089703c0c000c0a0c051"),
+    (f.BATCH, f.BatchBegin(3), b"Q", "42000000099803c0c000c0a0c00051"),
     (
         f.BATCH,
         f.BatchBegin(3, STATE, f.BlockState(9, has_snapshot=True), 250),
         b"",
-        f"42{len(STATE_HEX) // 2 + 10:08x}9703{STATE_HEX}9209c3ccfac0a0c0",
+        f"42{len(STATE_HEX) // 2 + 11:08x}9803{STATE_HEX}9209c3ccfac0a0c000",
     ),
     (f.CANCEL, f.Cancel("why"), b"", "580000000591a3776879"),
     (f.PING, None, b"", "5000000000"),
@@ -49,10 +49,12 @@ GOLDEN: list[tuple[int, f.Header | None, bytes, str]] = [
         f.BATCH,
         f.BatchBegin(3, request=f.RequestName(7, 8, 9, is_repeated=True)),
         b"Q",
-        "420000000c9703c0c00094070809c3a0c051",
+        "420000000d9803c0c00094070809c3a0c00051",
     ),
     (f.REFUSED, f.RefusalHeader("no"), b"", "520000000794a26e6fc2c2c2"),
     (f.NOTIFY, f.Notifications(((7, "c", "p"),)), b"", "4e00000008919193" + "07a163a170"),
+    (f.NUMBER, f.NumberNews(7, None), b"", "49000000039207c0"),
+    (f.LOG, f.LogPart("l", 20, is_last=True), b"x", "4c0000000593a16c14c378"),
 ]
 
 
@@ -85,9 +87,16 @@ def test_frames_from_before_homes_are_understood() -> None:
     ):
         assert f.decode_frame(bytes.fromhex(golden))[1] == header
     state = STATE_HEX.replace("9197a170", "9196a170").replace("c2050000", "c20500")
-    state = "95" + state[2:-2]  # Without the roles.
+    state = "95" + state[2:-6]  # Without the roles, and what follows them.
     before = bytes.fromhex(f"97cd03e80a05ab3139322e302e322e313a377b{state}a0")
     assert f.decode_prime(before) == f.Prime(1000, 10, 5, "192.0.2.1:7", 123, STATE)
+
+
+def test_frames_from_before_the_gateways_facts_are_understood() -> None:
+    state = "96" + STATE_HEX[2:-4]
+    before = bytes.fromhex(f"42{len(state) // 2 + 10:08x}9703{state}9209c3ccfac0a0c0")
+    header = f.BatchBegin(3, STATE, f.BlockState(9, has_snapshot=True), 250)
+    assert f.decode_frame(before) == (f.BATCH, header, b"")
 
 
 def test_every_kind_has_golden_bytes() -> None:
