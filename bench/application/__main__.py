@@ -7,7 +7,8 @@ user and system time of the servers' processes, background work included.
 | part | measures | target |
 | --- | --- | --- |
 | kinds | each kind of work by itself; all servers must give the same answers | |
-| load | 24 clients, four reads to one write: three nodes together against a standalone node | 2.0 |
+| peer | 24 clients, four reads to one write: one node, and three, against PostgreSQL | 1.5, 4 |
+| load | that load: three nodes together against a standalone node | 2.0 |
 | three | that load on three databases: the busiest of three nodes against a standalone node | 0.75 |
 | six | the same with six databases and six nodes | 0.45 |
 | processes | the same with three databases and one node of three processes | 0.75 |
@@ -23,6 +24,7 @@ for a short run, ``python -m bench.application load --rest 8 --seconds 3``
 import argparse
 import contextlib
 import itertools
+import statistics
 import sys
 import tempfile
 from collections.abc import Iterator
@@ -58,7 +60,9 @@ COMPARISONS = {
     "six": Comparison(ClusterShape(6, 3), 6, "busiest_us", 0.45),
     "processes": Comparison(ClusterShape(processes=3), 3, "busiest_us", 0.75),
 }
-PARTS = ("kinds", *COMPARISONS)
+PEER_TARGETS = {"one node": 1.5, "three nodes": 4.0}
+PEER_ROUNDS = 3
+PARTS = ("kinds", "peer", *COMPARISONS)
 
 
 @contextlib.contextmanager
@@ -72,19 +76,47 @@ def with_shops(
         yield servers
 
 
-def run_kinds(options: argparse.Namespace) -> Iterator[dict[str, Any]]:
-    """Print a line for each kind of work. Raises ``kinds.Disagreement``."""
+@contextlib.contextmanager
+def beside_postgresql(options: argparse.Namespace) -> Iterator[dict[str, list[Server]]]:
+    """Run PostgreSQL, a standalone node and three nodes, each with one shop."""
     with contextlib.ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(dir=options.folder)))
         folder.chmod(0o755)
         reference = stack.enter_context(postgresql(folder / "postgresql"))
         shop.create(reference, "shop", options.customers)
-        servers = {
+        yield {
             "PostgreSQL": [reference],
             "one node": stack.enter_context(with_shops(ClusterShape(), ["shop"], options)),
             "three nodes": stack.enter_context(with_shops(THREE_NODES, ["shop"], options)),
         }
-        sides = stack.enter_context(kinds.sides_of(servers, "shop"))
+
+
+def cost_of(servers: list[Server], databases: list[str], options: argparse.Namespace) -> load.Cost:
+    """Warm servers up under the load, and then measure them."""
+    with Load(servers, databases, options.clients, options.customers) as clients:
+        load.measure(clients, servers, WARM_UP_SHARE * options.seconds)
+        return load.measure(clients, servers, options.seconds)
+
+
+def run_peer(options: argparse.Namespace) -> Iterator[dict[str, Any]]:
+    """Print what the load costs beside PostgreSQL. The servers take turns."""
+    with beside_postgresql(options) as servers:
+        rounds = [
+            {name: cost_of(each, ["shop"], options).total_us for name, each in servers.items()}
+            for _ in range(PEER_ROUNDS)
+        ]
+    costs = {name: statistics.median(each[name] for each in rounds) for name in rounds[0]}
+    print(f"peer:\n  PostgreSQL: {costs['PostgreSQL']:,.0f} us of CPU for an operation")
+    for name, target in PEER_TARGETS.items():
+        ratio = costs[name] / costs["PostgreSQL"]
+        verdict = "met" if ratio <= target else "MISSED"
+        print(f"  {name}: {costs[name]:,.0f} us, {ratio:.2f} times, target {target}: {verdict}")
+        yield {"name": name, "ratio": ratio, "target": target, "is_met": ratio <= target}
+
+
+def run_kinds(options: argparse.Namespace) -> Iterator[dict[str, Any]]:
+    """Print a line for each kind of work. Raises ``kinds.Disagreement``."""
+    with beside_postgresql(options) as servers, kinds.sides_of(servers, "shop") as sides:
         print(
             f"{'CPU us per operation':<26}", *(f"{name:>12}" for name in servers), "  three / one"
         )
@@ -105,24 +137,16 @@ def run_load(name: str, options: argparse.Namespace) -> Iterator[dict[str, Any]]
     shape, database_count, figure, target = COMPARISONS[name]
     databases = [f"shop{number + 1}" for number in range(database_count)]
 
-    def clients_of(servers: list[Server]) -> Load:
-        return Load(servers, databases, options.clients, options.customers)
-
-    def cost_alone() -> load.Cost:
-        with clients_of(alone) as clients:
-            load.measure(clients, alone, WARM_UP_SHARE * options.seconds)
-            return load.measure(clients, alone, options.seconds)
-
     print(f"{name}:", flush=True)
     with (
         with_shops(ClusterShape(), databases, options) as alone,
         with_shops(shape, databases, options) as cluster,
     ):
-        before = cost_alone()
+        before = cost_of(alone, databases, options)
         homes = [] if options.distribution == "hash" else databases
         if options.crowded and len(homes) > 1:
             load.crowd(cluster[0], homes)
-        with clients_of(cluster) as clients:
+        with Load(cluster, databases, options.clients, options.customers) as clients:
             watched = load.watch(
                 clients,
                 cluster,
@@ -130,7 +154,7 @@ def run_load(name: str, options: argparse.Namespace) -> Iterator[dict[str, Any]]
                 rest_seconds=options.rest,
                 patience_seconds=SETTLE_SECONDS,
             )
-        after = cost_alone()
+        after = cost_of(alone, databases, options)
     base = load.median([before, after])
     ratio = getattr(watched.cost, figure) / base.total_us
     is_settled = watched.placement.is_spread and watched.settled_seconds <= SETTLE_SECONDS
@@ -170,7 +194,7 @@ def parse_arguments(arguments: list[str] | None) -> argparse.Namespace:
     add("--count", type=int, default=150, help="operations of each kind")
     add("--customers", type=int, default=1000, help="of a shop, which has 25 rows for each")
     add("--clients", type=int, default=24, help="of all nodes and databases together")
-    add("--seconds", type=float, default=4, help="of each run on the standalone node")
+    add("--seconds", type=float, default=4, help="of each run that is not watched for moves")
     add("--rest", type=float, default=35, help="seconds without a move that end a cluster's run")
     add("--crowded", action="store_true", help="begin with all homes in one group")
     add("--distribution", choices=("auto", "home", "hash"), help="instead of the default")
@@ -191,7 +215,10 @@ def main(arguments: list[str] | None = None) -> int:
     before, results = machine(), []
     try:
         for part in options.parts or PARTS:
-            results += run_kinds(options) if part == "kinds" else run_load(part, options)
+            if part in COMPARISONS:
+                results += run_load(part, options)
+            else:
+                results += run_kinds(options) if part == "kinds" else run_peer(options)
     except (Unavailable, kinds.Disagreement) as error:
         print(f"bench: {error}", file=sys.stderr)
         return 1

@@ -24,11 +24,22 @@ def run(*arguments: str) -> int:
         return main([*arguments, "--customers", "30", "--folder", folder])
 
 
-def test_all_kinds_of_work_get_postgresqls_answers(capsys):
+def need_postgresql():
     try:
         find_program("postgres")
     except Unavailable as error:
         pytest.skip(str(error))
+
+
+def test_the_load_runs_beside_postgresql(capsys):
+    need_postgresql()
+    run("peer", "--seconds", "0.3")
+    ratios = re.findall(r"(one node|three nodes): .* us, (\S+) times", capsys.readouterr().out)
+    assert [name for name, ratio in ratios if float(ratio) > 0] == ["one node", "three nodes"]
+
+
+def test_all_kinds_of_work_get_postgresqls_answers(capsys):
+    need_postgresql()
     assert run("kinds", "--count", "3") == 0
     lines = capsys.readouterr().out.splitlines()
     assert [line[:26].strip() for line in lines[1:]] == [*KINDS, "all answers agree"]
