@@ -119,7 +119,9 @@ def _needed_objects(descriptor: AnyDescriptor, *, is_copy: bool = False) -> set[
     """Return the roles, schemas, databases, types and routines that an object mentions."""
     needed = {descriptor.owner, descriptor.parent_id}
     if not is_copy:  # Of a template's object: all that it ``needs`` is new as well.
-        needed |= {user_type_id(n.on) or n.on for n in descriptor.needed if n.column is None}
+        # The process may remember a type of another catalog under a routine's OID, so take both.
+        objects = [need.on for need in descriptor.needed if need.column is None]
+        needed.update(objects, map(user_type_id, objects))
     if isinstance(descriptor, Role):
         needed |= {entry[0] for entry in descriptor.settings}
         for default in descriptor.default_acls:

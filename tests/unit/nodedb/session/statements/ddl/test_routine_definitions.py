@@ -9,6 +9,7 @@ from sql.ddl.execute import _HANDLERS
 from sql.ddl.newer import PROGRAMS_VERSION
 from sql.ddl.routine_arguments import ARGUMENTS_MAX
 from sql.errors import SqlError
+from sql.types.catalog import _BY_OID
 from tests.unit.nodedb.session.session_world import Sessions, User
 
 USES = [
@@ -49,6 +50,12 @@ def test_a_function_stays_for_who_has_begun_to_need_it(user: User, use: str) -> 
 @pytest.mark.parametrize("use", USES)
 def test_nothing_comes_to_need_a_function_that_is_going(user: User, use: str) -> None:
     assert loser(user, "DROP FUNCTION twice", use) == "42883"
+
+
+def test_a_function_is_locked_whatever_type_the_process_knows_by_its_oid(user, monkeypatch):
+    ((function, array),) = user.run("SELECT 'twice'::regproc::oid, 'e[]'::regtype::oid")
+    monkeypatch.setitem(_BY_OID, function, _BY_OID[array])
+    assert loser(user, USES[0], "DROP FUNCTION twice") == "2BP01"
 
 
 @pytest.mark.parametrize(
