@@ -288,6 +288,8 @@ def test_history_is_of_all_nodes_and_from_before_the_visit(
     recorded = "SELECT count(DISTINCT node_id) FROM nodedb_internal.node_history"
     wait_for(lambda: query(cluster.nodes[0], recorded) == [(3,)], 60, "history")
     visit(page, cluster.nodes[0], "history")
+    # For 30 s the console keeps the answer that an earlier visit got, which may have been empty.
+    wait_for(lambda: "node 3" in page.wait_text(".chart", "CPU"), 75, "a fresh chart")
     for title in ("Statements a second", "99 %", "CPU", "Free disk", "Replication lag"):
         assert "node 3" in page.wait_text(".chart", title)
     disk = "document.querySelector('.plot[aria-label^=\"Free disk\"]')"

@@ -182,6 +182,8 @@ def test_a_block_that_stays_at_its_gateway_keeps_the_bound_of_a_block(shops):
         yield ("UPDATE job SET runs = runs + 1 WHERE id = $1", number + 3)
         yield ("COMMIT",)
 
+    # An automatic ANALYZE would replace the plans, and with them what the gateway has learned.
+    shops.clients["apart"][0].run(statement("ANALYZE"))
     for node, client in zip(shops.cluster.nodes, shops.clients["apart"], strict=True):
         for number in range(2 * KEYED_BLOCKS_MIN):
             client.run(block(number))
