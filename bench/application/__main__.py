@@ -6,7 +6,7 @@ user and system time of the servers' processes, background work included.
 
 | part | measures | target |
 | --- | --- | --- |
-| kinds | each kind of work by itself; all servers must give the same answers | |
+| kinds | each kind of work by itself, with equal answers: one node against PostgreSQL | 3 |
 | peer | 24 clients, four reads to one write: one node, and three, against PostgreSQL | 1.5, 4 |
 | load | that load: three nodes together against a standalone node | 2.0 |
 | three | that load on three databases: the busiest of three nodes against a standalone node | 0.75 |
@@ -62,6 +62,8 @@ COMPARISONS = {
 }
 PEER_TARGETS = {"one node": 1.5, "three nodes": 4.0}
 PEER_ROUNDS = 3
+KIND_TARGET = 3.0
+"""It is judged only if ``--count`` is at least one round."""
 PARTS = ("kinds", "peer", *COMPARISONS)
 
 
@@ -117,17 +119,25 @@ def run_peer(options: argparse.Namespace) -> Iterator[dict[str, Any]]:
 def run_kinds(options: argparse.Namespace) -> Iterator[dict[str, Any]]:
     """Print a line for each kind of work. Raises ``kinds.Disagreement``."""
     with beside_postgresql(options) as servers, kinds.sides_of(servers, "shop") as sides:
-        print(
-            f"{'CPU us per operation':<26}", *(f"{name:>12}" for name in servers), "  three / one"
-        )
+        names = (f"{name:>12}" for name in servers)
+        print(f"{'CPU us per operation':<26}", *names, " one / PostgreSQL   three / one")
         seeds = itertools.count()
         for name in options.kinds:
             kind = KINDS[name]
             count = max(round(options.count * (DDL_SHARE if kind.form == "ddl" else 1)), 1)
             costs = kinds.costs_us(kind, sides, seeds, customers=options.customers, count=count)
             figures = (f"{cost:>12,.0f}" for cost in costs)
-            print(f"{name:<26}", *figures, f"{costs[2] / costs[1]:>13.1f}", flush=True)
-            yield {"name": name, "cpu_us": dict(zip(servers, costs, strict=True))}
+            ratio = costs[1] / costs[0]
+            is_met = ratio <= KIND_TARGET or options.count < kinds.ROUND
+            ratios = f"{ratio:>17.2f} {costs[2] / costs[1]:>13.1f}{'' if is_met else '  MISSED'}"
+            print(f"{name:<26}", *figures, ratios, flush=True)
+            yield {
+                "name": name,
+                "cpu_us": dict(zip(servers, costs, strict=True)),
+                "ratio": ratio,
+                "target": KIND_TARGET,
+                "is_met": is_met,
+            }
         kinds.compare(sides, [side.summaries() for side in sides])
         print("all answers agree", flush=True)
 
@@ -191,7 +201,7 @@ def parse_arguments(arguments: list[str] | None) -> argparse.Namespace:
     add = parser.add_argument
     add("parts", nargs="*", metavar="PART", help=f"of {', '.join(PARTS)}; without any, all")
     add("--kinds", nargs="+", choices=KINDS, default=list(KINDS), metavar="NAME", help="only these")
-    add("--count", type=int, default=150, help="operations of each kind")
+    add("--count", type=int, default=500, help="operations of each kind")
     add("--customers", type=int, default=1000, help="of a shop, which has 25 rows for each")
     add("--clients", type=int, default=24, help="of all nodes and databases together")
     add("--seconds", type=float, default=4, help="of each run that is not watched for moves")

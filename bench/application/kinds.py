@@ -9,8 +9,11 @@ from bench.application.shop import SUMMARIES
 from bench.application.work import GENERATED, Choices, Kind
 from bench.servers import Server, cpu_by_process, cpu_since
 
-WARM_UP_TURNS = 7
-"""Each connection first runs an operation so often, after which PostgreSQL has chosen its plan."""
+ROUND = 100
+"""The servers take turns after so many operations, so that a busy machine slows them alike.
+
+The first round is not measured. In it PostgreSQL chooses its plans, and a node compiles its own.
+"""
 
 
 class Disagreement(Exception):
@@ -72,9 +75,13 @@ def costs_us(
     kind: Kind, sides: Sequence[Side], seeds: Iterator[int], *, customers: int, count: int
 ) -> list[float]:
     """Return each side's microseconds of CPU for an operation, as the mean of ``count``."""
-    warm_up = min(count, WARM_UP_TURNS * max(len(side.clients) for side in sides))
-    for length in (warm_up, count):
+
+    def run_round(length: int) -> list[float]:
         chosen = list(itertools.islice(seeds, length))
         runs = [side.run(kind, [Choices(seed, customers) for seed in chosen]) for side in sides]
         compare(sides, [answers for _, answers in runs])
-    return [seconds * 1e6 / count for seconds, _ in runs]
+        return [seconds for seconds, _ in runs]
+
+    run_round(min(count, ROUND))
+    rounds = [run_round(min(count - done, ROUND)) for done in range(0, count, ROUND)]
+    return [sum(seconds) * 1e6 / count for seconds in zip(*rounds, strict=True)]
