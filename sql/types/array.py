@@ -75,8 +75,9 @@ class AnyArrayValue(ArrayValue):
 EMPTY_ARRAY: Final = ArrayValue(())
 
 _BOUNDS: Final = re.compile(r"[ \t\n\r\f\v]*\[([+-]?\d{1,10})(?::([+-]?\d{1,10}))?\]", re.ASCII)
-_NUMBERS: Final = re.compile(r"\{(?:[-0-9a-f.]++,)*+[-0-9a-f.]++\}")
-"""A list of keys as drivers write it: numbers or UUIDs, and nothing else to look out for."""
+_BARE: Final = re.compile(r'\{[^\s{},"\\]++(?:,[^\s{},"\\]++)*+\}')
+_QUOTED: Final = re.compile(r'\{"[^"\\]*+"(?:,"[^"\\]*+")*+\}')
+"""Lists of keys as drivers write them: no element is quoted, or all are, and none has an escape."""
 _NEEDS_QUOTES: Final = re.compile(r'[{}"\\ \t\n\r\f\v]')
 
 
@@ -123,8 +124,10 @@ def array_in(
     Without ``has_nulls`` the word NULL is text like any other (``array_nulls``).
     """
     ask_for_parts(text, delimiter)
-    if delimiter == "," and _NUMBERS.fullmatch(text):
+    if delimiter == "," and _BARE.fullmatch(text) and "null" not in text.lower():
         return ArrayValue(tuple([element_in(item) for item in text[1:-1].split(",")]))
+    if delimiter == "," and _QUOTED.fullmatch(text):
+        return ArrayValue(tuple([element_in(item) for item in text[2:-2].split('","')]))
     bounds, at = _read_bounds(text)
     items, dims = _Reader(text[at:], delimiter, has_nulls=has_nulls).read()
     if bounds:

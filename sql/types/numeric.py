@@ -116,6 +116,12 @@ def numeric_out(value: Decimal) -> str:
     return format(value, "f") if "E" in text else text
 
 
+def numeric_bytes(value: Decimal) -> bytes:
+    """Return the same text in UTF-8, in one call for most values."""
+    text = str(value)
+    return (numeric_out(value) if "E" in text else text).encode()
+
+
 def scale_of(value: Decimal) -> int:
     """Return the number of digits after the point of a finite value."""
     exponent = value.as_tuple().exponent

@@ -84,7 +84,7 @@ from sql.types.geometry import GEOMETRIC_FORMS
 from sql.types.json import jsonb_in, validate_json
 from sql.types.jsonpath import jsonpath_in, jsonpath_recv, jsonpath_send
 from sql.types.money import money_in, money_out
-from sql.types.numeric import numeric_in, numeric_out
+from sql.types.numeric import numeric_bytes, numeric_in, numeric_out
 from sql.types.snapshots import snapshot_in, snapshot_recv, snapshot_send
 from sql.types.tsquery import tsquery_in, tsquery_out, tsquery_recv, tsquery_send
 from sql.types.tsvector import tsvector_in, tsvector_out, tsvector_recv, tsvector_send
@@ -109,13 +109,6 @@ def with_typmod(sql_type: SqlType, read: Callable[[str], Datum]) -> Callable[[st
         return value if typmod < 0 else apply_typmod(sql_type, value, typmod, explicit=False)
 
     return read_and_fit
-
-
-def _int_input(read: Callable[[str], int]) -> Callable[[str, int], Datum]:
-    def read_int(text: str, _typmod: int) -> int:
-        return read(text)
-
-    return read_int
 
 
 def _json_input(text: str, _typmod: int) -> str:
@@ -148,9 +141,9 @@ PLAIN_INPUT: Final[dict[SqlType, Callable[[str, int], Datum]]] = {
     NAME: ignoring_typmod(_scalar.name_in),
     CHAR: ignoring_typmod(_scalar.char_in),
     BOOL: ignoring_typmod(_scalar.bool_in),
-    INT2: _int_input(_scalar.int2_in),
-    INT4: _int_input(_scalar.int4_in),
-    INT8: _int_input(_scalar.int8_in),
+    INT2: _scalar.int2_in,
+    INT4: _scalar.int4_in,
+    INT8: _scalar.int8_in,
     FLOAT4: ignoring_typmod(_scalar.float4_in),
     FLOAT8: ignoring_typmod(_scalar.float_in),
     NUMERIC: with_typmod(NUMERIC, numeric_in),
@@ -233,6 +226,7 @@ PLAIN_WIRE: Final[dict[SqlType, Callable[[Datum], bytes]]] = {
         sql_type: lambda value: b"%d" % value
         for sql_type in (INT2, INT4, INT8, OID, XID, CID, XID8)
     },
+    NUMERIC: numeric_bytes,
     BOOL: lambda value: b"t" if value else b"f",
     VOID: lambda _value: b"",
 }

@@ -81,11 +81,11 @@ def bool_out(value: bool) -> str:  # noqa: FBT001 - a datum, not an option
     return "t" if value else "f"
 
 
-def int_reader(type_name: str, bits: int) -> Callable[[str], int]:
-    """Return the reader of a signed integer type."""
+def int_reader(type_name: str, bits: int) -> Callable[..., int]:
+    """Return the reader of a signed integer type. It may be given a modifier, and ignores it."""
     limit = 1 << (bits - 1)
 
-    def read(text: str) -> int:
+    def read(text: str, _typmod: int = -1) -> int:
         if text.isdigit() and text.isascii() and len(text) < 20:
             value = int(text)
         else:

@@ -187,6 +187,23 @@ def test_records_quote_what_needs_it() -> None:
     )
 
 
+@pytest.mark.parametrize(
+    ("text", "elements"),
+    [
+        ("{sku-1,é@x,1:2}", ("sku-1", "é@x", "1:2")),
+        ("{a,nUlL,annul}", ("a", None, "annul")),
+        ("{a b, c}", ("a b", "c")),
+        (r"{a\,b}", ("a,b",)),
+        ('{"a","NULL"," {b} "}', ("a", "NULL", " {b} ")),
+        ('{"",",",""}', ("", ",", "")),
+        (r'{"a\",\"b"}', ('a","b',)),
+        ('{"a",NULL}', ("a", None)),
+    ],
+)
+def test_lists_as_drivers_write_them(text, elements) -> None:
+    assert text_input(c.TEXT.array)(text, -1) == ArrayValue(elements)
+
+
 def test_arrays_of_arrays_keep_shape_and_bounds() -> None:
     value = text_input(c.INT4.array)("[0:1][5:6]={{1,2},{NULL,4}}", -1)
     assert value == ArrayValue((1, 2, None, 4), (2, 2), (0, 5))
