@@ -23,6 +23,8 @@ if TYPE_CHECKING:
 
 RUN_ROWS_MIN: Final = 32
 """Fewer writes are as quick one by one."""
+_INDEX_ROWS_MIN: Final = 8
+"""The same for one index's share of writes that are sorted anyway."""
 RUN_ROWS_MAX: Final = 256
 _TIMESTAMP: Final = struct.Struct(">Q")
 _RUN_BYTES_MAX: Final = 2048
@@ -68,8 +70,12 @@ def put_each(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> int:
     if not _are_ascending(writes):  # A key comes twice.
         return _put(spaces, timestamp, writes, None)
     total = 0
-    for start in range(0, len(writes), RUN_ROWS_MAX):
-        total += put_run(spaces, timestamp, writes[start : start + RUN_ROWS_MAX])
+    for run in by_index(writes):  # Neighbours in one index are read and removed by one cursor.
+        if len(run) < _INDEX_ROWS_MIN:
+            total += _put(spaces, timestamp, run, None)
+            continue
+        for start in range(0, len(run), RUN_ROWS_MAX):
+            total += put_run(spaces, timestamp, run[start : start + RUN_ROWS_MAX])
     return total
 
 

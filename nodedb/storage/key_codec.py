@@ -53,6 +53,7 @@ _NULL_LAST: Final = 3
 _ONLY_NULLS: Final = b"\x04"
 """Ends a row: above a NULL that a value follows."""
 _ROW_ENCODERS_MAX: Final = 256
+_BYTE_AFTER: Final = tuple(bytes((number + 1,)) for number in range(0xFF))
 
 
 class KeyColumn(NamedTuple):
@@ -214,7 +215,7 @@ def prefix_end(prefix: bytes) -> bytes:
     """
     stem = prefix.rstrip(b"\xff")
     assert stem, prefix
-    return stem[:-1] + bytes((stem[-1] + 1,))
+    return stem[:-1] + _BYTE_AFTER[stem[-1]]
 
 
 def _constant_encoder(prefix: bytes) -> KeyEncoder:

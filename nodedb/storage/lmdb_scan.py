@@ -9,6 +9,8 @@ from nodedb.storage.engine import KeyValue, cut_values
 from nodedb.storage.long_keys import iterate
 from nodedb.storage.value_chunks import ValueChunkReader
 
+_SINGLE_ROWS: Final = 32
+"""A scan takes so many rows one by one. Most end there, and then have read only one too many."""
 _SCAN_STEP_FIRST: Final = 4
 _SCAN_STEP_FACTOR: Final = 4
 _SCAN_STEP_MAX: Final = 1024
@@ -36,11 +38,17 @@ def scan_cursor(
 def _scan_forward(cursor: Any, start: bytes, end: bytes | None, limit: int) -> list[KeyValue]:
     if not cursor.set_range(start):
         return []
-    # Rows are fetched by islice, at C speed, and only then compared with the end: a few too many
-    # may be fetched, so the steps grow with what was found.
     rows = cursor.iternext()
-    step = min(limit, _SCAN_STEP_FIRST)
-    result = list(islice(rows, step))
+    result: list[KeyValue] = []
+    step = min(limit, _SINGLE_ROWS)
+    for row in islice(rows, step):
+        if end is not None and row[0] >= end:
+            return result
+        result.append(row)
+    if len(result) < step:
+        return result
+    # Further rows are fetched by islice, at C speed, and only then compared with the end: a few too
+    # many may be fetched, so the steps grow with what was found.
     while True:
         if end is not None and result and result[-1][0] >= end:
             return result[: bisect_left(result, end, key=_key_of)]
@@ -83,17 +91,48 @@ def scan_cursor_values(
 ) -> tuple[list[bytes], bytes | None]:
     """Scan values with a fresh cursor; see ``Space.scan_values``.
 
-    No key is made but each step's last. A step that has run over the end is read again with keys.
+    After the first rows, no key is made but each step's last. A step that has run over the end is
+    read again with keys.
     """
     if has_long_keys:
         pairs = iterate(cursor, start, end, reverse=False, chunks=chunks)
         return cut_values(list(islice(pairs, limit)), limit, bytes_max)
     if not cursor.set_range(start):
         return [], None
+    result: list[bytes] = []
+    size = 0
+    key: bytes
+    value: bytes
+    for key, value in cursor.iternext():
+        if end is not None and key >= end:
+            break
+        whole = value if chunks is None else chunks.whole(value)
+        result.append(whole)
+        size += len(whole)
+        if len(result) == limit or size >= bytes_max:
+            return result, key + b"\0"
+        if len(result) == _SINGLE_ROWS:
+            more, bound = _values_in_steps(
+                cursor, key + b"\0", end, limit - len(result), bytes_max - size, chunks
+            )
+            return result + more, bound
+    return result, None
+
+
+def _values_in_steps(
+    cursor: Any,
+    start: bytes,
+    end: bytes | None,
+    limit: int,
+    bytes_max: int,
+    chunks: ValueChunkReader | None,
+) -> tuple[list[bytes], bytes | None]:
+    if not cursor.set_range(start):
+        return [], None
     rows = cursor.iternext(keys=False, values=True)
     result: list[bytes] = []
     size = 0
-    step = min(limit, _SCAN_STEP_FIRST)
+    step = min(limit, _SINGLE_ROWS)
     while True:
         part: list[bytes] = list(islice(rows, step))
         last: bytes = cursor.key()

@@ -150,7 +150,8 @@ class Sequences:
     def draw_now(self, sequence: Sequence) -> tuple[int, Callable[[], None]] | None:
         """Draw a value unless that takes waiting or a request, and return what puts it back.
 
-        Values can be put back only in the step that has drawn them, the last one first.
+        Values can be put back only in the step that has drawn them, the last one first. A caller
+        that keeps them calls ``refill``.
         """
         is_shared = self.is_shared(sequence)
         if not is_shared:
@@ -169,8 +170,20 @@ class Sequences:
             drawn = self.at_homes.draw_reserved(sequence, self._manager.epoch)
             self.home_value_count += drawn is not None
         else:
-            drawn = self.draw_reserved(sequence, 1)
+            drawn = running.take(sequence, 1) if running.remaining > 0 else None
         return None if drawn is None else (drawn[0], put_back)
+
+    def refill(self, sequence: Sequence) -> None:
+        """Fill up an unshared sequence's reservation in the background, if it runs low.
+
+        Amid a statement that would count from a value that the statement then passes, and the next
+        one would find too few.
+        """
+        running = self._running.get(sequence.storage_id or sequence.id)
+        if running is None or running.is_private or not running.needs_more(1):
+            return
+        if not self.is_shared(sequence):
+            in_background(self._reserve_ahead(sequence, running, 1))
 
     async def draw_here(self, sequence: Sequence, wanted: int) -> tuple[int, int]:
         """Return the first of the values given, and how many they are. 2200H at the end."""

@@ -79,14 +79,22 @@ class EntryReader(NamedTuple):
 class KeySpace:
     """One index's keys: ``key`` encodes all columns; spans of values become ranges of bytes."""
 
-    __slots__ = ("_columns", "_of_rows", "_prefixes", "key", "prefix")
+    __slots__ = ("_columns", "_end", "_of_rows", "_of_values", "_prefixes", "key", "prefix")
 
     def __init__(self, prefix: bytes, columns: Sequence[KeyColumn]) -> None:
         self.prefix = prefix
+        self._end = prefix_end(prefix)
         self._columns = tuple(columns)
         self.key = key_encoder(self._columns, prefix)
         self._prefixes = {len(self._columns): self.key}
         self._of_rows: Callable[[Sequence[Row]], list[bytes]] | None = None
+        self._of_values: Callable[[Sequence[Values]], list[bytes]] | None = None
+
+    def keys(self, values: Sequence[Values]) -> list[bytes]:
+        """Do as ``key`` for many."""
+        if self._of_values is None:
+            self._of_values = keys_encoder(self._columns, range(len(self._columns)), self.prefix)
+        return self._of_values(values)
 
     def keys_of(self, rows: Sequence[Row], positions: Sequence[int]) -> list[bytes]:
         """Encode the keys of many rows, whose key columns always stand at these positions."""
@@ -104,7 +112,7 @@ class KeySpace:
 
     def whole(self) -> tuple[bytes, bytes]:
         """Return the range of every key."""
-        return self.prefix, prefix_end(self.prefix)
+        return self.prefix, self._end
 
     def range_of(self, span: KeySpan) -> tuple[bytes, bytes]:
         """Return the half-open byte range of a span."""
@@ -112,7 +120,7 @@ class KeySpace:
         if first is last and first and has_first and has_last:  # All keys that begin so.
             start = self.partial(first)
             return start, prefix_end(start)
-        start, end = self.whole()
+        start, end = self.prefix, self._end
         if first:
             start = self.partial(first)
             if not has_first:
@@ -128,10 +136,10 @@ class KeySpace:
         count = len(self._columns)
         if len(spans) < _KEYS_MIN:
             return None
-        for span in spans:
-            if span.start is not span.end or len(span.start) != count or None in span.start:
+        for start, end, _, _ in spans:
+            if start is not end or len(start) != count or None in start:
                 return None
-        return list({self.key(span.start): None for span in spans})
+        return list(dict.fromkeys(self.keys([span[0] for span in spans])))
 
     def ranges(self, spans: Sequence[KeySpan] | None) -> list[tuple[bytes, bytes]]:
         """Return the byte ranges of some spans, None for all keys: in order, each key in one."""

@@ -57,6 +57,8 @@ LARGE_KEYS: Final = 8192
 """A buffer of this many keys becomes a ``LargeBuffer``."""
 SORTED_AT_ONCE: Final = 4096
 """How many entries of the undo log a scan sorts before it lets other tasks run."""
+_SEARCHED_KEYS_MAX: Final = 64
+"""Comparing so many keys with a prefix takes less than a scan that merges them does."""
 _NO_PREFIXES: Final[frozenset[bytes]] = frozenset()
 
 
@@ -271,6 +273,13 @@ class Transaction:
         if isinstance(writes, dict):
             return not writes.keys().isdisjoint(keys)
         return bool(keys) and writes.has_any(keys)
+
+    def may_have_written_under(self, prefix: bytes) -> bool:
+        """Tell whether a buffered key may have a prefix. Only a small buffer is searched."""
+        writes = self.writes
+        if not isinstance(writes, dict) or len(writes) > _SEARCHED_KEYS_MAX:
+            return True
+        return any(map(bytes.startswith, writes, repeat(prefix)))
 
     def _enlarge(self) -> LargeBuffer:
         if isinstance(self.writes, dict):

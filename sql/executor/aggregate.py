@@ -39,6 +39,7 @@ if TYPE_CHECKING:
 _GROUP_BYTES: Final = 200
 _SLOT_BYTES: Final = 40
 _SAMPLE_ROWS: Final = 4
+_IMMUTABLE: Final = frozenset((int, type(None)))
 
 
 def state_creator(
@@ -401,7 +402,7 @@ class AggregateNode(PlanNode):
     def _creator(self, context: ExecutionContext) -> Callable[[], list[Any]]:
         creators = [slot.creator(context) for slot in self._slots]
         first = [create() for create in creators]
-        if all(state is None or type(state) is int for state in first):
+        if _IMMUTABLE.issuperset(map(type, first)):
             return first.copy  # Nobody changes these in place.
         return lambda: [create() for create in creators]
 

@@ -316,6 +316,11 @@ class Store(Protocol):
     ) -> Iterator[list[Row]]:
         """Yield and count the batches of a scan, for a compiled plan. Raises instead of waiting."""
 
+    def scan_each_now(
+        self, site: ScanSite, each: Sequence[Sequence[KeySpan]], allowance: Allowance
+    ) -> list[Iterator[list[Row]]]:
+        """Return such a scan for each of some lists of spans. It may read them ahead, together."""
+
     def find_now(
         self, site: ScanSite, keys: Sequence[tuple[Datum, ...]], allowance: Allowance
     ) -> dict[tuple[Datum, ...], list[Row]]:

@@ -341,8 +341,13 @@ def _sequence(context: ExecutionContext, oid: int) -> Sequence:
 
 @implements("nextval(regclass)", context=True)
 async def _nextval(context: ExecutionContext, oid: int) -> int:
-    sequence = _sequence(context, oid)
-    context.catalog.check_privilege(sequence, "Uw")
+    key = "nextval", oid, context.catalog.user_id
+    sequence = context.cache.get(key)
+    if sequence is None:
+        sequence = _sequence(context, oid)
+        context.catalog.check_privilege(sequence, "Uw")
+        if context.allowance is not None:  # No definition changes while a compiled plan runs.
+            context.cache[key] = sequence
     return await context.session.nextval(sequence)
 
 

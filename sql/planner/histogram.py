@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 
 _CHARACTERS: Final = 8
 """So many characters behind what two bounds share say where a text lies between them."""
+_NUMBER: Final = (int, float, Decimal)
 
 
 class Histogram:
@@ -60,7 +61,7 @@ def _between(low: Any, key: Any, high: Any) -> float:
             (n for n, (a, b) in enumerate(zip(low, high, strict=False)) if a != b), len(low)
         )
         low, key, high = (_number(text[shared:]) for text in (low, key, high))
-    elif not all(isinstance(each, (int, float, Decimal)) for each in (low, key, high)):
+    elif not (isinstance(low, _NUMBER) and isinstance(key, _NUMBER) and isinstance(high, _NUMBER)):
         return 0.5  # the key of NaN is no number
     width = float(high - low)
     return min(1.0, max(0.0, float(key - low) / width)) if 0 < width < inf else 0.5

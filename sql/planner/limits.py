@@ -106,6 +106,7 @@ def push_bound(planner: Planner, needed: Needed, node: PlanNode) -> None:
         node.source.bound = needed
     elif isinstance(node, LockRowsNode):
         node.bound = needed
+        push_estimate(planner, needed, node.children[0])  # It may pass over some rows.
     elif stage is not None and stage.conditions:
         if not isinstance(node, TableScanNode):
             push_estimate(planner, needed, node)

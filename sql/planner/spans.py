@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from itertools import product
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -32,6 +33,12 @@ class _Edge(NamedTuple):
     is_inclusive: bool
 
 
+_NULL: Final = _Edge((None,), is_inclusive=False)
+_OPEN: Final = _Edge((), is_inclusive=True)
+_span: Final[Callable[[tuple[Any, ...]], KeySpan]] = partial(tuple.__new__, KeySpan)
+"""Makes a span of its four fields, in half the time of ``KeySpan``'s constructor."""
+
+
 class _NoRow(Exception):
     """A condition holds for no row: it compares with NULL, or with more than the type has."""
 
@@ -60,13 +67,14 @@ def span_maker(path: AccessPath) -> tuple[list[Any], MakeSpans]:
     def make(values: tuple[Datum, ...]) -> list[KeySpan]:
         choices = [_fixed_values(kind, values, at, key) for kind, at, key in fixed_parts]
         if not range_parts:
-            return OrderedSpans([KeySpan(prefix, prefix) for prefix in product(*choices)])
+            return OrderedSpans([_span((key, key, True, True)) for key in product(*choices)])
+        low = high = None
         try:
-            edges = [_edges(part, values[at:], keys) for part, at, keys in range_parts]
+            for part, at, keys in range_parts:
+                least, greatest = _edges(part, values[at:], keys)
+                low, high = low or least, high or greatest
         except _NoRow:
             return []
-        low = next((low for low, _ in edges if low is not None), None)
-        high = next((high for _, high in edges if high is not None), None)
         return OrderedSpans(
             [_range_span(prefix, range_keys[0], low, high) for prefix in product(*choices)]
         )
@@ -85,7 +93,7 @@ def _prefix_maker(keys: list[AccessKey]) -> MakeSpans:
         for at, low, high in limited:
             if not low <= values[at] <= high:
                 return []
-        return [KeySpan(values, values)]
+        return [_span((values, values, True, True))]
 
     return make
 
@@ -180,12 +188,9 @@ def _range_span(
 ) -> KeySpan:
     first, last = (high, low) if key.descending else (low, high)
     # NULLs lie at one end of the index: a range never includes them.
-    null = _Edge((None,), is_inclusive=False)
-    everything = _Edge((), is_inclusive=True)
     if first is None:
-        first = null if key.nulls_first and not key.not_null else everything
+        first = _NULL if key.nulls_first and not key.not_null else _OPEN
     if last is None:
-        last = null if not key.nulls_first and not key.not_null else everything
-    return KeySpan(
-        (*prefix, *first.values), (*prefix, *last.values), first.is_inclusive, last.is_inclusive
-    )
+        last = _NULL if not key.nulls_first and not key.not_null else _OPEN
+    start, end = prefix + first.values, prefix + last.values
+    return _span((start, end, first.is_inclusive, last.is_inclusive))

@@ -22,7 +22,10 @@ if TYPE_CHECKING:
 class TentativeWrite:
     """One attempt at a write. That of a trigger's statement lies within its caller's."""
 
-    __slots__ = ("_deferred", "_drawn", "_mark", "_outer", "_random", "_session", "_transaction")
+    __slots__ = (
+        "_deferred", "_drawn", "_mark", "_outer", "_random", "_sequences", "_session",
+        "_transaction",
+    )  # fmt: skip
 
     def __init__(self, session: SessionContext, transaction: Transaction) -> None:
         self._session = session
@@ -30,6 +33,7 @@ class TentativeWrite:
         self._mark = transaction.mark()
         self._deferred = len(session.block.deferred)
         self._random = session.random.export()
+        self._sequences: dict[int, Sequence] = {}
         values = session.sequence_values
         self._drawn = len(values.undo)
         self._outer, values.tentative = values.tentative, self.draw
@@ -38,8 +42,10 @@ class TentativeWrite:
         """Do as ``nextval``. Raises GivesUp if that would have to wait."""
         session = self._session
         locks, values = session.node.transactions.locks, session.sequence_values
-        if not locks.try_acquire(self._transaction, sequence.id, ROW_EXCLUSIVE):
-            raise GivesUp
+        if sequence.id not in self._sequences:
+            if not locks.try_acquire(self._transaction, sequence.id, ROW_EXCLUSIVE):
+                raise GivesUp
+            self._sequences[sequence.id] = sequence
         drawn = session.node.sequences.draw_now(sequence)
         if drawn is None:
             raise GivesUp
@@ -53,6 +59,8 @@ class TentativeWrite:
         session, transaction = self._session, self._transaction
         session.sequence_values.tentative, undo = self._outer, session.sequence_values.undo
         if is_kept:
+            for sequence in self._sequences.values():
+                session.node.sequences.refill(sequence)
             if undo and self._outer is None:
                 transaction.has_other_effects = True
                 undo.clear()

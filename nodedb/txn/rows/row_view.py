@@ -256,7 +256,8 @@ class RowView:
 
     def read_payloads(self, keys: Sequence[bytes]) -> tuple[list[bytes | None], int]:
         """Return the payloads of many keys, and how many header bytes to skip in each."""
-        if not self.transaction.writes and self.reads is None:
+        transaction = self.transaction
+        if self.reads is None and not (transaction.writes and transaction.has_written(keys)):
             found = self.group.read_values(keys, self.timestamp)
             if found is not None:
                 return list(found), HEADER_BYTES
@@ -305,8 +306,8 @@ class RowView:
         """Like ``read_at``, for rows given by their clustering keys."""
         routed = self.routed
         if routed is None:
-            return self.read_payloads(list(map(codec.rows.key, keys)))
-        if codec.home and (found := self.read_at_home(list(map(codec.rows.key, keys)))):
+            return self.read_payloads(codec.rows.keys(keys))
+        if codec.home and (found := self.read_at_home(codec.rows.keys(keys))):
             return found
         return await routed.read_keys([routed.row_place(codec, key) for key in keys]), 0
 

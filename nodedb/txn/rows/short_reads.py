@@ -7,6 +7,7 @@ outside their rows, and GivesUp beyond the execution's allowance.
 
 from __future__ import annotations
 
+from itertools import compress
 from typing import TYPE_CHECKING, Final, cast
 
 from nodedb.kv.keys import HEADER_BYTES
@@ -31,6 +32,8 @@ _UNCACHED_COST: Final = 8
 """A row of a scan without bounds counts so often, because operators find it in the row cache."""
 _EMPTY_READ_COST: Final = 256
 """Of a read that has met only deleted rows, or has sorted a part of the write buffer."""
+_SHORT_BYTES: Final = 1 << 14
+"""A range with more is not read together with others."""
 
 
 class SiteReader:
@@ -61,7 +64,10 @@ class SiteReader:
 
     def may_read_values(self, view: RowView) -> bool:
         """Tell whether a group's values are all that a scan needs: no keys, writes or read set."""
-        return not (self.needs_keys or view.transaction.writes) and view.reads is None
+        if self.needs_keys or view.reads is not None:
+            return False
+        transaction = view.transaction
+        return not (transaction.writes and transaction.may_have_written_under(self.space.prefix))
 
     def of_items(self, view: RowView, items: list[Item], allowance: Allowance) -> list[Row]:
         """Return the rows of some keys with their payloads."""
@@ -80,7 +86,7 @@ class SiteReader:
             return self.entries.of_values(values, skipped)
         if self.index is not None:
             codec = self.codec
-            keys = list(map(codec.rows.key, codec.decode_clusterings(values, skipped)))
+            keys = codec.rows.keys(codec.decode_clusterings(values, skipped))
             found, skipped = view.read_payloads(keys)
             assert None not in found, "an index entry without its row"
             values = cast("list[bytes]", found)
@@ -153,6 +159,47 @@ def scan_now(
         store.count_scan(site.scanned, 1, 0)
 
 
+def scan_each_now(
+    store: RowView, site: ScanSite, each: Sequence[Sequence[KeySpan]], allowance: Allowance
+) -> list[Iterator[list[Row]]]:
+    """Return what ``scan_now`` does for each of some lists of spans, with no limit.
+
+    Short ranges are read at once, so that the rows of all are fetched and decoded together. Each
+    scan still counts only when it is begun.
+    """
+    reader: SiteReader = site.prepared or _prepare(site)
+    view = store if store.routed is None else _home_view(store, reader)
+    if site.reverse or not reader.may_read_values(view):
+        return [scan_now(store, site, spans, None, allowance) for spans in each]
+    range_of, scan_values, timestamp = reader.space.range_of, view.group.scan_values, view.timestamp
+    values: list[bytes] = []
+    parts: list[slice | None] = []
+    for spans in each:
+        part = None
+        start, end = range_of(spans[0]) if len(spans) == 1 else (b"", b"")
+        if start < end and len(values) <= allowance.rows:
+            stored, bound = scan_values(start, end, timestamp, FIRST_BATCH_ROWS, _SHORT_BYTES)
+            if bound is None:
+                part = slice(len(values), len(values) + len(stored))
+                values += stored
+        parts.append(part)
+    allowance.spend(len(each) - parts.count(None))
+    rows = reader.of_values(view, values, HEADER_BYTES, allowance) if values else []
+    return [
+        scan_now(store, site, spans, None, allowance)
+        if part is None
+        else _counted(store, site, rows[part])
+        for spans, part in zip(each, parts, strict=True)
+    ]
+
+
+def _counted(store: RowView, site: ScanSite, rows: list[Row]) -> Iterator[list[Row]]:
+    """Yield all rows of a scan as its only batch."""
+    store.count_scan(site.scanned, 1, len(rows))
+    if rows:
+        yield rows
+
+
 def _of_keys(
     view: RowView, reader: SiteReader, keys: list[bytes], size: int, allowance: Allowance
 ) -> Iterator[list[Row]]:
@@ -200,6 +247,11 @@ def find_now(
 def _of_whole_keys(
     view: RowView, reader: SiteReader, _site: ScanSite, keys: list[Values], allowance: Allowance
 ) -> dict[Values, list[Row]]:
+    if reader.index is None and len(keys) > 1:
+        payloads, skipped = view.read_payloads(reader.space.keys(keys))
+        values = [payload for payload in payloads if payload is not None]
+        rows = reader.of_values(view, values, skipped, allowance) if values else []
+        return {key: [row] for key, row in zip(compress(keys, payloads), rows, strict=True)}
     present, items = [], []
     for key in keys:
         encoded = reader.whole_key(key)

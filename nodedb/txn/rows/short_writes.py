@@ -15,7 +15,7 @@ from nodedb.txn.large_buffer import COMMAND, PAYLOAD
 from nodedb.txn.local_groups import NotLocal
 from nodedb.txn.rows.long_writes import has_long_values, has_references
 from nodedb.txn.rows.row_batches import BATCH_ROWS_MIN, BatchWriter
-from nodedb.txn.rows.row_locks import STRENGTHS, lock_unchanged
+from nodedb.txn.rows.row_locks import STRENGTHS
 from nodedb.txn.rows.row_writes import delete_row, insert_row, update_row
 from nodedb.txn.table_codec import codec_of, index_values
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
@@ -57,22 +57,25 @@ def catch_up_now(store: RowView, table: Table) -> None:
 def _lock_keys(store: RowView, codec: TableCodec, keys: Sequence[bytes], mode: int) -> None:
     routed = store.routed
     if routed is None:
-        try_acquire, transaction = store.locks.try_acquire, store.transaction
+        locks, transaction = store.manager.locks, store.transaction
+        if len(keys) >= BATCH_ROWS_MIN and locks.claim_all(transaction, keys, mode):
+            return
         for key in keys:
-            if not try_acquire(transaction, key, mode):
+            if not locks.try_acquire(transaction, key, mode):
                 raise GivesUp
     elif routed.at_leaders is None or not routed.at_leaders.try_at_home(keys, codec.home, mode):
         raise GivesUp
 
 
 def lock_now(store: RowView, table: Table, rows: Sequence[Row], strength: LockStrength) -> None:
-    """Lock rows that still are as this view has read them."""
+    """Lock rows that were read in this step, and still are as this view sees them."""
     codec, mode = _codec(store, table), STRENGTHS[strength]
-    if len(rows) >= BATCH_ROWS_MIN and lock_unchanged(store, codec, rows, mode):
-        return
-    keys = list(map(codec.key_of, rows))
+    keys, transaction = codec.keys_of(rows), store.transaction
     _lock_keys(store, codec, keys, mode)
-    writes, newest_version = store.transaction.writes, store.latest.newest_version
+    is_newest = store.routed is None and store.timestamp >= store.group.last_timestamp
+    if is_newest and not transaction.has_written(keys):
+        return  # Nothing has been committed since the view's timestamp.
+    writes, newest_version = transaction.writes, store.latest.newest_version
     for key in keys:
         if (write := writes.get(key)) is not None:
             is_same = write[COMMAND] < store.before_command
@@ -89,8 +92,15 @@ def keep_now(store: RowView, table: Table, clusterings: Sequence[Values]) -> Non
     Each must exist now, and under REPEATABLE READ be unchanged since the snapshot.
     """
     codec, transaction = _codec(store, table), store.transaction
-    keys = list(map(codec.rows.key, clusterings))
+    keys = codec.rows.keys(clusterings)
     _lock_keys(store, codec, keys, ROW_KEY_SHARE)
+    is_batch = len(keys) >= BATCH_ROWS_MIN and store.routed is None
+    if (
+        is_batch
+        and not transaction.has_written(keys)
+        and store.group.read_values(keys, store.timestamp) is not None
+    ):
+        return
     for key in keys:
         if (write := transaction.writes.get(key)) is not None:
             is_there = bool(write[PAYLOAD])
@@ -135,8 +145,10 @@ def insert_now(store: RowView, access: TableAccess, rows: Sequence[Row]) -> None
 def update_now(
     store: RowView, access: TableAccess, olds: Sequence[Row], news: Sequence[Row]
 ) -> None:
-    """Replace locked rows, one after the other."""
+    """Replace locked rows, one after the other. Raises GivesUp if one of them comes twice."""
     codec, makers = _codec(store, access.table), dict(access.makers)
+    if len(olds) > 1 and len(set(codec.keys_of(olds))) < len(olds):
+        raise GivesUp
     if has_long_values(codec, news) or has_references(store, codec, olds):
         raise GivesUp
     is_batch = len(olds) >= BATCH_ROWS_MIN

@@ -50,6 +50,7 @@ class StatementStore(RowView):
     __slots__ = ()
 
     scan_now = short_reads.scan_now
+    scan_each_now = short_reads.scan_each_now
     find_now = short_reads.find_now
     catch_up_now = short_writes.catch_up_now
     lock_now = short_writes.lock_now

@@ -98,6 +98,7 @@ class ChildAction:
         self.constraint = constraint
         self.key_of = picker(list(constraint.key.referenced_columns))
         self._work = work
+        self._finds_more = finds_more(constraint)
 
     @cached_property
     def _search(self) -> tuple[ScanSite, list[int] | None]:
@@ -164,7 +165,7 @@ class ChildAction:
             wanted = [tuple([converted(child, columns[n], key[n]) for n in order]) for key in keys]
             batches = view.find_now(site, wanted, context.allowance).values()
         rows = [row for batch in batches for row in batch]
-        is_exact = order is not None and not finds_more(constraint)
+        is_exact = order is not None and not self._finds_more
         return rows if is_exact or not rows else list(filter(constraint.finder(keys), rows))
 
 
@@ -174,6 +175,8 @@ class ShortKeys:
     def __init__(self, work: ForeignKeyWork) -> None:
         self._outgoing = [ParentCheck(each) for each in work.outgoing]
         self.incoming = [ChildAction(each, work) for each in work.incoming]
+        referenced = {each.key.referenced_columns for each in work.incoming}
+        self._referenced = [picker(list(columns)) for columns in referenced]
 
     def inserted(self, rows: Sequence[Row], context: ExecutionContext) -> None:
         """Check the keys of new rows."""
@@ -188,8 +191,7 @@ class ShortKeys:
         inserted: Sequence[Row] = (),
     ) -> None:
         """Check the keys that have changed, and those of rows that an upsert has inserted."""
-        for action in self.incoming:
-            key_of = action.key_of
+        for key_of in self._referenced:
             if not all(map(are_identical, map(key_of, olds), map(key_of, news))):
                 raise GivesUp
         for check in self._outgoing:

@@ -4,6 +4,7 @@
 
 from __future__ import annotations
 
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
@@ -40,6 +41,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
     from typing import Any
 
+    from sql.executor.node import PlanNode
     from sql.planner.whole.writer import Emitter, PlanWriter
 
 _VALUES_MAX: Final = 64
@@ -74,15 +76,23 @@ def _function_scan(writer: PlanWriter, node: FunctionScanNode) -> Iterator[Flow]
 
 
 def _table_scan(writer: PlanWriter, node: TableScanNode) -> Iterator[Flow]:
+    batch = writer.temp()
+    with writer.block(f"for {batch} in {writer.scans.get(node) or _scan(writer, node)}:"):
+        yield writer.staged(node, Flow(batch, is_repeated=True))
+
+
+def _site(writer: PlanWriter, node: TableScanNode) -> str:
     site = ScanSite(node.table, node.index_id, node.columns, node.scanned(), reverse=node.reverse)
+    return writer.constant(site)
+
+
+def _scan(writer: PlanWriter, node: TableScanNode) -> str:
     spans = "None"
     if node.spans is not None:
         spans = writer.apply(node.spans, "context", is_async=node.spans_async)
     hint = node.first_batch or node.limit_hint
     first = str(writer.first_rows.get(node)) if hint is None else writer.bound(hint)
-    batch, name = writer.temp(), writer.constant(site)
-    with writer.block(f"for {batch} in store.scan_now({name}, {spans}, {first}, allowance):"):
-        yield writer.staged(node, Flow(batch, is_repeated=True))
+    return f"store.scan_now({_site(writer, node)}, {spans}, {first}, allowance)"
 
 
 # Nodes that pass batches on
@@ -249,12 +259,37 @@ def _hash_join(writer: PlanWriter, node: HashJoinNode) -> Iterator[Flow]:
 def _dependent_join(writer: PlanWriter, node: DependentJoinNode) -> Iterator[Flow]:
     writer.uses_slots = True
     with writer.batches(node.children[0]) as left:
-        matches, row = writer.local("[]"), writer.temp()
-        with writer.block(f"for {row} in {left.rows}:"):
-            for column_id, at in node._parameters:
-                writer.line(f"o[{column_id:d}] = {row}[{at:d}]")
+        if (scan := _first_scan(node.children[1])) is not None:
+            assert scan.spans is not None
+            spans = writer.local("[]")
+            with _for_each_row(writer, node, left):
+                writer.line(f"{spans}.append({writer.apply(scan.spans, 'context')})")
+            scans = writer.local(f"store.scan_each_now({_site(writer, scan)}, {spans}, allowance)")
+        matches = writer.local("[]")
+        with _for_each_row(writer, node, left) as number:
+            if scan is not None:
+                writer.scans[scan] = f"{scans}[{number}]"
             writer.line(f"{matches}.append({writer.rows(node.children[1])})")
         yield _probe(writer, node, left, matches)
+
+
+@contextmanager
+def _for_each_row(writer: PlanWriter, node: DependentJoinNode, left: Flow) -> Iterator[str]:
+    """Write a loop that sets the right side's parameters. Yields the name of the row's number."""
+    number, row = writer.temp(), writer.temp()
+    with writer.block(f"for {number}, {row} in enumerate({left.rows}):"):
+        for column_id, at in node._parameters:
+            writer.line(f"o[{column_id:d}] = {row}[{at:d}]")
+        yield number
+
+
+def _first_scan(node: PlanNode) -> TableScanNode | None:
+    """Return the scan that each run of a node begins with, if it may be read ahead."""
+    while type(node) in (StageNode, SortNode, LimitNode, AggregateNode):
+        node = node.children[0]
+    if type(node) is not TableScanNode or node.spans is None or node.spans_async:
+        return None
+    return None if node.first_batch or node.limit_hint else node
 
 
 def _index_join(writer: PlanWriter, node: IndexJoinNode) -> Iterator[Flow]:

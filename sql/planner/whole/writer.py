@@ -43,7 +43,7 @@ Emitter = Callable[["PlanWriter", Any], Iterator[Flow]]
 class PlanWriter(Writer):
     """Writes ``run(context) -> rows``. Its lines may use ``store`` and ``allowance``."""
 
-    __slots__ = ("_emitters", "_node_count", "first_rows", "has_locks", "limits")
+    __slots__ = ("_emitters", "_node_count", "first_rows", "has_locks", "limits", "scans")
 
     def __init__(self, emitters: Mapping[type, Emitter]) -> None:
         super().__init__(None)
@@ -53,6 +53,8 @@ class PlanWriter(Writer):
         """The names that hold how many rows the limits above need, by their ``needed``."""
         self.first_rows: dict[PlanNode, int] = {}
         """Scans of which the first so many rows decide a sub-query."""
+        self.scans: dict[PlanNode, str] = {}
+        """The code of the batches of scans that a join has read ahead."""
         self.has_locks = False
         """A locking clause has been written."""
         self.line("store = context.store")

@@ -133,11 +133,22 @@ class ShortUpsert(ShortInsert):
         self._assign = None if conflict.assign is None else _plain(conflict.assign)
         self._where = None if conflict.where is None else _plain(conflict.where)
         self._verify_update = _verifier(node, node.conflict_policy_check)
+        self._may_postpone = (
+            self._where is None
+            and self._target.triggers is None
+            and all(
+                index.predicate is None and all(key.position >= 0 for key in index.keys)
+                for index in self._table.indexes
+                if index.unique
+            )
+        )
+        """No later row depends on an update that keeps its unique keys, unless it has the same."""
 
     def run(self, rows: list[Row], context: ExecutionContext, events: _Events) -> list[Row]:
         """Insert rows or update those in their way, and return all that are written."""
         store, access = context.store, self._access
         written, inserted, olds, news = [], [], [], []
+        done, keys_of = 0, self._unique_keys
         for row in self._accepted(rows, context):
             old = store.conflict_now(access, row, *self._rule)
             if old is None:
@@ -145,14 +156,18 @@ class ShortUpsert(ShortInsert):
                 inserted.append(row)
                 written.append(row)
             elif (new := self._replacement(old, row, context)) is not None:
-                store.update_now(access, (old,), (new,))
                 olds.append(old)
                 news.append(new)
                 written.append(new)
+                if not self._may_postpone or keys_of(old) != keys_of(new):
+                    store.update_now(access, olds[done:], news[done:])
+                    done = len(olds)
             else:
                 continue
             if events is not None:
                 events.append((old, written[-1]))
+        if done < len(olds):
+            store.update_now(access, olds[done:], news[done:])
         if self._keys is not None:
             self._keys.updated(olds, news, context, inserted)
         return written

@@ -50,6 +50,13 @@ QUERIES = (
     " $1 IN (SELECT points FROM tag), $1 > ALL (SELECT points FROM tag WHERE points > 0)",
     "SELECT c.id, o.id FROM customer c, LATERAL (SELECT id FROM orders WHERE customer = c.id"
     " ORDER BY day DESC LIMIT 3) o WHERE c.id IN ($1, 8)",
+    # Ranges that are read ahead: repeated, empty, for NULL, too long, and never begun.
+    "SELECT n, o.* FROM unnest(ARRAY[$1::int, 8, 8, 350, NULL]) n LEFT JOIN LATERAL"
+    " (SELECT total FROM orders WHERE customer = n ORDER BY total DESC LIMIT 2) o ON true",
+    "SELECT n, o.* FROM unnest(ARRAY[3, 100, -1, 7]) n,"
+    " LATERAL (SELECT sum(total) FROM orders WHERE id BETWEEN $1 AND $1 + n) o",
+    "SELECT n, o.* FROM unnest(ARRAY[2, 0, 1]) n,"
+    " LATERAL (SELECT id FROM orders WHERE customer = $1 + n ORDER BY total LIMIT n) o",
     "SELECT count(*), sum(total), string_agg(day::text, ',') FROM orders WHERE customer = $1",
     "SELECT points, count(*) FROM customer WHERE id < $1 + 9 GROUP BY points HAVING count(*) > 1",
     "SELECT max(id) + $1 FROM orders",

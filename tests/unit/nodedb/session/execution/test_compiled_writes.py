@@ -99,6 +99,11 @@ STATEMENTS = (
     "INSERT INTO watched VALUES (3, 1, $1), (9, 2, 2) ON CONFLICT (id) DO UPDATE SET n = $1",
     "INSERT INTO watched VALUES ($1::int + 100, 1, $1)",
     "DELETE FROM watched WHERE id = $1",
+    # Updates that are buffered together: a row may come twice, and a key may become free.
+    "INSERT INTO parent SELECT unnest(ARRAY[1, 3, 5, 6, 7, 8, 9, 10, 11, 99, $1::int]), NULL, 1"
+    " ON CONFLICT (id) DO UPDATE SET n = parent.n + 1 RETURNING id, n",
+    "INSERT INTO tree VALUES (1, 1, 1), (4, 1, 44), (50, 1, $1), (2, 1, 2)"
+    " ON CONFLICT (id) DO UPDATE SET up = excluded.up, n = excluded.n RETURNING *",
 )
 _SEQUENCE_OID = "SELECT 'child_id_seq'::regclass::oid"
 VALUES = ("4", "2", "3", None, "20", "77")
@@ -242,6 +247,15 @@ def test_values_are_reserved_ahead_of_the_fast_path() -> None:
     assert _in_portal(user, "1") == [(14,)]
     for expected in range(15, 3 * PREALLOCATED):
         assert _on_fast_path(user, "1") == [(expected,)]
+
+
+def test_each_statement_finds_a_whole_reservation() -> None:
+    user = _shop()
+    user.prepare("INSERT INTO child (n) SELECT generate_series(1, $1::int) RETURNING id", "q")
+    for _ in range(3):
+        _in_portal(user, "20")
+    for first in range(74, 400, 20):
+        assert _on_fast_path(user, "20") == [(value,) for value in range(first, first + 20)]
 
 
 def test_a_crash_would_skip_no_more_values_than_without_compiled_plans() -> None:
