@@ -5,7 +5,7 @@ database of a node and of PostgreSQL 15. Figures are the servers' CPU seconds, e
 rounds. A kind passes if it grows at most 13 times, or no faster than in PostgreSQL. The exit status
 is 1 if one fails.
 
-Usage: ``python -m bench.repeated [--all | --kinds NAME ...] [--rounds 3]``
+Usage: ``python -m bench.repeated [--all | --kinds NAME ...] [--rounds 3] [--groups N]``
 """
 
 import argparse
@@ -69,12 +69,13 @@ def main() -> int:
     parser.add_argument("--kinds", nargs="+", choices=names, default=[work.name for work in MAIN])
     parser.add_argument("--all", dest="kinds", action="store_const", const=names)
     parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--groups", type=int, default=0, help="hash tables over so many groups")
     options = parser.parse_args()
     failures = 0
     with contextlib.ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="nodedb-repeated-")))
         folder.chmod(0o755)
-        ours = stack.enter_context(nodedb(folder / "nodedb"))
+        ours = stack.enter_context(nodedb(folder / "nodedb", groups=options.groups))
         theirs = stack.enter_context(postgresql(folder / "postgresql"))
         print(f"{'work':<26}{'turns':>6}{'nodedb: small, large, growth':>30}{'PostgreSQL':>30}")
         for work in [each for each in WORK if each.name in options.kinds]:

@@ -88,6 +88,9 @@ from sql.errors import SnapshotTooOld
 if TYPE_CHECKING:
     from nodedb.kv.vshard_fences import CopyNotes
 
+RECHECKED_KEYS_MAX: Final = 1 << 15
+RECHECKED_BYTES_MAX: Final = 16 << 20
+"""Looking over a longer range for new versions would keep others waiting."""
 _STATE_KEY: Final = b"group-state"
 _PREPARED: Final = b"prepared/"
 _write_key: Final = itemgetter(1)
@@ -699,6 +702,11 @@ class DataGroup:
         if values or bound is None:
             return values, bound
         return [], self._pass_over(start, end, bound[:-1], timestamp)
+
+    def is_unwritten(self, start: bytes, end: bytes, since: int) -> bool:
+        """Tell whether no version in a range is newer than a timestamp; False for a long range."""
+        values, rest = self.rows.scan_values(start, end, RECHECKED_KEYS_MAX, RECHECKED_BYTES_MAX)
+        return rest is None and (not values or _is_none_newer(values, since))
 
     def holder_of(self, start: bytes, end: bytes) -> "DataGroup":
         """Return the group whose stored rows answer for a range; a stand-in may refuse."""

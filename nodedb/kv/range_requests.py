@@ -46,6 +46,9 @@ class ScanRanges(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=130
     pushdown: bytes = b""
     values: bytes = b""
     first: int = 0
+    passed: tuple[bytes, int] | None = None
+    """A bound and a timestamp. The sender has deleted all rows before the bound whose versions are
+    no newer, so the leader may leave them out. Older releases ignore this and send them."""
 
 
 class AggregateRanges(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=131):

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final
 
 from sortedcontainers import SortedList  # type: ignore[import-untyped]  # ships no types
 
-from nodedb.kv.keys import HEADER, PREFIX
+from nodedb.kv.keys import PREFIX
 from nodedb.txn.large_buffer import COMMAND, PAYLOAD
 
 if TYPE_CHECKING:
@@ -28,11 +28,10 @@ if TYPE_CHECKING:
 
     Writes = dict[bytes, BufferedWrite] | LargeBuffer
 
+STRETCH_KEYS_MIN: Final = 16
+"""Fewer buffered keys of an index are as quick to pass as to remember."""
 STRETCHES_MAX: Final = 16
 """Of one index; the oldest is forgotten."""
-RECHECKED_KEYS_MAX: Final = 1 << 15
-RECHECKED_BYTES_MAX: Final = 16 << 20
-"""A longer stretch is forgotten when others commit: looking it over would keep them waiting."""
 _prefix_of: Final = itemgetter(slice(PREFIX.size))
 
 
@@ -42,16 +41,21 @@ class EmptyStretch:
     Each row that ``group`` had there at the timestamp ``since`` has been deleted by the
     transaction, and so has each sorted key that it wrote there itself. These deletions are among
     the first ``undo_count`` entries of the undo log, and are by commands below ``command``.
+
+    Without a ``group`` this holds for the rows of all groups. Their leaders then look for newer
+    ones (``nodedb.kv.range_requests.ScanRanges.passed``).
     """
 
     __slots__ = ("command", "end", "group", "is_reverse", "since", "start", "undo_count")
 
-    def __init__(self, origin: bytes, group: DataGroup, timestamp: int, *, reverse: bool) -> None:
+    def __init__(
+        self, origin: bytes, group: DataGroup | None, timestamp: int, *, reverse: bool
+    ) -> None:
         """Begin without keys, where a scan begins."""
         self.start = self.end = origin
         self.is_reverse = reverse
         self.group = group
-        self.since = min(timestamp, group.last_timestamp)
+        self.since = timestamp if group is None else min(timestamp, group.last_timestamp)
         self.command = self.undo_count = 0
 
     def end_at(self, bound: bytes) -> None:
@@ -61,16 +65,22 @@ class EmptyStretch:
         else:
             self.end = min(self.end, bound)
 
+    @property
+    def bound(self) -> bytes:
+        """Where its scans go on."""
+        return self.start if self.is_reverse else self.end
+
+    def suits(self, group: DataGroup | None, timestamp: int, before_command: int) -> bool:
+        """Tell whether a reader finds no row in it but those that were committed ``since``."""
+        return group is self.group and timestamp >= self.since and before_command >= self.command
+
     def holds_for(self, group: DataGroup, timestamp: int, before_command: int) -> bool:
         """Tell whether a reader finds no row in it. The reader has waited for pending commits."""
-        if group is not self.group or timestamp < self.since or before_command < self.command:
+        if not self.suits(group, timestamp, before_command):
             return False
         newest = min(timestamp, group.last_timestamp)
         if newest > self.since:
-            values, rest = group.rows.scan_values(
-                self.start, self.end, RECHECKED_KEYS_MAX, RECHECKED_BYTES_MAX
-            )
-            if rest is not None or (values and HEADER.unpack_from(max(values))[0] > self.since):
+            if not group.is_unwritten(self.start, self.end, self.since):
                 return False
             self.since = newest
         return True
@@ -99,6 +109,11 @@ class IndexWrites:
         self.stretches: dict[tuple[bytes, bool], EmptyStretch] = {}
         """By the place at which their scans begin, and whether those descend."""
 
+    @property
+    def is_worth_stretches(self) -> bool:
+        """Whether its scans should remember where they have found no row."""
+        return len(self.keys) >= STRETCH_KEYS_MIN
+
     def sort(self, count: int, writes: Writes, undo_count: int) -> None:
         """Move up to ``count`` keys from ``unsorted`` to ``keys``."""
         fresh, keys = set(self.unsorted[-count:]), self.keys
@@ -109,7 +124,7 @@ class IndexWrites:
         keys.update(fresh if are_new else list(filterfalse(keys.__contains__, fresh)))
 
     def add_stretch(
-        self, origin: bytes, group: DataGroup, timestamp: int, *, reverse: bool
+        self, origin: bytes, group: DataGroup | None, timestamp: int, *, reverse: bool
     ) -> EmptyStretch:
         """Begin a stretch where a scan has begun."""
         if len(self.stretches) >= STRETCHES_MAX:

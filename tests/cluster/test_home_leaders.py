@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
@@ -113,3 +114,45 @@ def test_a_queue_in_one_block_meets_what_others_put_before_its_head(cluster, sch
             taken += [worker.execute(take).fetchone()[0] for _ in range(2)]
         worker.execute("DROP TABLE queue")
     assert taken == [*range(10, 301, 10), 15, 310]
+
+
+@pytest.mark.parametrize("level", ["READ COMMITTED", "REPEATABLE READ"])
+def test_both_ends_of_a_hashed_queue_are_those_of_a_model(cluster, level):
+    seed = random.randrange(1 << 32)
+    print(f"seed {seed}")
+    chance, committed = random.Random(seed), set(range(10, 2001, 10))
+    unused = [key for key in (*range(400), *range(1600, 2020)) if key % 10]
+    chance.shuffle(unused)
+    with connect(cluster.nodes[0], "hash") as worker, connect(cluster.nodes[1], "hash") as other:
+        worker.execute(
+            "CREATE TABLE ends (id int PRIMARY KEY) WITH (distribution = 'hash');"
+            "INSERT INTO ends SELECT 10 * g FROM generate_series(1, 200) g; ANALYZE ends"
+        )
+        worker.execute(f"BEGIN ISOLATION LEVEL {level}")
+        worker.execute("DELETE FROM ends WHERE id NOT BETWEEN 201 AND 1800; SAVEPOINT s")
+        own = {key: False for key in committed if not 200 < key <= 1800}
+        saved = dict(own)
+        for _ in range(150):
+            seen = {key for key in committed | own.keys() if own.get(key, True)}
+            ends = worker.execute("SELECT min(id), max(id) FROM ends").fetchone()
+            assert ends == (min(seen), max(seen))
+            match chance.randrange(12):
+                case 0:
+                    key = chance.choice([key for key in own if not own[key]])
+                    worker.execute(f"INSERT INTO ends VALUES ({key})")
+                    own[key] = True
+                case 1 | 2:
+                    other.execute(f"INSERT INTO ends VALUES ({(key := unused.pop())})")
+                    committed |= {key} if level == "READ COMMITTED" else set()
+                case 3:
+                    worker.execute("SAVEPOINT s")
+                    saved = dict(own)
+                case 4:
+                    worker.execute("ROLLBACK TO s")
+                    own = dict(saved)
+                case _:
+                    key = chance.choice(ends)
+                    worker.execute(f"DELETE FROM ends WHERE id = {key}")
+                    own[key] = False
+        worker.execute("ROLLBACK")
+        worker.execute("DROP TABLE ends")

@@ -14,7 +14,7 @@ from nodedb.kv.leader.pushdown import PushdownFailed
 from nodedb.kv.leader.reads import GROUPS_MAX, PUSHDOWN_BATCHES_MAX
 from nodedb.kv.leader.state import WAIT_SECONDS_MAX, Handlers, LeaderState, Refusal, wake
 from nodedb.kv.range_reader import ANSWER_BYTES, STEP_ROWS, RangeReader, row_keys_of, with_rows
-from nodedb.kv.range_requests import AggregateRanges, RangeItems, ScanRanges
+from nodedb.kv.range_requests import AggregateRanges, RangeItems, ScanRanges, split_ranges
 from nodedb.runtime.waiter import Waiter
 
 if TYPE_CHECKING:
@@ -109,8 +109,10 @@ class RangeReads:
     async def _scan(self, request: ScanRanges, effort: _Effort) -> RangeItems:
         group, timestamp = self._group, request.timestamp
         await self._settle_ranges(request.ranges, timestamp, effort)
+        if not (ranges := self._wanted_ranges(request)):
+            return RangeItems([], None)
         reader = RangeReader(
-            group, request.ranges, timestamp, reverse=request.reverse, are_keys=request.are_keys
+            group, ranges, timestamp, reverse=request.reverse, are_keys=request.are_keys
         )
         pushdown = self._reads.pushdowns.find(request.pushdown) if request.pushdown else None
         filtering = pushdown.filtering(request.values, request.first) if pushdown else None
@@ -139,6 +141,19 @@ class RangeReads:
             if reader.bound is None or has_enough or effort.is_spent:
                 return RangeItems(found, reader.bound, row_keys)
             await effort.go_on()
+
+    def _wanted_ranges(self, request: ScanRanges) -> Sequence[Range]:
+        """Leave out what the sender has ``passed``, unless somebody has written there since."""
+        if request.passed is None:
+            return request.ranges
+        bound, since = request.passed
+        passed, rest = split_ranges(request.ranges, bound, reverse=request.reverse)
+        group = self._group
+        group.check_range(request.ranges[0][0], request.timestamp)
+        if min(request.timestamp, max(group.last_timestamp, group.unseen_timestamp)) <= since:
+            return rest
+        is_same = all(group.is_unwritten(start, end, since) for start, end in passed)
+        return rest if is_same else request.ranges
 
     async def _aggregate(self, request: AggregateRanges, effort: _Effort) -> r.Groups | r.Refused:
         await self._settle_ranges(request.ranges, request.timestamp, effort)

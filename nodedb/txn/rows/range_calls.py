@@ -68,11 +68,16 @@ class RangeCalls:
         """Tell whether the groups that were asked had the rows, whatever has moved (rule 103)."""
         return version == self._keys.router.routing.version or shares == self.shares(ranges)
 
-    async def scan(self, ranges: Sequence[Range], limit: int) -> tuple[list[Item], bytes | None]:
-        """Return the first rows of some ranges, as far as all answers cover, and that bound."""
+    async def scan(
+        self, ranges: Sequence[Range], limit: int, passed: tuple[bytes, int] | None = None
+    ) -> tuple[list[Item], bytes | None]:
+        """Return the first rows of some ranges, as far as all answers cover, and that bound.
+
+        ``passed`` is as in ``ScanRanges``.
+        """
         while True:
             version, shares = self._keys.router.routing.version, self.shares(ranges)
-            answers = await self._scan(shares, limit)
+            answers = await self._scan(shares, limit, passed)
             if self.still_hold(shares, ranges, version):
                 break
         if len(answers) == 1:
@@ -90,7 +95,9 @@ class RangeCalls:
         items.sort(reverse=self._reverse)
         return items, bound
 
-    async def _scan(self, shares: Shares, limit: int) -> Sequence[RangeItems | r.Items]:
+    async def _scan(
+        self, shares: Shares, limit: int, passed: tuple[bytes, int] | None
+    ) -> Sequence[RangeItems | r.Items]:
         keys, reverse, are_keys = self._keys, self._reverse, self.key_vshards is not None
         if are_keys:
             limit = RANGES_MAX  # The caller has chosen how many keys.
@@ -110,7 +117,7 @@ class RangeCalls:
         is_recorded = keys.participants.is_recorded(keys.timestamp)
         how = keys.timestamp, limit, reverse, are_keys, self.rows, is_recorded
         pushdown = self.pushdown or _NO_PUSHDOWN
-        requests = [(g, ScanRanges(own, *how, *pushdown)) for g, own in shares.items()]
+        requests = [(g, ScanRanges(own, *how, *pushdown, passed)) for g, own in shares.items()]
         answers: list[RangeItems] = []
         for (group_id, own), answer in zip(
             shares.items(), await keys.batch.ask(requests), strict=True

@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from nodedb.kv import request as r
     from nodedb.kv.group import Item
     from nodedb.txn.rows.routed_keys import RoutedKeys
+    from nodedb.txn.sorted_writes import EmptyStretch, IndexWrites
     from nodedb.txn.table_codec import IndexCodec, TableCodec, Values
     from sql.executor.store import Cursor, KeySpan, PushdownMessage
     from sql.types.base import Row
@@ -235,12 +236,58 @@ class RoutedScan(BufferedScan):
         ranges = self._take_ranges(limit)
         if not ranges:
             return []
-        items, bound = await self.calls.scan(ranges, limit)
-        written = self._transaction.keys_between(ranges[0][0], self._before_command)
-        if written is not None and self.calls.rows is None:
-            items, bound = self._merge_ranges(items, ranges, bound)
+        calls = self.calls
+        written = self._transaction.index_writes(ranges[0][0], self._before_command)
+        is_plain = len(ranges) == 1 and calls.rows is None and calls.key_vshards is None
+        if written is not None and is_plain and written.is_worth_stretches:
+            items, bound = await self._fetch_past_deletions(written, *ranges[0], limit)
+        else:
+            self._origin = None
+            items, bound = await calls.scan(ranges, limit)
+            keys = self._transaction.keys_between(ranges[0][0], self._before_command)
+            if keys is not None and calls.rows is None:
+                items, bound = self._merge_ranges(items, ranges, bound)
         self._ranges += reversed(split_ranges(ranges, bound, reverse=self._reverse)[1])
         return items
+
+    async def _fetch_past_deletions(
+        self, written: IndexWrites, start: bytes, end: bytes, limit: int
+    ) -> tuple[list[Item], bytes | None]:
+        """Read one range without what an earlier scan has found empty, and add to that."""
+        reverse, ranges = self._reverse, [(start, end)]
+        edge, far_edge = (end, start) if reverse else (start, end)
+        origin, self._origin = self._origin or edge, None
+        stretch, passed = self._stretch(written, origin), None
+        if stretch is not None and start < stretch.bound < end:
+            passed = stretch.bound, stretch.since
+        items, bound = await self.calls.scan(ranges, limit, passed)
+        if passed is not None:
+            skipped, rest = split_ranges(ranges, passed[0], reverse=reverse)
+            covered = split_ranges(rest, bound, reverse=reverse)[0]
+            if covered and not (items and skipped[0][0] <= items[0][0] < skipped[0][1]):
+                ranges = list(rest)
+        items, bound = self._merge_ranges(items, ranges, bound)
+        if self.calls.pushdown is None:  # A filter hides rows that are there.
+            if items:
+                reached = items[0][0] + b"\0" if reverse else items[0][0]
+            else:
+                reached, self._origin = bound or far_edge, origin if bound else None
+            self._note_empty(written, origin, reached)
+        return items, bound
+
+    def _stretch(self, written: IndexWrites, origin: bytes) -> EmptyStretch | None:
+        found = written.stretches.get((origin, self._reverse))
+        return found if found and found.suits(None, self._timestamp, self._before_command) else None
+
+    def _note_empty(self, written: IndexWrites, origin: bytes, reached: bytes) -> None:
+        """Remember that this scan has found no row between two places."""
+        transaction, reverse = self._transaction, self._reverse
+        stretch = self._stretch(written, origin)
+        stretch = stretch or written.add_stretch(origin, None, self._timestamp, reverse=reverse)
+        stretch.end_at(reached)
+        stretch.since = self._timestamp
+        added = (reached, stretch.start) if reverse else (stretch.end, reached)
+        written.extend(stretch, *added, transaction.writes, len(transaction.undo))
 
     def _merge_ranges(
         self, items: list[Item], ranges: list[tuple[bytes, bytes]], bound: bytes | None

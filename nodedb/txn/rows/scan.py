@@ -38,8 +38,6 @@ _FEW_BYTES: Final = 1 << 16
 """Several ranges share a batch up to this size, because each batch has a fixed cost."""
 _RUN_ROWS_MIN: Final = 32
 """Fewer rows are found one by one."""
-_STRETCH_KEYS_MIN: Final = 16
-"""Fewer buffered keys of an index are as quick to pass as to remember."""
 EMPTY_READS_MAX: Final = 4
 """A scan yields to the event loop after this many consecutive reads that find no row."""
 
@@ -155,7 +153,7 @@ class BufferedScan:
         """
         transaction, group, reverse = self._transaction, self._group, self._reverse
         timestamp, written = self._timestamp, transaction.index_writes(start, self._before_command)
-        if written is None or len(written.keys) < _STRETCH_KEYS_MIN:
+        if written is None or not written.is_worth_stretches:
             self._origin = None
             items, bound = group.scan(start, end, timestamp, limit, reverse=reverse)
             return self._merge(items, start, end, bound, limit) if written else (items, bound)

@@ -6,7 +6,7 @@ import random
 
 import pytest
 
-from nodedb.txn.rows import scan
+from nodedb.txn import sorted_writes
 from tests.unit.nodedb.session.session_world import Sessions, User
 
 ROWS = 120
@@ -15,7 +15,7 @@ ROWS = 120
 @pytest.fixture
 def users(monkeypatch: pytest.MonkeyPatch) -> tuple[User, User]:
     """Return two users of a table with the keys 10, 20 and so on."""
-    monkeypatch.setattr(scan, "_STRETCH_KEYS_MIN", 1)
+    monkeypatch.setattr(sorted_writes, "STRETCH_KEYS_MIN", 1)
     sessions = Sessions()
     user, other = sessions.user(), sessions.user()
     user.run(
