@@ -168,6 +168,15 @@ class FormatContext:
         if name != "now":
             object.__setattr__(self, "_cache", {})
 
+    def changed(self, **changes: object) -> "FormatContext":
+        """Return a copy with other settings, and without the closures and the time ``now``."""
+        result, put = object.__new__(FormatContext), object.__setattr__
+        for name in self.__slots__:
+            put(result, name, getattr(self, name))
+        for name, value in {"_cache": {}, "now": None, **changes}.items():
+            put(result, name, value)
+        return result
+
     @property
     def date_form(self) -> str:
         """Return ISO, SQL, POSTGRES or GERMAN."""

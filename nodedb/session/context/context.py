@@ -23,7 +23,7 @@ from nodedb.session.context.sequence_values import SequenceValues
 from nodedb.session.context.session_random import SessionRandom
 from nodedb.session.context.time_slice import TimeSlice
 from nodedb.session.context.timeouts import Timeouts
-from nodedb.session.variables.settings import Settings
+from nodedb.session.variables.settings import starting_settings
 from nodedb.storage.temporary_files import SessionFiles
 from sql.access.session_catalog import SessionCatalog
 from sql.catalog.changes import Author
@@ -154,7 +154,7 @@ class SessionContext:
         self.user_id = client.user_id
         self.restriction = ""
         """Within what it acts as another role, which it cannot leave (``roles.acting_as``)."""
-        self.settings = settings = Settings(defaults, is_superuser=self._is_superuser)
+        self.settings = settings = starting_settings(defaults, is_superuser=self._is_superuser)
         self.interrupts = interrupts or Interrupts()
         self.portals = Portals()
         self.block = TransactionBlock(

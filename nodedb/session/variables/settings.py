@@ -9,6 +9,7 @@ refreshed when its variable changes (``EFFECTS``).
 from __future__ import annotations
 
 import re
+from functools import lru_cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from cluster.follower_read import ReadLevel, Strong, parse_level
@@ -248,6 +249,15 @@ class Settings:
         for name in _FOLLOWED_AT_START:
             self.refresh(name)
         self._reported = dict(self.reported())
+
+    def copy_for(self, is_superuser: Callable[[], bool]) -> Settings:
+        """Return the same variables for another session. None may have used these yet."""
+        result = object.__new__(Settings)
+        for name in self.__slots__:
+            value = getattr(self, name)
+            setattr(result, name, value.copy() if type(value) in (dict, list) else value)
+        result.format, result._is_superuser = self.format.changed(), is_superuser
+        return result
 
     def set_default(self, name: str, value: str) -> None:
         """Change what RESET goes back to."""
@@ -577,6 +587,16 @@ class Settings:
             follow(self, self.get(key))
 
 
+def starting_settings(defaults: dict[str, str], *, is_superuser: Callable[[], bool]) -> Settings:
+    """Do as ``Settings``, but check and follow the same defaults only once."""
+    return _unused_settings(tuple(defaults.items())).copy_for(is_superuser)
+
+
+@lru_cache(maxsize=16)
+def _unused_settings(defaults: tuple[tuple[str, str], ...]) -> Settings:
+    return Settings(dict(defaults), is_superuser=lambda: False)
+
+
 _REPORTED_KEYS: Final = frozenset(name.lower() for name in REPORTED)
 
 
@@ -610,22 +630,7 @@ def replace_format(settings: Settings, **changes: object) -> None:
 
     Encoders compiled for the old one must not change under their users.
     """
-    old = settings.format
-    new = FormatContext()
-    for name in (
-        "abbreviations",
-        "array_nulls",
-        "date_style",
-        "interval_style",
-        "time_zone",
-        "extra_float_digits",
-        "bytea_output",
-        "xml_option",
-        "clock",
-        "reg_resolver",
-    ):
-        setattr(new, name, changes.get(name, getattr(old, name)))
-    settings.format = new
+    settings.format = settings.format.changed(**changes)
 
 
 def _set_search_path(settings: Settings, value: str) -> None:

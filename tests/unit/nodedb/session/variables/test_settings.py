@@ -2,7 +2,7 @@
 
 import pytest
 
-from nodedb.session.variables.settings import Settings
+from nodedb.session.variables.settings import Settings, starting_settings
 from nodedb.session.variables.variable_values import join_values
 from sql.errors import (
     CantChangeRuntimeParam,
@@ -11,6 +11,20 @@ from sql.errors import (
     SqlError,
     UndefinedObject,
 )
+
+
+def test_sessions_that_start_alike_share_nothing():
+    defaults = {"TimeZone": "Asia/Tokyo", "work_mem": "8MB"}
+    first = starting_settings(defaults, is_superuser=lambda: True)
+    first.set("log_statement", "all", local=False)
+    first.set("my.own", "1", local=True)
+    first.set_default("work_mem", "9MB")
+    first.format.now = 5
+    second = starting_settings(defaults, is_superuser=lambda: False)
+    assert second.export() == Settings(defaults, is_superuser=lambda: False).export()
+    assert (second.format.time_zone, second.format.now) == ("Asia/Tokyo", None)
+    assert not second.logs_statements
+    assert not second.may_store("log_statement")
 
 
 def make(**defaults: str) -> Settings:
