@@ -207,7 +207,7 @@ class IndexCodec:
         ]
         prefix = index_prefix(table.storage_id, index.index_id)
         self.entries = KeySpace(prefix, own + clustering)
-        self._unique_space = KeySpace(prefix, own)
+        self._unique_space = KeySpace(prefix, own) if index.unique else self.entries
         self.own_columns = own
         self._readers: dict[frozenset[int] | None, EntryReader | None] = {}
 
@@ -367,7 +367,7 @@ class TableCodec:
         self.decode_clustering = key_codec.decode
         self.decode_clusterings = key_codec.batch_decoder(None)
         self.indexes = tuple(
-            IndexCodec(table, index) for index in table.indexes if not index.is_unbuilt
+            _index_codec(table, index) for index in table.indexes if not index.is_unbuilt
         )
         self.filled_indexes = tuple(index for index in self.indexes if index.is_filled)
         self.has_settled_indexes = all(
@@ -454,6 +454,17 @@ class TableCodec:
 def _missing(column: Any) -> Datum:
     """Return the value of a column in rows older than it."""
     return None if column.dropped else missing_datum(column.stored_type, column.missing_value)
+
+
+def _index_codec(table: Table, index: Index) -> IndexCodec:
+    """Return an index's codec, which outlasts changes of its table that leave the rows alone."""
+    if not index.is_ordered:
+        return IndexCodec(table, index)
+    place = table.storage_id, table.clustering_key
+    known: tuple[object, object, IndexCodec] | None = index.__dict__.get(_CACHE_KEY)
+    if known is None or known[0] is not table.columns or known[1] != place:
+        known = index.__dict__[_CACHE_KEY] = table.columns, place, IndexCodec(table, index)
+    return known[2]
 
 
 def codec_of(table: Table) -> TableCodec:

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final
 from sql.access import acl
 from sql.ast.query import QualifiedName
 from sql.catalog.catalog import VirtualTable
-from sql.catalog.derived import derived
+from sql.catalog.derived import derived, derived_from_surroundings
 from sql.catalog.descriptor import (
     PG_CATALOG_ID,
     Database,
@@ -48,6 +48,7 @@ if TYPE_CHECKING:
 _STATEMENTS: Final = "pg_stat_statements"
 _BUILTIN_SCHEMA_BY_ID: Final = {number: name for name, number in BUILTIN_SCHEMA_NAMES.items()}
 DEFAULT_SEARCH_PATH: Final = ("$user", "public")
+_PATHS_MAX: Final = 256
 
 
 class VirtualTables:
@@ -146,6 +147,17 @@ class SessionCatalog:
     @cached_property
     def explicit_path(self) -> tuple[int, ...]:
         """Ids of the listed schemas that exist and may be used, in order and without repeats."""
+        known: dict[object, tuple[int, ...]]
+        known = derived_from_surroundings(self.snapshot, "paths", lambda _: {})
+        key = self.user_id, self.search_path, self.temp_schema_id
+        found = known.get(key)
+        if found is None:
+            if len(known) >= _PATHS_MAX:
+                known.clear()
+            found = known[key] = self._resolve_path()
+        return found
+
+    def _resolve_path(self) -> tuple[int, ...]:
         result: list[int] = []
         for name in self.search_path:
             if name == "pg_temp":
@@ -181,6 +193,24 @@ class SessionCatalog:
         first_id = self._path[0] if self._path[0] in _BUILTIN_SCHEMA_BY_ID else 0
         searched = frozenset(_BUILTIN_SCHEMA_BY_ID).intersection(self._path)
         return _visibility(self.virtual_tables, first_id, searched)
+
+    @cached_property
+    def _first_filled_id(self) -> int:
+        """The first schema of the path in which a name may find more than pg_catalog's tables."""
+        is_empty, path = self.snapshot.is_empty, self._path
+        if path[0] == PG_CATALOG_ID and len(path) > 1 and is_empty(PG_CATALOG_ID):
+            return path[1]
+        return path[0]
+
+    def is_plainly_visible(self, oid: int) -> bool:
+        """Tell quickly that a bare name finds a stored relation; False settles nothing."""
+        found = self.snapshot.get(oid)
+        return (
+            isinstance(found, (Table, View, Sequence))
+            and found.schema_id == self._first_filled_id
+            and found.schema_id not in _BUILTIN_SCHEMA_BY_ID
+            and (PG_CATALOG_ID, found.name) not in self.virtual_tables.by_name
+        )
 
     def search_path_ids(self) -> tuple[int, ...]:
         """Return the effective path.

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from sql.binder import bound as b
+from sql.types.array import ArrayValue
 
 
 def refused_nulls(condition: Any) -> set[int]:
@@ -16,11 +17,19 @@ def refused_nulls(condition: Any) -> set[int]:
         return set().union(*map(refused_nulls, condition.operands))
     if kind is b.BoolExpr and condition.kind == "or":
         return set.intersection(*map(refused_nulls, condition.operands))
-    if kind is b.ScalarArrayExpr and condition.use_any and condition.operator.function.strict:
-        return _strict_columns(condition.left)
+    if kind is b.ScalarArrayExpr and condition.operator.function.strict:
+        # ALL is true of an empty array, whatever stands on the left.
+        is_strict = condition.use_any or _has_elements(condition.array)
+        return _strict_columns(condition.left) if is_strict else set()
     if kind in {b.CallExpr, b.ColumnVar}:
         return _strict_columns(condition)
     return set()
+
+
+def _has_elements(array: Any) -> bool:
+    if type(array) is b.Const:
+        return isinstance(array.value, ArrayValue) and bool(array.value.elements)
+    return type(array) is b.ArrayExpr and not array.nested and bool(array.elements)
 
 
 def _strict_columns(expression: Any) -> set[int]:

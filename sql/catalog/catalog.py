@@ -79,6 +79,9 @@ class Catalog(Protocol):
     def system_visibility(self) -> dict[int, bool]:
         """Whether bare names find system tables, by OID, as far as the path alone decides that."""
 
+    def is_plainly_visible(self, oid: int) -> bool:
+        """Tell quickly that a bare name finds a stored relation; False settles nothing."""
+
     def search_path_ids(self) -> tuple[int, ...]:
         """Return the ids of the existing schemas on the effective path.
 

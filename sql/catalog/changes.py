@@ -29,8 +29,8 @@ from sql.catalog.descriptor import (
     Table,
     View,
 )
-from sql.catalog.long_lists import has_long_lists, with_lists_of, without_lists
-from sql.catalog.snapshot import name_place
+from sql.catalog.long_lists import encode_descriptor, has_long_lists, with_lists_of, without_lists
+from sql.catalog.snapshot import name_place, take_over_findings
 from sql.catalog.user_types import make_known
 from sql.errors import (
     DuplicateDatabase,
@@ -76,8 +76,10 @@ class CatalogChange(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
     def encode(self, timestamp: int = 0) -> bytes:
         """Return the payload of a metadata log entry, with a timestamp if one is given."""
         change = msgspec.structs.replace(self, timestamp=timestamp) if timestamp else self
-        payload = bytes((FORMAT_VERSION,)) + _ENCODER.encode(change)
-        if timestamp and any(map(has_long_lists, change.puts)):
+        puts = [msgspec.Raw(encode_descriptor(put)) for put in change.puts]
+        body = _ENCODER.encode(msgspec.structs.replace(change, puts=puts))
+        payload = bytes((FORMAT_VERSION,)) + body
+        if timestamp:
             _last_encoded[:] = [(payload, change)]
         return payload
 
@@ -85,7 +87,7 @@ class CatalogChange(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
 _ENCODER: Final = msgspec.msgpack.Encoder()
 _DECODER: Final = msgspec.msgpack.Decoder(CatalogChange)
 _last_encoded: Final[list[tuple[bytes, CatalogChange]]] = []
-"""The last change with long lists that this process has proposed, until it applies that."""
+"""The last change that this process has proposed, until it applies that."""
 
 
 def decode_change(payload: bytes) -> CatalogChange:
@@ -99,9 +101,16 @@ def decode_change(payload: bytes) -> CatalogChange:
     if not _last_encoded or _last_encoded[0][0] != payload:
         return _DECODER.decode(memoryview(payload)[1:])
     _, own = _last_encoded.pop()
-    short = msgspec.structs.replace(own, puts=tuple(map(without_lists, own.puts)))
-    decoded = _DECODER.decode(_ENCODER.encode(short))
-    return msgspec.structs.replace(decoded, puts=tuple(map(with_lists_of, decoded.puts, own.puts)))
+    if any(map(has_long_lists, own.puts)):
+        short = msgspec.structs.replace(own, puts=tuple(map(without_lists, own.puts)))
+        change = _DECODER.decode(_ENCODER.encode(short))
+        puts = tuple(map(with_lists_of, change.puts, own.puts))
+        change = msgspec.structs.replace(change, puts=puts)
+    else:
+        change = _DECODER.decode(memoryview(payload)[1:])
+    for decoded, original in zip(change.puts, own.puts, strict=True):
+        take_over_findings(decoded, original)
+    return change
 
 
 def apply_change(snapshot: CatalogSnapshot, change: CatalogChange, index: int) -> CatalogSnapshot:

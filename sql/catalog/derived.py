@@ -32,6 +32,7 @@ ValueT = TypeVar("ValueT")
 _Cache = OrderedDict[object, dict[int, dict["Hashable", Any]]]
 _cache: Final[_Cache] = OrderedDict()
 _of_definitions: Final[_Cache] = OrderedDict()
+_of_surroundings: Final[_Cache] = OrderedDict()
 
 
 def derived(
@@ -52,6 +53,13 @@ def derived_from_definitions(
     It is kept while those come and go (``CatalogSnapshot.definitions``).
     """
     return _kept(_of_definitions, snapshot.definitions, snapshot, key, compute)
+
+
+def derived_from_surroundings(
+    snapshot: CatalogSnapshot, key: Hashable, compute: Callable[[CatalogSnapshot], ValueT]
+) -> ValueT:
+    """Do the same for a value that no relation has a part in, though temporary schemas may."""
+    return _kept(_of_surroundings, snapshot.surroundings, snapshot, key, compute)
 
 
 def _kept(

@@ -330,6 +330,15 @@ class Index(Descriptor, frozen=True, kw_only=True):
         """Tell whether it has one entry for a row, in the order of the keys; else see ADR 0066."""
         return self.method in ("btree", "hash")
 
+    @cached_property
+    def needs_of_keys(self) -> tuple[Need, ...]:
+        """What its keys and its predicate add to the ``needs`` of its table."""
+        trees, part = [key.expression for key in self.keys], self.index_id
+        ids = [user_collation_id(key.collation) for key in self.keys if key.collation]
+        ids += [key.chosen_class.extension_id for key in self.keys if key.chosen_class]
+        named = tree_needs(self.predicate, *trees, kind="index", part=part)
+        return *named, *[Need(on, "index", part) for on in ids]
+
 
 class ForeignKey(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
     """A foreign key, part of the referencing table's descriptor; positions are row positions.
@@ -611,12 +620,7 @@ class Table(SchemaObject, frozen=True, kw_only=True):
         for check in self.checks:
             yield from tree_needs(check.expression, kind="constraint", part=check.id)
         for index in self.indexes:
-            trees = (key.expression for key in index.keys)
-            yield from tree_needs(index.predicate, *trees, kind="index", part=index.index_id)
-            for collation in filter(None, (key.collation for key in index.keys)):
-                yield Need(user_collation_id(collation), "index", index.index_id)
-            for chosen in filter(None, (key.chosen_class for key in index.keys)):
-                yield Need(chosen.extension_id, "index", index.index_id)
+            yield from index.needs_of_keys
         for each in self.statistics_objects:
             trees = (key.expression for key in each.keys)
             yield from tree_needs(*trees, kind="statistics", part=each.id)

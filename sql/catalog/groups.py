@@ -21,8 +21,8 @@ WITH_DEFAULT_PRIVILEGES: Final[Group] = ("default privileges", 0)
 """Roles that have some."""
 _grantee: Final = attrgetter("grantee")
 _grantor: Final = attrgetter("grantor")
-_GROUPS_KEY: Final = "_nodedb_groups"
-_ROLES_KEY: Final = "_nodedb_roles"
+GROUPS_KEY: Final = "_nodedb_groups"
+ROLES_KEY: Final = "_nodedb_roles"
 
 
 def needing(oid: int) -> Group:
@@ -57,7 +57,7 @@ def with_statistics_object(name: str) -> Group:
 
 def groups_of(descriptor: Descriptor) -> frozenset[Group]:
     """Return a descriptor's groups, which stay with it. An array of rows counts as its relation."""
-    known: frozenset[Group] | None = descriptor.__dict__.get(_GROUPS_KEY)
+    known: frozenset[Group] | None = descriptor.__dict__.get(GROUPS_KEY)
     if known is not None:
         return known
     found = [needing(need.on % ROW_ARRAY_OFFSET) for need in descriptor.needed]
@@ -73,13 +73,13 @@ def groups_of(descriptor: Descriptor) -> frozenset[Group]:
         found.append(called(UserOperator, descriptor.name))
     elif isinstance(descriptor, Role) and descriptor.default_acls:
         found.append(WITH_DEFAULT_PRIVILEGES)
-    known = descriptor.__dict__[_GROUPS_KEY] = frozenset(found)
+    known = descriptor.__dict__[GROUPS_KEY] = frozenset(found)
     return known
 
 
 def roles_in(descriptor: Descriptor) -> frozenset[int]:
     """Return the users' roles that own it, or that its privileges, policies or memberships name."""
-    known: frozenset[int] | None = descriptor.__dict__.get(_ROLES_KEY)
+    known: frozenset[int] | None = descriptor.__dict__.get(ROLES_KEY)
     if known is not None:
         return known
     found, lists = {descriptor.owner}, [descriptor.acl]
@@ -94,5 +94,5 @@ def roles_in(descriptor: Descriptor) -> frozenset[int]:
     for items in filter(None, lists):
         found.update(map(_grantee, items), map(_grantor, items))
     known = frozenset(filter(FIRST_USER_ID.__le__, found))
-    descriptor.__dict__[_ROLES_KEY] = known
+    descriptor.__dict__[ROLES_KEY] = known
     return known

@@ -7,7 +7,8 @@ many entries costs little more than among few.
 
 from __future__ import annotations
 
-from itertools import chain
+from itertools import chain, compress
+from operator import is_not
 from typing import TYPE_CHECKING, Final, Generic, TypeVar
 
 if TYPE_CHECKING:
@@ -51,6 +52,19 @@ class SharedMap(Generic[KeyT, ValueT]):
         for part in filter(None, chain.from_iterable(self._parts)):
             yield from part.values()
 
+    def differing(self, other: SharedMap[KeyT, ValueT]) -> set[KeyT]:
+        """Return the keys whose values are not the same objects in another map.
+
+        What the two share is not looked at, so this is quick for a copy with few changes.
+        """
+        return {
+            key
+            for lists in _unshared(self._parts, other._parts)
+            for own, others in _unshared(*lists)
+            for key in chain(own, others)
+            if own.get(key) is not others.get(key)
+        }
+
     def __setitem__(self, key: KeyT, value: ValueT) -> None:
         """Enter a key, or give it another value."""
         self._writable(key)[key] = value
@@ -73,3 +87,7 @@ class SharedMap(Generic[KeyT, ValueT]):
             part = parts[lower] = part.copy()
             own.add(id(part))
         return part
+
+
+def _unshared(ones: list[ValueT], others: list[ValueT]) -> Iterator[tuple[ValueT, ValueT]]:
+    return compress(zip(ones, others, strict=True), map(is_not, ones, others))

@@ -14,7 +14,7 @@ which another database's objects do not exist, so no function that takes an OID 
 from __future__ import annotations
 
 from functools import cache
-from itertools import chain
+from itertools import chain, filterfalse
 from operator import attrgetter
 from typing import TYPE_CHECKING, Final, NamedTuple, Never, TypeVar, get_args
 
@@ -36,7 +36,16 @@ from sql.catalog.descriptor import (
     Table,
     View,
 )
-from sql.catalog.groups import Group, groups_of, inside, naming_role, needing, roles_in
+from sql.catalog.groups import (
+    GROUPS_KEY,
+    ROLES_KEY,
+    Group,
+    groups_of,
+    inside,
+    naming_role,
+    needing,
+    roles_in,
+)
 from sql.catalog.id_set import NO_IDS, IdSet
 from sql.catalog.routines import Routine, UserCast, UserOperator
 from sql.catalog.shared_map import SharedMap
@@ -50,6 +59,8 @@ DescriptorT = TypeVar("DescriptorT", bound=Descriptor)
 KeyT = TypeVar("KeyT")
 _NOTHING: Final[frozenset[Never]] = frozenset()
 _PARTS_KEY: Final = "_nodedb_parts"
+_FINDINGS: Final = ("needed", GROUPS_KEY, ROLES_KEY, _PARTS_KEY)
+"""What is kept on a descriptor, and consists of nothing but names and numbers."""
 BUILTIN_SCHEMA_NAMES: Final = {
     "pg_catalog": PG_CATALOG_ID,
     "information_schema": INFORMATION_SCHEMA_ID,
@@ -141,16 +152,36 @@ def _parts_of(owner: Descriptor | None) -> _Parts:
     return found
 
 
+def _has_same_names(old: Descriptor | None, new: Descriptor | None) -> bool:
+    """Tell whether a table and its parts are found by the same names and OIDs after a change."""
+    return (
+        isinstance(old, Table)
+        and isinstance(new, Table)
+        and (old.name, old.schema_id) == (new.name, new.schema_id)
+        and _parts_of(old) == _parts_of(new)
+    )
+
+
+def take_over_findings(decoded: Descriptor, original: Descriptor) -> None:
+    """Spare a descriptor's copy the search for what it needs and what is inside it."""
+    known = original.__dict__
+    decoded.__dict__.update({key: known[key] for key in _FINDINGS if key in known})
+
+
 def name_place(descriptor: Descriptor) -> tuple[str, int, str]:
     """Return an object's name with where it counts: (space of names, parent, name)."""
     return descriptor.NAMES, descriptor.parent_id, descriptor.name
+
+
+def _is_relation(changed: Descriptor | None) -> bool:
+    return changed is None or isinstance(changed, Table | View | Sequence)
 
 
 def _leaves_definitions(changed: Descriptor | None) -> bool:
     """Tell whether an object is a relation, or the schema of a session's temporary objects."""
     if isinstance(changed, Schema):
         return changed.name.startswith("pg_temp_")
-    return changed is None or isinstance(changed, Table | View | Sequence)
+    return _is_relation(changed)
 
 
 def _forget(names: SharedMap[KeyT, int], name: KeyT, number: int) -> None:
@@ -205,6 +236,7 @@ class CatalogSnapshot:
         "definitions",
         "next_id",
         "schema_version",
+        "surroundings",
     )
 
     def __init__(self) -> None:
@@ -214,6 +246,8 @@ class CatalogSnapshot:
         """The one database whose objects it has, 0 for all."""
         self.definitions = object()
         """Shared by snapshots that differ only in relations and temporary schemas."""
+        self.surroundings = object()
+        """Shared by snapshots that differ only in relations."""
         self._within: dict[int, CatalogSnapshot] = {}
         self._by_id: _Descriptors = SharedMap()
         self._relations: SharedMap[tuple[int, str], int] = SharedMap()
@@ -268,8 +302,9 @@ class CatalogSnapshot:
         new._groups = self._groups.copy()
         new._classes = self._classes.copy()
         put_list, deletes = list(puts), list(deletes)
-        is_alike = all(map(_leaves_definitions, [*put_list, *map(self.get, deletes)]))
-        new.definitions = self.definitions if is_alike else object()
+        others = list(filterfalse(_is_relation, [*put_list, *map(self.get, deletes)]))
+        new.surroundings = object() if others else self.surroundings
+        new.definitions = self.definitions if all(map(_leaves_definitions, others)) else object()
         if schema_version != self.schema_version:
             # A committed change, not what a transaction sees of its own.
             put_list = [d.committed() if isinstance(d, Enum) else d for d in put_list]
@@ -280,7 +315,8 @@ class CatalogSnapshot:
         for number, old, now in changes:
             if old is not None:
                 touched.add(type(old))
-                new._forget(old, _parts_of(now))
+                if not _has_same_names(old, now):
+                    new._forget(old, _parts_of(now))
                 if now is None:
                     new._by_id.pop(number)
                     new._regroup(number, old, None)
@@ -288,12 +324,17 @@ class CatalogSnapshot:
             if now is not None:
                 touched.add(type(now))
                 new._by_id[number] = now
-                new._remember(now, _parts_of(old))
+                if not _has_same_names(old, now):
+                    new._remember(now, _parts_of(old))
                 new._regroup(number, old, now)
         new._of_kind = {
             k: found for k, found in self._of_kind.items() if touched.isdisjoint(_classes_of(k))
         }
         return new
+
+    def changed_ids(self, other: CatalogSnapshot) -> set[int]:
+        """Return the ids that have another descriptor, or none, in one of two whole snapshots."""
+        return self._by_id.differing(other._by_id)
 
     def _regroup(self, number: int, old: Descriptor | None, new: Descriptor | None) -> None:
         """Take an id out of the groups that its descriptor has left, and enter it in new ones."""
@@ -413,6 +454,10 @@ class CatalogSnapshot:
     def children(self, parent_id: int) -> list[AnyDescriptor]:
         """Return what is directly in a schema or a database, in id order."""
         return self._of_groups([inside(parent_id)])
+
+    def is_empty(self, parent_id: int) -> bool:
+        """Tell whether nothing is stored in a schema, for any database."""
+        return inside(parent_id) not in self._groups
 
     def naming_roles(self, role_ids: Collection[int]) -> list[AnyDescriptor]:
         """Return all that may name one of some roles as ``roles_in`` says, in id order."""
@@ -551,17 +596,22 @@ class CatalogSnapshot:
 class _OwnDescriptors(_Descriptors):
     """The descriptors by id, without those of other databases. It is only read."""
 
-    __slots__ = ("_database_id", "_every", "_found")
+    __slots__ = ("_database_id", "_every", "_found", "_own_parents")
 
     def __init__(self, every: _Descriptors, database_id: int) -> None:
         self._every = every
         self._database_id = database_id
         self._found: dict[int, AnyDescriptor] = {}
+        self._own_parents: dict[int, bool] = {}
 
     def has(self, descriptor: Descriptor) -> bool:
         """Tell whether an object belongs to the database, or to none."""
-        parent = self._every.get(descriptor.parent_id)
-        return parent is None or (parent.parent_id or parent.id) == self._database_id
+        is_own = self._own_parents.get(parent_id := descriptor.parent_id)
+        if is_own is None:
+            parent = self._every.get(parent_id)
+            is_own = parent is None or (parent.parent_id or parent.id) == self._database_id
+            self._own_parents[parent_id] = is_own
+        return is_own
 
     def get(self, key: int) -> AnyDescriptor | None:
         found = self._found.get(key)

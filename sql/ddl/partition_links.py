@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+from operator import attrgetter, indexOf
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
@@ -23,10 +25,9 @@ def current(env: DdlEnvironment, table_id: int) -> Table:
 async def lock_default(env: DdlEnvironment, parent: Table) -> None:
     """Lock a default partition and all below it: what it takes changes with its siblings."""
     assert parent.partitioning is not None, parent.name
-    for entry in parent.partitioning.partitions:
-        if entry.is_default:
-            for table_id in Hierarchy(env.overlay.snapshot, current(env, entry.table_id)).tables:
-                await env.lock_table(table_id, "access exclusive")
+    for entry in filter(attrgetter("is_default"), parent.partitioning.partitions):
+        for table_id in Hierarchy(env.overlay.snapshot, current(env, entry.table_id)).tables:
+            await env.lock_table(table_id, "access exclusive")
 
 
 async def lock_for_drop(env: DdlEnvironment, dropped_ids: set[int]) -> None:
@@ -49,6 +50,9 @@ def leave_parent(env: DdlEnvironment, parent_id: int, table_id: int) -> None:
     parent = current(env, parent_id)
     old = parent.partitioning
     assert old is not None, parent.name
-    kept = tuple(each for each in old.partitions if each.table_id != table_id)
+    kept = old.partitions
+    with suppress(ValueError):  # It is being detached.
+        at = indexOf(map(attrgetter("table_id"), kept), table_id)
+        kept = kept[:at] + kept[at + 1 :]
     pending = old.detaching if old.detaching and old.detaching.table_id != table_id else None
     env.overlay.put(replace(parent, partitioning=replace(old, partitions=kept, detaching=pending)))

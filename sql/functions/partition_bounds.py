@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from copy import copy
-from functools import lru_cache, partial
+from functools import cached_property, lru_cache, partial
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -89,11 +89,9 @@ class Bounds:
         self._partitions = table.partitioning.partitions
         self.strategy = table.partitioning.strategy
         self.keys = tuple(_key(table, key) for key in table.partitioning.keys)
-        self.entries = {each.table_id: each for each in table.partitioning.partitions}
-        bounded = [each for each in self.entries.values() if not each.is_default]
-        self.default_id = next((e.table_id for e in self.entries.values() if e.is_default), 0)
-        if pending := table.partitioning.detaching:
-            self.entries[pending.table_id] = pending
+        self._detaching = table.partitioning.detaching
+        bounded = [each for each in self._partitions if not each.is_default]
+        self.default_id = next((each.table_id for each in self._partitions if each.is_default), 0)
         self.outdated_name = table.name if any(map(is_outdated, table.partitioning.keys)) else ""
         """The table's, if another version of a collation has divided its rows."""
         self.null_id = 0
@@ -121,6 +119,11 @@ class Bounds:
         self.lowers = [each.lower for each in self.ranges]
         self.ids = _each_once([*ids, self.default_id])
 
+    @cached_property
+    def entries(self) -> dict[int, PartitionEntry]:
+        """The bounds as they are stored, by partition; one that is being detached is among them."""
+        return {each.table_id: each for each in (*self._partitions, self._detaching) if each}
+
     def continued(self, catalog: Catalog, table: Table) -> Bounds | None:
         """Return the bounds of a version of the table that has at most one further partition.
 
@@ -143,15 +146,16 @@ class Bounds:
         if entry.is_default:
             return None
         result._partitions = partitions  # noqa: SLF001  its own copy
-        result.entries = self.entries | {entry.table_id: entry}
+        vars(result).pop("entries", None)
         if self.strategy == "list":
             result._fill_lists(catalog, [entry])  # noqa: SLF001
             result.ids = _each_once([*result.by_value.values(), result.null_id, self.default_id])
             return result
         [added] = self.ranges_of(catalog, [entry])
         at = bisect_right(self.lowers, added.lower)
-        result.ranges = [*self.ranges[:at], added, *self.ranges[at:]]
-        result.lowers = [*self.lowers[:at], added.lower, *self.lowers[at:]]
+        result.ranges, result.lowers = self.ranges.copy(), self.lowers.copy()
+        result.ranges.insert(at, added)
+        result.lowers.insert(at, added.lower)
         result.ids = (*self.ids[:at], entry.table_id, *self.ids[at:])
         return result
 

@@ -186,8 +186,11 @@ def _user_by_id(context: ExecutionContext, oid: int) -> str:
 @implements("pg_table_is_visible(oid)", context=True)
 def _table_is_visible(context: ExecutionContext, oid: int) -> bool | None:
     # Clients ask this of all of pg_class, in which the system tables often outnumber their own.
-    known = context.catalog.system_visibility.get(oid)
-    return RegResolver(context.catalog).is_visible(oid) if known is None else known
+    catalog = context.catalog
+    known = catalog.system_visibility.get(oid)
+    if known is not None:
+        return known
+    return catalog.is_plainly_visible(oid) or RegResolver(catalog).is_visible(oid)
 
 
 @implements("pg_type_is_visible(oid)", context=True)

@@ -7,6 +7,7 @@ rows about all of them. The same goes for a type or a routine: each is the *subj
 
 from __future__ import annotations
 
+from itertools import chain
 from operator import is_
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping
     from collections.abc import Sequence as SequenceOf
 
+    from sql.catalog.snapshot import CatalogSnapshot
     from sql.system_catalogs.catalog_view import CatalogView
     from sql.types.base import Datum, Row
 
@@ -45,6 +47,7 @@ KEPT: Final = frozenset(
     )
 )
 """Tables whose rows about a subject follow from it, the objects it refers to, and the roles."""
+_RANKS: Final[dict[type, int]] = {Table: 0, View: 1, Sequence: 2}
 _DATABASES_MAX: Final = 8
 _SINGLE_SHARE: Final = 8
 """Of so many relations one may be asked for by itself before the rows about all are made."""
@@ -64,6 +67,44 @@ class _Entry(NamedTuple):
     rows: list[Row]
 
 
+class _Listing:
+    """All rows of a table in one snapshot. It follows changes of relations one by one."""
+
+    __slots__ = ("_readers", "_rows", "entries", "snapshot")
+
+    def __init__(self, snapshot: CatalogSnapshot) -> None:
+        self.snapshot = snapshot
+        self.entries: dict[int, _Entry] = {}
+        self._rows: dict[int, list[Row]] = {}
+        """By the ``_place`` of their subjects."""
+        self._readers: dict[int, set[int]] = {}
+        """The subjects that have an id among their targets."""
+
+    def concerned(self, snapshot: CatalogSnapshot) -> set[int]:
+        """Return the subjects whose rows may be others in another snapshot."""
+        changed = snapshot.changed_ids(self.snapshot)
+        return changed.union(*filter(None, map(self._readers.get, changed)))
+
+    def enter(self, number: int, entry: _Entry | None) -> None:
+        """Replace the rows about a subject, or with None remove them."""
+        if (old := self.entries.pop(number, None)) is not None:
+            self._rows.pop(_place(old.subject), None)
+            for target in old.target_ids:
+                self._readers[target].discard(number)
+                if not self._readers[target]:
+                    del self._readers[target]
+        if entry is not None:
+            self.entries[number] = entry
+            if entry.rows:
+                self._rows[_place(entry.subject)] = entry.rows
+            for target in entry.target_ids:
+                self._readers.setdefault(target, set()).add(number)
+
+    def rows(self) -> list[Row]:
+        """Return all rows, in the order of their subjects."""
+        return list(chain.from_iterable(map(self._rows.__getitem__, sorted(self._rows))))
+
+
 class RowsByRelation:
     """A table's newest rows about each subject."""
 
@@ -71,38 +112,52 @@ class RowsByRelation:
         self._produce = produce
         self._is_about_schemas = name == "pg_description"
         self._known: dict[int, dict[int, _Entry]] = {}
+        self._listings: dict[int, _Listing] = {}
 
     def all(self, view: CatalogView) -> list[Row]:
         """Return all rows, of which only those about changed subjects are made anew."""
-        known = self._of(view)
-        kept: dict[int, _Entry] = {}
-        result: list[Row] = []
-        subjects: tuple[Descriptor | None, ...] = (None, *view.subjects)
-        for subject in subjects:
-            number = 0 if subject is None else subject.id
-            entry = known.get(number)
-            if entry is None or not self._holds(entry, view, subject):
-                entry = self._make(view, subject)
-            kept[number] = entry
-            result += entry.rows
-        self._known[view.database_id] = kept
-        return result
+        snapshot, known = view.snapshot, self._of(view)
+        # It is taken out while it changes, so that an error leaves none that is half changed.
+        listing = self._listings.pop(view.database_id, None)
+        if listing is None or listing.snapshot.surroundings is not snapshot.surroundings:
+            listing = _Listing(snapshot)
+            for each in (None, *view.subjects):
+                listing.enter(0 if each is None else each.id, self._entry(view, each, known))
+            self._known[view.database_id] = listing.entries.copy()
+        else:
+            for number in listing.concerned(snapshot):
+                subject = snapshot.get(number)
+                if subject is not None and view.has(subject):
+                    listing.enter(number, self._entry(view, subject, known))
+                else:
+                    listing.enter(number, None)
+                    known.pop(number, None)
+            listing.snapshot = snapshot
+        self._listings[view.database_id] = listing
+        return listing.rows()
 
     def about(self, view: CatalogView, subject: Descriptor | None) -> list[Row]:
         """Return the rows about a subject, or about what is in none."""
         known = self._of(view)
+        is_new = subject is not None and subject.id not in known
+        if is_new and len(known) > 2 * view.snapshot.relation_count + _SINGLE_MIN:
+            # Most are of dropped subjects. The rows about none are the dearest to make.
+            known = self._known[view.database_id] = {0: known[0]} if 0 in known else {}
+        return self._entry(view, subject, known).rows
+
+    def _entry(
+        self, view: CatalogView, subject: Descriptor | None, known: dict[int, _Entry]
+    ) -> _Entry:
         number = 0 if subject is None else subject.id
         entry = known.get(number)
         if entry is None or not self._holds(entry, view, subject):
-            if len(known) > 2 * view.snapshot.relation_count + _SINGLE_MIN:
-                # Most are of dropped subjects. The rows about none are the dearest to make.
-                known = self._known[view.database_id] = {0: known[0]} if 0 in known else {}
             entry = known[number] = self._make(view, subject)
-        return entry.rows
+        return entry
 
     def _of(self, view: CatalogView) -> dict[int, _Entry]:
         if view.database_id not in self._known and len(self._known) >= _DATABASES_MAX:
             self._known.clear()
+            self._listings.clear()
         return self._known.setdefault(view.database_id, {})
 
     def _holds(self, entry: _Entry, view: CatalogView, subject: Descriptor | None) -> bool:
@@ -201,9 +256,9 @@ def grouped(rows: Iterable[Row], position: int) -> dict[Datum, list[Row]]:
     return found
 
 
-def _place(subject: Descriptor) -> tuple[int, int]:
-    """Return where a subject is among all: tables, views, sequences, the others."""
-    return {Table: 0, View: 1, Sequence: 2}.get(type(subject), 3), subject.id
+def _place(subject: Descriptor | None) -> int:
+    """Return where a subject is among all: none, tables, views, sequences, the others."""
+    return 0 if subject is None else _RANKS.get(type(subject), len(_RANKS)) << 32 | subject.id
 
 
 # From a value to the subjects that rows with it may be about.

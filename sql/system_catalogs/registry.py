@@ -17,7 +17,7 @@ from functools import cache, partial
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.catalog.catalog import Catalog, VirtualTable
-from sql.catalog.derived import derived, derived_from_definitions
+from sql.catalog.derived import derived, derived_from_definitions, derived_from_surroundings
 from sql.catalog.descriptor import (
     INFORMATION_SCHEMA_ID,
 )
@@ -181,6 +181,8 @@ class _Source:
         if producer is not None and name in KEPT:
             self._kept = RowsByRelation(name, lambda view: _arrange(producer(view), self._columns))
         self._derived = derived_from_definitions if name in _OF_DEFINITIONS else derived
+        if name == "pg_namespace":
+            self._derived = derived_from_surroundings
         self._built_in: list[Row] | None = None
         self._built_in_by: dict[int, RowsByValue] = {}
         self._others: tuple[tuple[object, ...], list[Row]] = (), []

@@ -140,6 +140,10 @@ class FixtureCatalog:
     def system_visibility(self) -> dict[int, bool]:
         return {}
 
+    def is_plainly_visible(self, oid: int) -> bool:
+        del oid
+        return False
+
     def search_path_ids(self) -> tuple[int, ...]:
         return (PG_CATALOG_ID, PUBLIC_SCHEMA_ID)
 

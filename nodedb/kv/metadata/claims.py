@@ -50,7 +50,7 @@ from sql.catalog.groups import roles_in
 from sql.ddl.bootstrap import bootstrap_catalog
 
 if TYPE_CHECKING:
-    from collections.abc import Collection
+    from collections.abc import Collection, Mapping
 
 CatalogPair = tuple[AnyDescriptor | None, AnyDescriptor | None]
 """A descriptor before and after a statement: None for what was made, or is dropped."""
@@ -73,8 +73,14 @@ def object_resource(descriptor_id: int) -> CatalogResource:
     return CatalogResource("object", descriptor_id)
 
 
-def claims(pairs: Collection[CatalogPair]) -> list[Claim]:
-    """Return the locks that changing these descriptors takes, in an order all sessions share."""
+def claims(
+    pairs: Collection[CatalogPair], earlier: Mapping[int, AnyDescriptor] | None = None
+) -> list[Claim]:
+    """Return the locks that changing these descriptors takes, in an order all sessions share.
+
+    ``earlier`` is what the transaction's earlier statements have made of them. It has locked their
+    names already.
+    """
     result: set[Claim] = set()
     unseen = in_new_databases([new for old, new in pairs if old is None and new is not None])
     for before, after in pairs:
@@ -87,7 +93,8 @@ def claims(pairs: Collection[CatalogPair]) -> list[Claim]:
             result.add(Claim(object_resource(before.id), mode))
         if after is None:
             continue
-        for name in _names(after) - (_names(before) if before is not None else set()):
+        named = filter(None, (before, earlier.get(after.id) if earlier else None))
+        for name in _names(after).difference(*map(_names, named)):
             result.add(Claim(CatalogResource(*name), ACCESS_EXCLUSIVE))
         known = _needed_objects(before) if before is not None else set()
         for number in _needed_objects(after) - known:
@@ -95,7 +102,15 @@ def claims(pairs: Collection[CatalogPair]) -> list[Claim]:
         read = needed_relations(before) if before is not None else set()
         for number in needed_relations(after) - read:
             result.add(Claim(number, ACCESS_SHARE))
-    return sorted(result, key=repr)
+    return sorted(result, key=_order)
+
+
+def _order(claim: Claim) -> tuple[bool, str, str, str, str]:
+    """Order claims as their ``repr`` would, by which the processes of older releases sort them."""
+    resource, mode = claim.resource, str(claim.mode)
+    if isinstance(resource, int):
+        return False, "", str(resource), "", mode
+    return True, repr(resource.kind), str(resource.number), repr(resource.name), mode
 
 
 def _names(descriptor: AnyDescriptor) -> set[tuple[str, int, str]]:

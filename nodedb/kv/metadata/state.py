@@ -36,6 +36,7 @@ from nodedb.kv.metadata.past import PastChanges
 from nodedb.storage.engine import Engine
 from sql.catalog.changes import apply_change, decode_change
 from sql.catalog.descriptor import AnyDescriptor
+from sql.catalog.long_lists import encode_descriptor
 from sql.catalog.schedules import CronSchedule
 from sql.catalog.snapshot import CatalogSnapshot
 from sql.catalog.user_types import make_known
@@ -48,7 +49,6 @@ OUTCOMES_MAX: Final = 1000
 """How many of the newest entries have their outcome remembered."""
 _STATE_KEY: Final = b"metadata-state"
 _CLUSTER_KEY: Final = b"cluster-state"
-_encoder: Final = msgspec.msgpack.Encoder()
 _decoder: Final = msgspec.msgpack.Decoder(AnyDescriptor)
 
 
@@ -205,7 +205,7 @@ class MetadataState:
             self._needed_at.pop(descriptor_id, None)
             forget_relation(descriptor_id)
         for descriptor in change.puts:
-            self._descriptors.put(_key(descriptor.id), _encoder.encode(descriptor))
+            self._descriptors.put(_key(descriptor.id), encode_descriptor(descriptor))
             self._needed_at.update(dict.fromkeys(needed_relations(descriptor), index))
             if isinstance(descriptor, CronSchedule):
                 self.schedules[descriptor.id] = descriptor

@@ -99,7 +99,7 @@ async def change_catalog(
             if not has_version(session.node, STANDARD_DOMAINS_VERSION):
                 for _, after in changed:
                     _require_versions(session.node, after)
-            for claim in claims(changed):
+            for claim in claims(changed, overlay.replaced_since(before)):
                 await environment.lock(claim)
             overlay = block.ensure_overlay()
             if overlay.new_conflict() is None:

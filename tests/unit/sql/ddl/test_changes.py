@@ -2,6 +2,7 @@
 
 import random
 
+import msgspec
 import pytest
 from msgspec.structs import replace
 
@@ -14,6 +15,7 @@ from sql.catalog.changes import (
     decode_change,
 )
 from sql.catalog.descriptor import FIRST_USER_ID, AclItem, Partitioning, Role, Schema
+from sql.catalog.long_lists import encode_descriptor
 from sql.catalog.partitions import PartitionEntry
 from sql.catalog.snapshot import CatalogSnapshot
 from sql.ddl.bootstrap import bootstrap_catalog
@@ -115,6 +117,29 @@ def test_long_lists_are_taken_over_from_the_change_that_was_encoded(base):
     assert own.puts[0].partitioning.partitions is entries
     assert own.puts[0].acl is acl
     assert elsewhere.puts[0].acl is not acl
+
+
+def test_long_lists_are_encoded_alike_however_they_have_changed():
+    entries = tuple(PartitionEntry(table_id=n, lower=(str(n),), upper=(1,)) for n in range(200))
+    table = make_table("p", [], [], table_id=20000)
+    appended, dropped = (entries[:100], entries[:101], entries[:150]), (entries[1:150],)
+    others = entries[30:150], entries[30:140], entries[30:90] + entries[95:], entries[:3], entries
+    for partitions in (*appended, *dropped, *others, entries):
+        partitioning = Partitioning(strategy="range", keys=(), partitions=partitions)
+        acl = tuple(AclItem(each.table_id, 10, "r") for each in partitions)
+        changed = replace(table, acl=acl, partitioning=partitioning)
+        assert encode_descriptor(changed) == msgspec.msgpack.encode(changed)
+
+
+def test_snapshots_tell_in_which_ids_they_differ(base):
+    def changed(older, puts, deletes):
+        return older.with_changes(puts, deletes, schema_version=9, next_id=30000)
+
+    first = changed(base, [schema(20000), make_table("t", [], [], table_id=20001)], [])
+    second = changed(first, [make_table("u", [], [], table_id=20001 + 4096)], [20001])
+    assert second.changed_ids(first) == first.changed_ids(second) == {20001, 20001 + 4096}
+    assert second.changed_ids(base) == {20000, 20001 + 4096}
+    assert second.surroundings is first.surroundings is not base.surroundings
 
 
 def test_unknown_format_is_refused(base):

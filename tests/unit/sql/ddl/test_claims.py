@@ -14,6 +14,7 @@ from nodedb.kv.locks.table import (
 from nodedb.kv.metadata.claims import Claim, claims, object_resource
 from sql.catalog.changes import CatalogOverlay
 from sql.catalog.descriptor import AclItem, Role, Schema
+from tests.lib.catalog_fixture import make_table
 
 
 def changed_by(env, text):
@@ -110,3 +111,14 @@ def test_built_in_roles_are_not_locked():
     assert claims([(schema, replace(schema, comment="x"))]) == [
         Claim(object_resource(20_000), SHARE_UPDATE_EXCLUSIVE)
     ]
+
+
+def test_the_order_is_that_of_older_releases():
+    schemas = [
+        Schema(id=20_000 + at, name=name, database_id=database_id)
+        for at, name in enumerate(("a", "a b", "a'", "a!", "é", "B"))
+        for database_id in (20_100, 100_000)
+    ]
+    table = replace(make_table("t", [], [], table_id=30_000), parent_ids=(20_200, 100_200))
+    found = claims([(None, each) for each in (*schemas, table)])
+    assert found == sorted(found, key=repr)

@@ -178,6 +178,8 @@ def test_comments(filled):
         "alter type pair drop attribute l cascade; revoke all on function one from public",
         "create index on p (id desc); alter table c alter b type text; drop index ci",
         "alter sequence c_a_seq increment 5; create view w as select 1 as one",
+        "alter table c rename a to z; alter sequence c_a_seq owned by p.id",
+        "create schema s; alter table c set schema s",
     ],
 )
 def test_rows_kept_about_relations_are_those_made_anew(filled, change):
@@ -192,6 +194,30 @@ def test_rows_kept_about_relations_are_those_made_anew(filled, change):
         found = table.rows(Context(filled))
         anew = registry._arrange(registry._PRODUCERS[name](view), names)
         assert sorted(found, key=repr) == sorted(anew, key=repr), name
+
+
+def test_listed_rows_follow_changes_of_relations_forth_and_back(filled):
+    def check():
+        view = registry.CatalogView(filled.catalog.snapshot, filled.catalog.database_id)
+        for name in ("pg_class", "pg_constraint", "pg_depend", "pg_namespace"):
+            table = virtual_tables().by_name[PG_CATALOG_ID, name]
+            names = tuple(column for column, _ in table.columns)
+            anew = registry._arrange(registry._PRODUCERS[name](view), names)
+            assert sorted(table.rows(Context(filled)), key=repr) == sorted(anew, key=repr), name
+
+    check()
+    mark = filled.overlay.mark()
+    for change in (
+        "create table d(id int references p)",
+        "alter table p rename id to key",
+        "drop table c",
+        "create schema s",
+    ):
+        filled.run(change)
+        check()
+    filled.overlay.rollback(mark)
+    filled.run("alter table p add column q int unique")
+    check()
 
 
 @pytest.mark.slow

@@ -93,6 +93,10 @@ class SmallCatalog:
     def system_visibility(self) -> dict[int, bool]:
         return {}
 
+    def is_plainly_visible(self, oid: int) -> bool:
+        del oid
+        return False
+
     def search_path_ids(self) -> tuple[int, ...]:
         return (11, 2200)
 
