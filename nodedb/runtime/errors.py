@@ -78,6 +78,18 @@ class StoreCorrupted(StorageError):
     """A page of the engine is not what was written."""
 
 
+class DamagedValue(StorageError):
+    """A stored key or value does not match its checksum. The engine stays usable.
+
+    ``key`` is as it was found, so it may be the damaged part.
+    """
+
+    def __init__(self, space: str, key: bytes) -> None:
+        super().__init__(f'wrong checksum in space "{space}" at key {key[:64].hex()}')
+        self.space = space
+        self.key = key
+
+
 class TooManySnapshots(StorageError):
     """No further snapshot can be opened before others are closed; nothing else is wrong."""
 
