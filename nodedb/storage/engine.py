@@ -16,14 +16,19 @@ time.
 Keys are compared as bytes, are never empty and have any length. Ranges are half-open; ``end`` None
 is no bound. Everything runs on one thread; nothing that a method returns refers to the engine.
 
-After a StorageError (a full map included) the engine is unusable: what was written since the last
-commit is gone from it, and comes back from the log after a restart. ``ensure_free_space`` is the
-way not to get there.
+Every read verifies checksums, and raises DamagedValue for a value that it would return, or for a
+damaged key that may belong in its range. Writes verify nothing, so a damaged value can be replaced
+or deleted. The engine stays usable.
+
+After any other StorageError (a full map included) the engine is unusable: what was written since
+the last commit is gone from it, and comes back from the log after a restart. ``ensure_free_space``
+is the way not to get there.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final, Protocol
 
+from nodedb.storage.damage_record import DamageRecord
 from nodedb.storage.disk_jobs import DiskJobs
 from nodedb.storage.writeback import Writeback
 
@@ -53,6 +58,9 @@ class Space(Protocol):
     def put(self, key: bytes, value: bytes) -> None:
         """Set or replace."""
 
+    def put_lost(self, key: bytes) -> None:
+        """Store a value that is damaged, in the place of one that is lost."""
+
     def put_many(self, items: Iterable[KeyValue]) -> None:
         """Set or replace many; fastest in ascending order."""
 
@@ -69,7 +77,7 @@ class Space(Protocol):
         """Return the first ``limit`` pairs of [start, end), or the last, then descending."""
 
     def scan_keys(self, start: bytes, end: bytes, limit: int) -> list[bytes]:
-        """Return the first ``limit`` keys of [start, end); their values take no memory together."""
+        """Return the first ``limit`` keys of [start, end); their values may be damaged."""
 
     def scan_values(
         self, start: bytes, end: bytes | None, limit: int, bytes_max: int
@@ -92,6 +100,19 @@ class Space(Protocol):
     def count(self) -> int:
         """Return the number of keys."""
 
+    def find_damaged(self, start: bytes, limit: int) -> tuple[list[bytes], bytes | None]:
+        """Verify about ``limit`` keys; return the damaged ones, and where to go on (None: the end).
+
+        Begin with an empty ``start``. A key that no search finds, or that is out of order, counts
+        as damaged.
+        """
+
+    def delete_damaged(self, key: bytes, near: bytes) -> bool:
+        """Remove what a read that began at ``near`` has named as damaged; False if it is not there.
+
+        Unlike ``delete``, this finds a key that is itself damaged.
+        """
+
 
 class Snapshot(Protocol):
     """A committed state that stands still; close it soon, it keeps dead pages alive."""
@@ -112,6 +133,11 @@ class Snapshot(Protocol):
     def scan(self, space_name: str, start: bytes, end: bytes | None, limit: int) -> list[KeyValue]:
         """Return the first ``limit`` pairs of [start, end); none of a space that does not exist."""
 
+    def find_damaged(
+        self, space_name: str, start: bytes, limit: int
+    ) -> tuple[list[bytes], bytes | None]:
+        """Verify some keys of a space, as ``Space.find_damaged`` does."""
+
     def chunks(
         self, space_name: str, start: bytes, end: bytes | None, chunk_bytes: int
     ) -> Iterator[list[KeyValue]]:
@@ -125,6 +151,7 @@ class Engine(Protocol):
     """The spaces of one node, with the applied index of each group."""
 
     jobs: DiskJobs
+    damage: DamageRecord
 
     def space(self, name: str) -> Space:
         """Open a space, creating it when needed. The same name gives the same object."""

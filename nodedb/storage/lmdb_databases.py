@@ -1,21 +1,42 @@
 """The named databases of an environment, as the engine's open transaction sees them.
 
-One that holds values in chunks (``value_chunks``) has a companion with the chunks, which is counted
-and removed with it.
+What the engine calls one database has up to three parts, which are counted and removed together::
+
+    nodedb.checked/<name>  its keys, with checksums (``checksums``)
+    <name>                 the keys that have none yet (``lmdb_unchecked``)
+    nodedb.pieces/<name>   the chunks of its long values (``value_chunks``)
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
+from zlib import crc32
 
 if TYPE_CHECKING:
     import lmdb
 
 META: Final = "nodedb.meta"
+CHECKED: Final = "nodedb.checked/"
 CHUNKS: Final = "nodedb.pieces/"
-"""Before a database's name: the name of its companion."""
 _DROP_PAGES_MAX: Final = 4096
 """A database of at most so many pages is removed in one call: about a millisecond."""
+
+
+def part_names(txn: lmdb.Transaction) -> list[bytes]:
+    """Return the names of all parts, as LMDB has them."""
+    with txn.cursor() as cursor:
+        return [bytes(key) for key in cursor.iternext(keys=True, values=False)]
+
+
+def checksum_of_names(parts: list[bytes]) -> bytes:
+    """Return the checksum of ``part_names``: a part whose name is damaged would pass for empty."""
+    return crc32(b"\0".join(parts)).to_bytes(4, "big")
+
+
+def database_names(parts: list[bytes]) -> list[str]:
+    """Return the databases that parts belong to, but for the engine's own."""
+    names = {part.decode().removeprefix(CHECKED) for part in parts}
+    return sorted(name for name in names if name != META and not name.startswith(CHUNKS))
 
 
 class LmdbDatabases:
@@ -25,24 +46,30 @@ class LmdbDatabases:
         """``txn`` is to be replaced after each commit."""
         self.txn = txn
         self.handles: dict[str, lmdb._Database] = {}
+        self.may_have_changed = True
+        """Whether a part may have come or gone; whoever has looked at them resets it."""
         self._env = env
 
     def open(self, name: str) -> lmdb._Database:
-        """Return a database's handle, creating it when needed."""
+        """Return a part's handle, creating it when needed."""
         db = self.handles.get(name)
         if db is None:
             db = self.handles[name] = self._env.open_db(name.encode(), txn=self.txn)
+            self.may_have_changed = True
         return db
 
     def names(self) -> list[str]:
-        """Return the names of all but the engine's own, and companions."""
-        with self.txn.cursor() as cursor:
-            names = [bytes(key).decode() for key in cursor.iternext(keys=True, values=False)]
-        return [name for name in names if name != META and not name.startswith(CHUNKS)]
+        """Return the names of all databases but the engine's own."""
+        return database_names(part_names(self.txn))
 
-    def has_chunks(self, name: str) -> bool:
-        """Tell whether a database has a companion."""
-        return self.txn.get((CHUNKS + name).encode()) is not None
+    def find(self, part: str) -> lmdb._Database | None:
+        """Return a part's handle, None if there is no such part."""
+        return None if self.txn.get(part.encode()) is None else self.open(part)
+
+    def unchecked_count(self, name: str) -> int:
+        """Return how many keys of a database have no checksum yet."""
+        part = self.find(name)
+        return 0 if part is None else self.txn.stat(part)["entries"]
 
     def used_pages(self) -> int:
         """Return the pages in use, but for LMDB's own few."""
@@ -65,11 +92,17 @@ class LmdbDatabases:
     def remove(self, name: str) -> None:
         """Remove a database at once."""
         for part in self._parts(name):
-            self.txn.drop(self.open(part), delete=True)
-            del self.handles[part]
+            self.remove_part(part)
+
+    def remove_part(self, part: str) -> None:
+        """Remove one part at once."""
+        self.txn.drop(self.open(part), delete=True)
+        del self.handles[part]
+        self.may_have_changed = True
 
     def _parts(self, name: str) -> list[str]:
-        return [name, CHUNKS + name] if self.has_chunks(name) else [name]
+        parts = (CHECKED + name, name, CHUNKS + name)
+        return [part for part in parts if self.find(part) is not None]
 
     def _pages(self, name: str) -> int:
         stat = self.txn.stat(self.open(name))

@@ -14,6 +14,7 @@ larger than the configured size, ``engine_room`` keeps a reserve of the disk, an
 Layout: every space is a named database; ``nodedb.meta`` is the engine's own::
 
     applied/<group:4>  ->  index:8 | term:8
+    names              ->  the checksum of the names of LMDB's databases
     long/<database>    ->  empty: it holds keys beyond LMDB's limit (see long_keys)
     tick               ->  8 bytes, written when a commit is needed for its own sake
     and the records of lmdb_generations, which say what database is which space
@@ -30,15 +31,23 @@ from typing import Final, cast
 
 import lmdb
 
-from nodedb.runtime.errors import StorageError
+from nodedb.runtime.errors import StorageError, StoreCorrupted
+from nodedb.storage.damage_record import DamageRecord
 from nodedb.storage.disk_jobs import DiskJobs, blocking
-from nodedb.storage.engine import DISK_RESERVE_BYTES_DEFAULT, TRIM_ROWS
+from nodedb.storage.engine import DISK_RESERVE_BYTES_DEFAULT, TRIM_ROWS, Space
 from nodedb.storage.free_space import FreeSpace, SpaceAccount
-from nodedb.storage.lmdb_databases import CHUNKS, META, LmdbDatabases
+from nodedb.storage.lmdb_databases import (
+    CHECKED,
+    CHUNKS,
+    META,
+    LmdbDatabases,
+    checksum_of_names,
+    part_names,
+)
 from nodedb.storage.lmdb_environment import LmdbEnvironment, translated
 from nodedb.storage.lmdb_generations import Generations
 from nodedb.storage.lmdb_rewrite import RecordingTransaction, Rewrite, discard
-from nodedb.storage.lmdb_snapshot import LmdbSnapshot, SpaceHandle
+from nodedb.storage.lmdb_snapshot import LmdbSnapshot
 from nodedb.storage.lmdb_space import LmdbSpace
 from nodedb.storage.value_chunks import ValueChunks, chunk_bytes_max
 from nodedb.storage.writeback import Writeback
@@ -51,6 +60,7 @@ _APPLIED: Final = struct.Struct(">QQ")
 APPLIED_PREFIX: Final = b"applied/"
 LONG_PREFIX: Final = b"long/"
 _TICK: Final = b"tick"
+_NAMES: Final = b"names"
 
 Applied = dict[int, tuple[int, int]]
 
@@ -70,10 +80,11 @@ class LmdbEngine:
         """Open or create in the directory ``path``.
 
         ``fsynced_index(group_id)`` is the log's word for rule 61; None checks nothing.
-        Raises StorageError, StoreCorrupted.
+        Raises StorageError, StoreCorrupted, DamagedValue (of the engine's own records).
         """
         self.path = path
         self.jobs = DiskJobs()
+        self.damage = DamageRecord()
         self._fsynced_index = fsynced_index
         self._failure: StorageError | None = None
         self._spaces: dict[str, LmdbSpace] = {}
@@ -97,7 +108,10 @@ class LmdbEngine:
         try:
             self._txn = self._env.lmdb.begin(write=True)
             self._databases = LmdbDatabases(self._env.lmdb, self._txn)
-            self._meta = LmdbSpace(self, META, self._txn, self._databases.open(META), META)
+            parts = part_names(self._txn)
+            self._meta = LmdbSpace(self, META, META)
+            self._meta.attach(self._txn, self._databases)
+            verify_names(parts, self._meta, path)
             self._generations = Generations(self._meta)
             self._generations.drop_left_over()
             self._load_applied()
@@ -105,8 +119,12 @@ class LmdbEngine:
             self._transaction_id = info["last_txnid"]
             self._account.on_commit(info["last_pgno"], self._transaction_id)
         except (lmdb.Error, OSError) as error:
+            self._env.close()
             message = f'cannot open the engine in "{path}": {error}'
             raise translated(error, message) from error
+        except StorageError:
+            self._env.close()
+            raise
         self._committed_applied = dict(self._applied)
         self._durable_applied = dict(self._applied)
 
@@ -155,10 +173,8 @@ class LmdbEngine:
         if self._failure is not None:
             raise self._failure
         try:
-            db = self._databases.open(database)
-            space = LmdbSpace(self, name, self._writer(), db, database)
-            if self._databases.has_chunks(database):
-                space.chunks = self.open_chunks(database)
+            space = LmdbSpace(self, name, database)
+            space.attach(self._writer(), self._databases)
         except lmdb.Error as error:
             raise self.fail(error) from error
         space.has_long_keys = self._meta.get(LONG_PREFIX + database.encode()) is not None
@@ -173,6 +189,33 @@ class LmdbEngine:
         return ValueChunks(
             self._writer(), self._databases.open(CHUNKS + database), self.value_bytes_max
         )
+
+    # Checksums for the keys of an older store
+
+    def unchecked_count(self) -> int:
+        """Return how many keys have no checksum yet."""
+        try:
+            databases = map(self._generations.database_of, [META, *self.space_names()])
+            return sum(map(self._databases.unchecked_count, databases))
+        except lmdb.Error as error:
+            raise self.fail(error) from error
+
+    def add_checksums(self, limit: int) -> int:
+        """Give checksums to ``limit`` keys at most; return about their bytes, 0 when all have one.
+
+        An emptied part that a snapshot may still read stays until the next start.
+        """
+        for name in (META, *self.space_names()):
+            space = self._meta if name == META else self._space(name)
+            if byte_count := space.add_checksums(limit):
+                return byte_count
+            database = self._generations.database_of(name)
+            try:
+                if not self._is_read and self._databases.find(database) is not None:
+                    self._databases.remove_part(database)
+            except lmdb.Error as error:
+                raise self.fail(error) from error
+        return 0
 
     # Staged generations
 
@@ -291,13 +334,14 @@ class LmdbEngine:
                 self._trim(TRIM_ROWS)
             if self._applied_changed:
                 self._store_applied(beyond_log)
+            self._store_names()
             self._txn.commit()
             self._txn = self._databases.txn = self._env.lmdb.begin(write=True)
             info = self._env.lmdb.info()
+            self._rebind()
         except lmdb.Error as error:
             raise self.fail(error) from error
         transaction_id = info["last_txnid"]
-        self._rebind()
         has_written = transaction_id != self._transaction_id
         if has_written:
             self._transaction_id = transaction_id
@@ -384,12 +428,7 @@ class LmdbEngine:
         # in, so all are opened first.
         spaces = {name: self._space(name) for name in self.space_names()}
         self.commit()
-        handles = {}
-        for name, space in spaces.items():
-            database = self._generations.database_of(name)
-            chunks = None if space.chunks is None else self._databases.open(CHUNKS + database)
-            db = self._databases.open(database)
-            handles[name] = SpaceHandle(db, space.has_long_keys, chunks)
+        handles = {name: space.handle(self._databases) for name, space in spaces.items()}
         try:
             txn = self._env.begin_read((self._transaction_id, len(self._databases.handles)))
         except lmdb.Error as error:
@@ -454,6 +493,7 @@ class LmdbEngine:
         self._prepare_commit()
         self._store_applied(None)
         try:
+            self._store_names()
             target = rewrite.finish(self._txn, names)
             self._txn.abort()
             self._env.close()
@@ -462,7 +502,7 @@ class LmdbEngine:
             self._txn = target.lmdb.begin(write=True)
             self._databases = LmdbDatabases(target.lmdb, self._txn)
             for space in (self._meta, *self._spaces.values(), *self._staged.values()):
-                space.move(self._txn, self._databases.open)
+                space.attach(self._txn, self._databases)
             info = target.lmdb.info()
             self._transaction_id = info["last_txnid"]
             self._committed_applied = self._durable_applied = dict(self._applied)
@@ -525,10 +565,24 @@ class LmdbEngine:
             self._meta.put(key, _APPLIED.pack(*applied))
         self._applied_changed.clear()
 
+    def _store_names(self) -> None:
+        if self._databases.may_have_changed:
+            self._databases.may_have_changed = False
+            checksum = checksum_of_names(part_names(self._txn))
+            if self._meta.get(_NAMES) != checksum:
+                self._meta.put(_NAMES, checksum)
+
     def _load_applied(self) -> None:
         for key, value in self._meta.scan(APPLIED_PREFIX, APPLIED_PREFIX + b"\xff" * 5, 1 << 30):
             group_id, applied = decode_applied(key, value)
             self._applied[group_id] = applied
+
+
+def verify_names(parts: list[bytes], meta: Space, path: str) -> None:
+    """Raise StoreCorrupted unless LMDB's databases are those of the last commit."""
+    has_checksums = any(part.startswith(CHECKED.encode()) for part in parts)
+    if meta.get(_NAMES) != (checksum_of_names(parts) if has_checksums else None):
+        raise StoreCorrupted(f'the names of the databases in "{path}" are damaged')
 
 
 def decode_applied(key: bytes, value: bytes) -> tuple[int, tuple[int, int]]:

@@ -172,6 +172,10 @@ class Rewrite:
     def finish(self, source: lmdb.Transaction, names: dict[lmdb._Database, str]) -> LmdbEnvironment:
         """Carry over what is left, and return the copy, durable. Raises as LMDB does."""
         assert self._target is not None
+        with self._target.lmdb.begin(write=True) as txn:
+            for name in names.values():  # The checksum of the names includes new, empty ones.
+                self._target.lmdb.open_db(name.encode(), txn=txn)
+        self._target.confirm()
         self._carry(self._target, source, names, self.changes.count())
         return self._target
 

@@ -1,12 +1,19 @@
-"""Scanning a named database of LMDB with a fresh cursor: batches at C speed, in growing steps."""
+"""Scanning a named database of LMDB with a fresh cursor: batches at C speed, in growing steps.
+
+A scan verifies the entries that it returns, and the keys on both sides of its range. It raises
+Mismatch for nothing else, however much more it has fetched.
+"""
 
 from bisect import bisect_left
+from collections.abc import Iterator
 from itertools import islice
 from operator import itemgetter
 from typing import Any, Final
 
+from nodedb.storage.checksums import VALUE, are_intact, verify_all, verify_key
 from nodedb.storage.engine import KeyValue, cut_values
-from nodedb.storage.long_keys import iterate
+from nodedb.storage.lmdb_seek import ascending, descending
+from nodedb.storage.long_keys import iterate, iterate_keys
 from nodedb.storage.value_chunks import ValueChunkReader
 
 _SINGLE_ROWS: Final = 32
@@ -31,41 +38,54 @@ def scan_cursor(
     if has_long_keys:
         return list(islice(iterate(cursor, start, end, reverse=reverse, chunks=chunks), limit))
     scan = _scan_reverse if reverse else _scan_forward
-    found = scan(cursor, start, end, limit)
-    return found if chunks is None else chunks.whole_pairs(found)
+    return _opened(scan(cursor, start, end, limit), chunks)
+
+
+def _opened(entries: list[KeyValue], chunks: ValueChunkReader | None) -> list[KeyValue]:
+    """Verify pairs of key and entry, and return the keys with their values."""
+    if not entries:
+        return entries
+    verify_all(entries)
+    pairs = [(key, entry[VALUE]) for key, entry in entries]
+    return pairs if chunks is None else chunks.whole_pairs(pairs)
 
 
 def _scan_forward(cursor: Any, start: bytes, end: bytes | None, limit: int) -> list[KeyValue]:
-    if not cursor.set_range(start):
-        return []
-    rows = cursor.iternext()
-    result: list[KeyValue] = []
+    rows = ascending(cursor, start)
     step = min(limit, _SINGLE_ROWS)
-    for row in islice(rows, step):
-        if end is not None and row[0] >= end:
-            return result
-        result.append(row)
-    if len(result) < step:
-        return result
-    # Further rows are fetched by islice, at C speed, and only then compared with the end: a few too
-    # many may be fetched, so the steps grow with what was found.
-    while True:
-        if end is not None and result and result[-1][0] >= end:
-            return result[: bisect_left(result, end, key=_key_of)]
-        room = limit - len(result)
-        if room == 0:
-            return result
-        step = min(step * _SCAN_STEP_FACTOR, _SCAN_STEP_MAX, room)
-        part = list(islice(rows, step))
-        if not part:
-            return result
+    result = part = _take_singly(rows, end, step)
+    while len(part) == step and len(result) < limit:
+        step = min(step * _SCAN_STEP_FACTOR, _SCAN_STEP_MAX, limit - len(result))
+        part = _take_at_once(rows, end, step)
         result += part
+    return result
+
+
+def _take_singly(rows: Iterator[KeyValue], end: bytes | None, count: int) -> list[KeyValue]:
+    """Fetch ``count`` entries, or those before ``end``."""
+    result: list[KeyValue] = []
+    for row in islice(rows, count):
+        if end is not None and row[0] >= end:
+            verify_key(row[0], row[1])
+            break
+        result.append(row)
+    return result
+
+
+def _take_at_once(rows: Iterator[KeyValue], end: bytes | None, count: int) -> list[KeyValue]:
+    """Do the same at C speed. It may fetch too many, so the steps grow with what was found."""
+    part = list(islice(rows, count))
+    if end is None or not part or part[-1][0] < end:
+        return part
+    inside = bisect_left(part, end, key=_key_of)
+    verify_key(part[inside][0], part[inside][1])
+    return part[:inside]
 
 
 def scan_cursor_keys(
     cursor: Any,
     start: bytes,
-    end: bytes,
+    end: bytes | None,
     limit: int,
     *,
     has_long_keys: bool,
@@ -73,10 +93,19 @@ def scan_cursor_keys(
 ) -> list[bytes]:
     """Scan keys with a fresh cursor; see ``Space.scan_keys``."""
     if has_long_keys:
-        pairs = iterate(cursor, start, end, reverse=False, chunks=chunks)
-        return list(map(_key_of, islice(pairs, limit)))
-    keys = list(islice(cursor.iternext(values=False), limit)) if cursor.set_range(start) else []
-    return keys[: bisect_left(keys, end)]
+        return list(islice(iterate_keys(cursor, start, end, chunks), limit))
+    rows = ascending(cursor, start)
+    keys: list[bytes] = []
+    while len(keys) < limit:
+        step = min(limit - len(keys), _SINGLE_ROWS * _SCAN_STEP_FACTOR)
+        part = _take_at_once(rows, end, step)
+        if not are_intact(part):
+            for key, entry in part:
+                verify_key(key, entry)
+        keys += map(_key_of, part)
+        if len(part) < step:
+            break
+    return keys
 
 
 def scan_cursor_values(
@@ -89,90 +118,47 @@ def scan_cursor_values(
     has_long_keys: bool,
     chunks: ValueChunkReader | None,
 ) -> tuple[list[bytes], bytes | None]:
-    """Scan values with a fresh cursor; see ``Space.scan_values``.
-
-    After the first rows, no key is made but each step's last. A step that has run over the end is
-    read again with keys.
-    """
+    """Scan values with a fresh cursor; see ``Space.scan_values``."""
     if has_long_keys:
         pairs = iterate(cursor, start, end, reverse=False, chunks=chunks)
         return cut_values(list(islice(pairs, limit)), limit, bytes_max)
-    if not cursor.set_range(start):
-        return [], None
+    rows = ascending(cursor, start)
+    step = min(limit, _SINGLE_ROWS)
+    part = _take_singly(rows, end, step)
     result: list[bytes] = []
     size = 0
-    key: bytes
-    value: bytes
-    for key, value in cursor.iternext():
-        if end is not None and key >= end:
-            break
-        whole = value if chunks is None else chunks.whole(value)
-        result.append(whole)
-        size += len(whole)
+    while part:
+        verify_all(part)
+        values = [entry[VALUE] for _, entry in part]
+        if chunks is not None:
+            values = chunks.whole_values(part, values, bytes_max - size)
+        result += values
+        size += sum(map(len, values))
         if len(result) == limit or size >= bytes_max:
-            return result, key + b"\0"
-        if len(result) == _SINGLE_ROWS:
-            more, bound = _values_in_steps(
-                cursor, key + b"\0", end, limit - len(result), bytes_max - size, chunks
-            )
-            return result + more, bound
+            return result, part[len(values) - 1][0] + b"\0"
+        if len(part) < step:
+            break
+        step = min(step * _SCAN_STEP_FACTOR, _SCAN_STEP_MAX, limit - len(result))
+        part = _take_at_once(rows, end, step)
     return result, None
 
 
-def _values_in_steps(
-    cursor: Any,
-    start: bytes,
-    end: bytes | None,
-    limit: int,
-    bytes_max: int,
-    chunks: ValueChunkReader | None,
-) -> tuple[list[bytes], bytes | None]:
-    if not cursor.set_range(start):
-        return [], None
-    rows = cursor.iternext(keys=False, values=True)
-    result: list[bytes] = []
-    size = 0
-    step = min(limit, _SINGLE_ROWS)
-    while True:
-        part: list[bytes] = list(islice(rows, step))
-        last: bytes = cursor.key()
-        if chunks is not None:
-            part = chunks.whole_values(part)
-        if len(part) < step or (end is not None and last >= end):
-            break
-        result += part
-        size += sum(map(len, part))
-        start = last + b"\0"
-        if len(result) == limit or size >= bytes_max:
-            return result, start
-        step = min(step * _SCAN_STEP_FACTOR, _SCAN_STEP_MAX, limit - len(result))
-    if end is None or not part:
-        return result + part, None
-    # As many of the last step's values as there are keys before the end.
-    return result + part[: len(_scan_forward(cursor, start, end, len(part)))], None
-
-
 def _scan_reverse(cursor: Any, start: bytes, end: bytes | None, limit: int) -> list[KeyValue]:
-    if end is not None and cursor.set_range(end):
-        if not cursor.prev():
-            return []
-    elif not cursor.last():
-        return []
-    rows = cursor.iterprev()
+    rows = descending(cursor, end)
+    result: list[KeyValue] = []
     step = min(limit, _SCAN_STEP_FIRST)
-    result = list(islice(rows, step))
-    while True:
-        while result and result[-1][0] < start:
-            result.pop()
-            limit = len(result)
-        room = limit - len(result)
-        if room == 0:
-            return result
-        step = min(step * _SCAN_STEP_FACTOR, _SCAN_STEP_MAX, room)
+    while step:
         part = list(islice(rows, step))
-        if not part:
-            return result
+        passed: KeyValue | None = None
+        while part and part[-1][0] < start:
+            passed = part.pop()
+        if passed is not None:
+            verify_key(passed[0], passed[1])
         result += part
+        if len(part) < step:
+            break
+        step = min(step * _SCAN_STEP_FACTOR, _SCAN_STEP_MAX, limit - len(result))
+    return result
 
 
 def take_cursor(
@@ -187,17 +173,15 @@ def take_cursor(
     """Fetch the first pairs at and behind ``start``; see ``Snapshot.take``."""
     if has_long_keys:
         rows = iterate(cursor, start, None, reverse=False, chunks=chunks)
-    elif cursor.set_range(start):
-        rows = cursor.iternext()
     else:
-        return []
+        rows = ascending(cursor, start)
     result: list[KeyValue] = []
     size = 0
     step = min(limit, 1)
     while step > 0:
         part = list(islice(rows, step))
-        if chunks is not None and not has_long_keys:
-            part = chunks.whole_pairs(part)
+        if not has_long_keys:
+            part = _opened(part, chunks)
         result += part
         size += sum([len(key) + len(value) for key, value in part])
         if len(part) < step or size >= bytes_max:

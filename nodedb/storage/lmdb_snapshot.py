@@ -6,8 +6,12 @@ from typing import Any, Final, NamedTuple, Protocol
 import lmdb
 
 from nodedb.runtime.errors import StorageError
+from nodedb.storage.checksums import Mismatch
+from nodedb.storage.damage_record import DamageRecord
 from nodedb.storage.engine import KeyValue, chunked
+from nodedb.storage.lmdb_damage import find_damage
 from nodedb.storage.lmdb_scan import scan_cursor, take_cursor
+from nodedb.storage.lmdb_unchecked import SplitTransaction
 from nodedb.storage.value_chunks import ValueChunkReader
 
 _CHUNK_ROWS: Final = 256
@@ -15,6 +19,8 @@ _CHUNK_ROWS: Final = 256
 
 class SnapshotOwner(Protocol):
     """The engine, as its snapshots see it."""
+
+    damage: DamageRecord
 
     def fail(self, error: lmdb.Error) -> StorageError:
         """Make the engine unusable; return the first failure."""
@@ -24,11 +30,12 @@ class SnapshotOwner(Protocol):
 
 
 class SpaceHandle(NamedTuple):
-    """What a read transaction needs of a space; ``chunks`` is None where no value is in any."""
+    """What a read transaction needs of a space; None for a part that its database lacks."""
 
-    db: lmdb._Database
-    has_long_keys: bool
+    db: lmdb._Database | None
+    unchecked: lmdb._Database | None
     chunks: lmdb._Database | None
+    has_long_keys: bool
 
 
 class LmdbSnapshot:
@@ -61,7 +68,7 @@ class LmdbSnapshot:
         if found is None:
             return 0
         try:
-            entries: int = self._txn.stat(found.db)["entries"]
+            entries: int = self._reader(found).stat(found.db)["entries"]
         except lmdb.Error as error:
             raise self._engine.fail(error) from error
         return entries
@@ -72,7 +79,7 @@ class LmdbSnapshot:
         if found is None:
             return []
         try:
-            with self._txn.cursor(found.db) as cursor:
+            with self._reader(found).cursor(found.db) as cursor:
                 return take_cursor(
                     cursor,
                     start,
@@ -82,7 +89,7 @@ class LmdbSnapshot:
                     chunks=self._chunks(found),
                 )
         except lmdb.Error as error:
-            raise self._engine.fail(error) from error
+            raise self._failure(space_name, error) from error
 
     def scan(self, space_name: str, start: bytes, end: bytes | None, limit: int) -> list[KeyValue]:
         """Return the first ``limit`` pairs of [start, end)."""
@@ -90,7 +97,7 @@ class LmdbSnapshot:
         if found is None or limit <= 0:
             return []
         try:
-            with self._txn.cursor(found.db) as cursor:
+            with self._reader(found).cursor(found.db) as cursor:
                 return scan_cursor(
                     cursor,
                     start,
@@ -101,7 +108,22 @@ class LmdbSnapshot:
                     chunks=self._chunks(found),
                 )
         except lmdb.Error as error:
+            raise self._failure(space_name, error) from error
+
+    def find_damaged(
+        self, space_name: str, start: bytes, limit: int
+    ) -> tuple[list[bytes], bytes | None]:
+        """Verify about ``limit`` keys; return the damaged ones, and where to go on."""
+        space = self._databases.get(space_name)
+        if space is None:
+            return [], None
+        try:
+            found, following = find_damage(
+                self._reader(space), space.db, start, limit, self._chunks(space)
+            )
+        except lmdb.Error as error:
             raise self._engine.fail(error) from error
+        return [self._engine.damage.found(space_name, error.key).key for error in found], following
 
     def chunks(
         self, space_name: str, start: bytes, end: bytes | None, chunk_bytes: int
@@ -118,6 +140,16 @@ class LmdbSnapshot:
             # LMDB's slot for the transaction is free again only once nobody refers to it.
             txn, self._txn = self._txn, None
             self._engine.end_read(txn)
+
+    def _failure(self, space_name: str, error: lmdb.Error) -> StorageError:
+        if isinstance(error, Mismatch):
+            return self._engine.damage.found(space_name, error.key)
+        return self._engine.fail(error)
+
+    def _reader(self, space: SpaceHandle) -> Any:
+        if space.unchecked is None:
+            return self._txn
+        return SplitTransaction(self._txn, space.db, space.unchecked)
 
     def _chunks(self, space: SpaceHandle) -> ValueChunkReader | None:
         return None if space.chunks is None else ValueChunkReader(self._txn, space.chunks)

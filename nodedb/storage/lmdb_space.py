@@ -1,18 +1,48 @@
 """One space of the LMDB engine: a named database inside the transaction that is open.
 
-Keys beyond LMDB's limit: ``long_keys``. Values that do not fit into a page: ``value_pieces``.
-Spaces that hold none of either pay nothing for them.
+Every value is stored with checksums, and verified when it is read (``checksums``). Keys beyond
+LMDB's limit: ``long_keys``. Values that do not fit into a page: ``value_chunks``. Keys of an older
+store, which have no checksums yet: ``lmdb_unchecked``. Spaces that hold none of these three pay
+nothing for them.
+
+A read that meets a key with one flipped bit puts that key back, and begins again: out of order, it
+would hide its neighbours from searches and misplace their writes.
 """
 
-from collections.abc import Callable, Iterable, Sequence
+import contextlib
+from collections.abc import Iterable, Sequence
 from typing import Any, Protocol
+from zlib import crc32
 
 import lmdb
 
-from nodedb.runtime.errors import StorageError
+from nodedb.runtime.errors import DamagedValue, StorageError
+from nodedb.storage.checksums import (
+    CHECKSUM_BYTES,
+    RESIDUE,
+    VALUE,
+    Mismatch,
+    is_intact,
+    make_entry,
+    mismatch,
+    spoil,
+    verify_key,
+)
+from nodedb.storage.damage_record import DamageRecord
 from nodedb.storage.engine import KeyValue
+from nodedb.storage.lmdb_damage import find_damage, remove_key, restore_key
+from nodedb.storage.lmdb_databases import CHECKED, CHUNKS, LmdbDatabases
 from nodedb.storage.lmdb_scan import scan_cursor, scan_cursor_keys, scan_cursor_values
-from nodedb.storage.long_keys import KEY_BYTES_MAX, split_value, stored_key, stored_value
+from nodedb.storage.lmdb_seek import ascending, verify_absent
+from nodedb.storage.lmdb_snapshot import SpaceHandle
+from nodedb.storage.lmdb_unchecked import SplitTransaction
+from nodedb.storage.long_keys import (
+    KEY_BYTES_MAX,
+    open_entry,
+    split_value,
+    stored_key,
+    stored_value,
+)
 from nodedb.storage.value_chunks import ValueChunks
 
 
@@ -20,7 +50,8 @@ class SpaceOwner(Protocol):
     """The engine, as its spaces see it."""
 
     value_bytes_max: int
-    """A longer value is stored in chunks."""
+    """A longer entry is stored in chunks."""
+    damage: DamageRecord
 
     def fail(self, error: lmdb.Error) -> StorageError:
         """Make the engine unusable; return the first failure."""
@@ -40,63 +71,72 @@ class LmdbSpace:
         "_db",
         "_engine",
         "_txn",
+        "_unchecked",
         "_value_bytes_max",
         "chunks",
         "has_long_keys",
         "name",
     )
 
-    def __init__(
-        self,
-        engine: SpaceOwner,
-        name: str,
-        txn: lmdb.Transaction,
-        db: lmdb._Database,
-        database: str,
-    ) -> None:
-        """``database``: the name of the database that ``db`` is a handle of."""
+    def __init__(self, engine: SpaceOwner, name: str, database: str) -> None:
+        """Make a space, which can be used after ``attach``."""
         self._engine = engine
         self.name = name
         self._database = database
         # Any: the stub returns ``bytes | memoryview``, and a cast would cost a call per get. We
         # never ask for buffers.
-        self._db: Any = db
-        self._txn: Any = txn
-        self._value_bytes_max = engine.value_bytes_max
+        self._db: Any = None
+        self._unchecked: Any = None
+        self._txn: Any = None
+        self._value_bytes_max = engine.value_bytes_max - CHECKSUM_BYTES
         self.has_long_keys = False
         self.chunks: ValueChunks | None = None
 
+    def attach(self, txn: lmdb.Transaction, databases: LmdbDatabases) -> None:
+        """Open the parts of the database: at first, and in another environment that has them."""
+        database = self._database
+        self._db = databases.open(CHECKED + database)
+        self._unchecked = databases.open(database) if databases.unchecked_count(database) else None
+        if databases.find(CHUNKS + database) is not None:
+            self.chunks = self._engine.open_chunks(database)
+        self.rebind(txn)
+
     def rebind(self, txn: lmdb.Transaction) -> None:
         """Go on in the next transaction."""
-        self._txn = txn
+        unchecked = self._unchecked
+        self._txn = txn if unchecked is None else SplitTransaction(txn, self._db, unchecked)
         if self.chunks is not None:
             self.chunks.rebind(txn)
-
-    def move(self, txn: lmdb.Transaction, open_database: Callable[[str], lmdb._Database]) -> None:
-        """Go on in another environment, which has the same databases."""
-        self._txn = txn
-        self._db = open_database(self._database)
-        if self.chunks is not None:
-            self.chunks = self._engine.open_chunks(self._database)
 
     def take_place_of(self, staged: "LmdbSpace") -> None:
         """Go on in the generation that another object has filled."""
         self._db = staged._db  # noqa: SLF001  one class
+        self._txn = staged._txn  # noqa: SLF001
         self._database = staged._database  # noqa: SLF001
+        self._unchecked = None
         self.has_long_keys = staged.has_long_keys
         self.chunks = staged.chunks
+
+    def handle(self, databases: LmdbDatabases) -> SpaceHandle:
+        """Return what a read transaction needs to read this space."""
+        chunks = None if self.chunks is None else databases.open(CHUNKS + self._database)
+        return SpaceHandle(self._db, self._unchecked, chunks, self.has_long_keys)
 
     def get(self, key: bytes) -> bytes | None:
         """Return the value, or None."""
         try:
             if len(key) > KEY_BYTES_MAX:
                 return self._get_long(key)
-            value: bytes | None = self._txn.get(key, None, self._db)
-            if self.chunks is None or value is None:
-                return value
-            return self.chunks.whole(value)
+            entry: bytes | None = self._txn.get(key, None, self._db)
+            if entry is None:
+                self._verify_absent(key)
+                return None
+            if crc32(entry, crc32(key, RESIDUE)) != RESIDUE:
+                raise mismatch(key, entry)
+            return entry[VALUE] if self.chunks is None else self.chunks.whole(key, entry[VALUE])
         except lmdb.Error as error:
-            raise self._engine.fail(error) from error
+            self._recover(error, key)
+            return self.get(key)
 
     def get_many(self, keys: Sequence[bytes]) -> list[bytes | None]:
         """Return the values, or None, in order."""
@@ -104,7 +144,13 @@ class LmdbSpace:
             return list(map(self.get, keys))
         get, database = self._txn.get, self._db
         try:
-            return [get(key, None, database) for key in keys]
+            return [
+                entry[VALUE]
+                if (entry := get(key, None, database))
+                and crc32(entry, crc32(key, RESIDUE)) == RESIDUE
+                else self.get(key)
+                for key in keys
+            ]
         except lmdb.Error as error:
             raise self._engine.fail(error) from error
 
@@ -115,10 +161,25 @@ class LmdbSpace:
                 self._note_long()
                 key, value = stored_key(key), stored_value(key, value)
             if self.chunks is None and len(value) <= self._value_bytes_max:
-                self._txn.put(key, value, True, True, False, self._db)  # noqa: FBT003  LMDB's own
+                entry = make_entry(key, value)
+                self._txn.put(key, entry, True, True, False, self._db)  # noqa: FBT003  LMDB's own
             else:
                 chunks = self._open_chunks()
-                chunks.remove(self._txn.replace(key, chunks.store(value), self._db))
+                entry = make_entry(key, chunks.store(value))
+                chunks.remove(key, self._txn.replace(key, entry, self._db))
+        except lmdb.Error as error:
+            raise self._engine.fail(error) from error
+
+    def put_lost(self, key: bytes) -> None:
+        """Store a value that is damaged, in the place of one that is lost."""
+        # Only a value with a checksum can have a wrong one. A group's history gains checksums
+        # before its rows do, so in practice nothing is left to do.
+        while self.add_checksums(1 << 30):
+            pass
+        self.put(key, b"")
+        key = stored_key(key) if len(key) > KEY_BYTES_MAX else key
+        try:
+            self._txn.replace(key, spoil(self._txn.get(key, None, self._db)), self._db)
         except lmdb.Error as error:
             raise self._engine.fail(error) from error
 
@@ -140,22 +201,23 @@ class LmdbSpace:
     def _put_multi(self, items: list[KeyValue]) -> None:
         cursor = self._txn.cursor(self._db)
         try:
-            cursor.putmulti(items)
+            cursor.putmulti([(key, make_entry(key, value)) for key, value in items])
         finally:
             cursor.close()
 
     def _put_some(self, items: list[KeyValue]) -> None:
         """Put many, some of whose keys or values may be long."""
         keys = [key for key, _ in items]
-        if max(map(len, keys), default=0) > KEY_BYTES_MAX or len(set(keys)) < len(keys):
-            is_new = False
-        else:
-            is_new = not items or not self.scan(min(keys), max(keys) + b"\0", 1)
-        if not is_new:
-            for key, value in items:
-                self.put(key, value)
-            return
         try:
+            if max(map(len, keys)) > KEY_BYTES_MAX or len(set(keys)) < len(keys):
+                is_new = False
+            else:
+                with self._txn.cursor(self._db) as cursor:
+                    is_new = not cursor.set_range(min(keys)) or cursor.key() > max(keys)
+            if not is_new:
+                for key, value in items:
+                    self.put(key, value)
+                return
             chunks = self._open_chunks()
             self._put_multi([(key, chunks.store(value)) for key, value in items])
         except lmdb.Error as error:
@@ -170,7 +232,7 @@ class LmdbSpace:
                 was_there: bool = self._txn.delete(key, b"", self._db)
                 return was_there
             stored = self._txn.pop(key, self._db)
-            self.chunks.remove(stored)
+            self.chunks.remove(key, stored)
         except lmdb.Error as error:
             raise self._engine.fail(error) from error
         return stored is not None
@@ -200,9 +262,10 @@ class LmdbSpace:
             finally:
                 cursor.close()
         except lmdb.Error as error:
-            raise self._engine.fail(error) from error
+            self._recover(error, end if reverse else start)
+            return self.scan(start, end, limit, reverse)
 
-    def scan_keys(self, start: bytes, end: bytes, limit: int) -> list[bytes]:
+    def scan_keys(self, start: bytes, end: bytes | None, limit: int) -> list[bytes]:
         """Return the first ``limit`` keys of [start, end)."""
         try:
             cursor = self._txn.cursor(self._db)
@@ -213,7 +276,8 @@ class LmdbSpace:
             finally:
                 cursor.close()
         except lmdb.Error as error:
-            raise self._engine.fail(error) from error
+            self._recover(error, start)
+            return self.scan_keys(start, end, limit)
 
     def scan_values(
         self, start: bytes, end: bytes | None, limit: int, bytes_max: int
@@ -237,7 +301,8 @@ class LmdbSpace:
             finally:
                 cursor.close()
         except lmdb.Error as error:
-            raise self._engine.fail(error) from error
+            self._recover(error, start)
+            return self.scan_values(start, end, limit, bytes_max)
 
     def seek_first(self, start: bytes, end: bytes | None) -> KeyValue | None:
         """Return the first pair of [start, end), or None."""
@@ -247,31 +312,42 @@ class LmdbSpace:
         try:
             cursor = self._txn.cursor(self._db)
             try:
-                if not cursor.set_range(start):
-                    return None
-                pair = cursor.item()
+                pair = next(ascending(cursor, start), None)
             finally:
                 cursor.close()
+            if pair is None:
+                return None
+            key, entry = pair
+            if end is not None and key >= end:
+                verify_key(key, entry)
+                return None
+            if not is_intact(key, entry):
+                raise mismatch(key, entry)
         except lmdb.Error as error:
-            raise self._engine.fail(error) from error
-        return pair if end is None or pair[0] < end else None
+            self._recover(error, start)
+            return self.seek_first(start, end)
+        return key, entry[VALUE]
 
     def delete_range(self, start: bytes, end: bytes | None, limit: int) -> int:
         """Remove the first ``limit`` keys of [start, end); return how many there were."""
         if self.has_long_keys:
-            found = self.scan(start, end, limit)
-            for key, _ in found:
-                self.delete(key)
-            return len(found)
+            with contextlib.suppress(DamagedValue):  # Then they go in the order of their hashes.
+                keys = self.scan_keys(start, end, limit)
+                for each in keys:
+                    self.delete(each)
+                return len(keys)
         done = 0
         try:
             cursor = self._txn.cursor(self._db)
             try:
                 cursor.set_range(start)
                 # Deleting moves the cursor to the next key; behind the last one its key is empty.
-                while done < limit and (key := cursor.key()) and (end is None or key < end):
+                # A damaged key may have led it to keys before the range.
+                while done < limit and (key := cursor.key()) and start <= key:
+                    if end is not None and key >= end:
+                        break
                     if self.chunks is not None:
-                        self.chunks.remove(cursor.value())
+                        self.chunks.remove(key, cursor.value())
                     cursor.delete()
                     done += 1
             finally:
@@ -297,11 +373,93 @@ class LmdbSpace:
             raise self._engine.fail(error) from error
         return entries
 
+    def find_damaged(self, start: bytes, limit: int) -> tuple[list[bytes], bytes | None]:
+        """Verify about ``limit`` keys; return the damaged ones, and where to go on."""
+        try:
+            found, following = find_damage(self._txn, self._db, start, limit, self.chunks)
+        except lmdb.Error as error:
+            raise self._engine.fail(error) from error
+        if any(self._restore(error, start) for error in found):
+            return self.find_damaged(start, limit)
+        return [self._engine.damage.found(self.name, error.key).key for error in found], following
+
+    def delete_damaged(self, key: bytes, near: bytes) -> bool:
+        """Remove what a read that began at ``near`` has named as damaged."""
+        try:
+            with self._txn.cursor(self._db) as cursor:
+                if cursor.set_range(key) and cursor.key() == key and not is_intact(*cursor.item()):
+                    cursor.delete()
+                    return True
+            if not self._is_value_damaged(key):
+                return remove_key(self._txn, self._db, key, near)
+        except lmdb.Error as error:
+            raise self._engine.fail(error) from error
+        return self.delete(key)
+
+    def add_checksums(self, limit: int) -> int:
+        """Give checksums to some keys that have none; return about their bytes, 0 for no key."""
+        if self._unchecked is None:
+            return 0
+        try:
+            byte_count: int = self._txn.move_some(limit, self._renew)
+        except lmdb.Error as error:
+            raise self._engine.fail(error) from error
+        if not byte_count:
+            self._txn, self._unchecked = self._txn.whole, None
+        return byte_count
+
+    def _renew(self, key: bytes, stored: bytes) -> tuple[bytes, int]:
+        """Return the entry for what an older format has stored, and the length of its value."""
+        if self.chunks is None and len(stored) <= self._value_bytes_max:
+            return make_entry(key, stored), len(stored)
+        try:
+            stored, length = self._open_chunks().renew(key, stored)
+        except Mismatch:
+            return spoil(make_entry(key, b"")), 0
+        return make_entry(key, stored), length
+
+    def _recover(self, error: lmdb.Error, near: bytes | None) -> None:
+        """Return if a read that began at ``near`` may begin again; else raise what it has met."""
+        if not isinstance(error, Mismatch):
+            raise self._engine.fail(error) from error
+        if not self._restore(error, near):
+            raise self._engine.damage.found(self.name, error.key) from None
+
+    def _restore(self, damage: Mismatch, near: bytes | None) -> bool:
+        try:
+            is_restored = damage.is_in_key and restore_key(self._txn, self._db, damage.key, near)
+        except lmdb.Error as error:
+            raise self._engine.fail(error) from error
+        if is_restored:
+            self._engine.damage.restored(self.name, damage.key)
+        return is_restored
+
+    def _is_value_damaged(self, key: bytes) -> bool:
+        stored = stored_key(key) if len(key) > KEY_BYTES_MAX else key
+        entry = self._txn.get(stored, None, self._db)
+        try:
+            return entry is not None and open_entry(stored, entry, self.chunks)[1] is None
+        except Mismatch:
+            return True
+
+    def _verify_absent(self, key: bytes) -> None:
+        cursor = self._txn.cursor(self._db)
+        try:
+            verify_absent(cursor, key)
+        finally:
+            cursor.close()
+
     def _get_long(self, key: bytes) -> bytes | None:
-        stored = self._txn.get(stored_key(key), None, self._db)
-        if stored is None:
+        stored = stored_key(key)
+        entry = self._txn.get(stored, None, self._db)
+        if entry is None:
+            self._verify_absent(stored)
             return None
-        full, value = split_value(stored if self.chunks is None else self.chunks.whole(stored))
+        verify_key(stored, entry)
+        if not is_intact(stored, entry):
+            raise Mismatch(key)
+        value = entry[VALUE]
+        full, value = split_value(value if self.chunks is None else self.chunks.whole(key, value))
         assert full == key, "two keys with one 128-bit hash"
         return value
 

@@ -16,7 +16,9 @@ from hashlib import blake2b
 from operator import itemgetter
 from typing import Any, Final
 
+from nodedb.storage.checksums import VALUE, Mismatch, is_intact, verify_key
 from nodedb.storage.engine import KeyValue
+from nodedb.storage.lmdb_seek import ascending, descending
 from nodedb.storage.value_chunks import ValueChunkReader
 
 _HASH_BYTES: Final = 16
@@ -24,6 +26,9 @@ STORED_BYTES_MAX: Final = 511
 KEY_BYTES_MAX: Final = STORED_BYTES_MAX - _HASH_BYTES
 _LENGTH: Final = struct.Struct(">I")
 _by_key: Final = itemgetter(0)
+
+Opened = tuple[bytes, bytes | None]
+"""A full key and its value; None for a value that is damaged."""
 
 
 def stored_key(key: bytes) -> bytes:
@@ -43,18 +48,56 @@ def split_value(stored: bytes) -> KeyValue:
     return stored[_LENGTH.size : end], stored[end:]
 
 
+def open_entry(key: bytes, entry: bytes, chunks: ValueChunkReader | None) -> Opened:
+    """Verify what is stored under any key. Raises Mismatch if not even its key is known."""
+    value = entry[VALUE]
+    is_whole = is_intact(key, entry)
+    if not is_whole:
+        verify_key(key, entry)
+    elif chunks is not None:
+        try:
+            value = chunks.whole(key, value)
+        except Mismatch:
+            is_whole, value = False, chunks.head(value)
+    if len(key) == STORED_BYTES_MAX:
+        full_key, value = split_value(value) if len(value) >= _LENGTH.size else (b"", b"")
+        if not is_whole and stored_key(full_key) != key:
+            raise Mismatch(key)
+        key = full_key
+    return key, value if is_whole else None
+
+
 def iterate(
     cursor: Any, start: bytes, end: bytes | None, *, reverse: bool, chunks: ValueChunkReader | None
 ) -> Iterator[KeyValue]:
     """Yield the pairs of [start, end) with full keys in their order, or descending.
 
-    ``cursor`` is a fresh ``lmdb.Cursor`` of a transaction without buffers (its stub allows both).
+    ``cursor`` is fresh. Raises Mismatch at a damaged one.
     """
-    stored = _descending(cursor, end) if reverse else _ascending(cursor, start)
-    if chunks is not None:
-        stored = ((key, chunks.whole(value)) for key, value in stored)
-    ordered = _restore_order(stored, reverse=reverse)
-    for pair in ordered:
+    for key, value in _within(cursor, start, end, reverse=reverse, chunks=chunks):
+        if value is None:
+            raise Mismatch(key)
+        yield key, value
+
+
+def iterate_keys(
+    cursor: Any, start: bytes, end: bytes | None, chunks: ValueChunkReader | None
+) -> Iterator[bytes]:
+    """Yield the full keys of [start, end), those of damaged values too."""
+    return map(_by_key, _within(cursor, start, end, reverse=False, chunks=chunks))
+
+
+def _within(
+    cursor: Any, start: bytes, end: bytes | None, *, reverse: bool, chunks: ValueChunkReader | None
+) -> Iterator[Opened]:
+    if not reverse:
+        stored = ascending(cursor, start[:KEY_BYTES_MAX])
+    elif end is None or len(end) <= KEY_BYTES_MAX:
+        stored = descending(cursor, end)
+    else:
+        # 0xff bytes reach behind every hash of the run that a long end lies in.
+        stored = descending(cursor, end[:KEY_BYTES_MAX] + b"\xff" * _HASH_BYTES)
+    for pair in _restore_order(stored, reverse=reverse, chunks=chunks):
         key = pair[0]
         if reverse:
             if key < start:
@@ -68,39 +111,22 @@ def iterate(
                 yield pair
 
 
-def _ascending(cursor: Any, start: bytes) -> Iterator[KeyValue]:
-    """Yield what is stored, from the first that may be in the range."""
-    if cursor.set_range(start[:KEY_BYTES_MAX]):
-        yield from cursor.iternext()
-
-
-def _descending(cursor: Any, end: bytes | None) -> Iterator[KeyValue]:
-    found = False
-    if end is not None:
-        # 0xff bytes reach behind every hash of the run that a long end lies in.
-        bound = end if len(end) <= KEY_BYTES_MAX else end[:KEY_BYTES_MAX] + b"\xff" * _HASH_BYTES
-        found = cursor.set_range(bound)
-    if found or cursor.last():
-        yield from cursor.iterprev()
-
-
-def _restore_order(stored: Iterator[KeyValue], *, reverse: bool) -> Iterator[KeyValue]:
-    run: list[KeyValue] = []
+def _restore_order(
+    stored: Iterator[KeyValue], *, reverse: bool, chunks: ValueChunkReader | None
+) -> Iterator[Opened]:
+    run: list[Opened] = []
     run_prefix = b""
-    for key, value in stored:
-        if len(key) == STORED_BYTES_MAX:
-            prefix = key[:KEY_BYTES_MAX]
-            if run and prefix != run_prefix:
-                run.sort(key=_by_key, reverse=reverse)
-                yield from run
-                run = []
-            run_prefix = prefix
-            run.append(split_value(value))
-            continue
-        if run:
+    for key, entry in stored:
+        is_long = len(key) == STORED_BYTES_MAX
+        if run and not (is_long and key.startswith(run_prefix)):
+            verify_key(key, entry)  # Else it may be one of the run.
             run.sort(key=_by_key, reverse=reverse)
             yield from run
             run = []
-        yield key, value
+        if is_long:
+            run_prefix = key[:KEY_BYTES_MAX]
+            run.append(open_entry(key, entry, chunks))
+        else:
+            yield open_entry(key, entry, chunks)
     run.sort(key=_by_key, reverse=reverse)
     yield from run

@@ -15,14 +15,16 @@ from typing import NoReturn
 import lmdb
 
 from nodedb.runtime.errors import StorageError, StoreCorrupted, StoreLocked, StoreMismatch
+from nodedb.storage.damage_record import DamageRecord
 from nodedb.storage.data_file import is_torn
 from nodedb.storage.disk_jobs import DiskJobs
 from nodedb.storage.engine import TRIM_ROWS, KeyValue, cut_values
-from nodedb.storage.lmdb_databases import CHUNKS, META
+from nodedb.storage.lmdb_databases import CHECKED, CHUNKS, META, database_names, part_names
 from nodedb.storage.lmdb_engine import (
     APPLIED_PREFIX,
     LONG_PREFIX,
     decode_applied,
+    verify_names,
 )
 from nodedb.storage.lmdb_environment import SPACES_MAX
 from nodedb.storage.lmdb_generations import Generations
@@ -99,6 +101,11 @@ class ReadOnlySpace:
         del key, value
         _refuse()
 
+    def put_lost(self, key: bytes) -> None:
+        """Refuse."""
+        del key
+        _refuse()
+
     def put_many(self, items: Iterable[KeyValue]) -> None:
         """Refuse."""
         del items
@@ -150,6 +157,15 @@ class ReadOnlySpace:
         """Return the number of keys."""
         return self._snapshot.count(self.name)
 
+    def find_damaged(self, start: bytes, limit: int) -> tuple[list[bytes], bytes | None]:
+        """Verify about ``limit`` keys; return the damaged ones, and where to go on."""
+        return self._snapshot.find_damaged(self.name, start, limit)
+
+    def delete_damaged(self, key: bytes, near: bytes) -> bool:
+        """Refuse."""
+        del key, near
+        _refuse()
+
 
 class ReadOnlyEngine:
     """The last commit of an engine whose node does not run; an ``Engine`` that refuses to write."""
@@ -158,6 +174,7 @@ class ReadOnlyEngine:
         """Open the directory ``path``. Raises StorageError, StoreCorrupted."""
         self._path = path
         self.jobs = DiskJobs()
+        self.damage = DamageRecord()
         self._applied: dict[int, tuple[int, int]] = {}
         with contextlib.suppress(OSError):  # LMDB says what is wrong with it.
             if is_torn(path):
@@ -182,26 +199,33 @@ class ReadOnlyEngine:
 
     def _read(self) -> dict[str, SpaceHandle]:
         """Return what reading each space needs; note what is applied."""
-        with self._env.begin(write=False) as txn, txn.cursor() as cursor:
-            names = [bytes(key) for key in cursor.iternext(keys=True, values=False)]
-        handles = {name.decode(): self._env.open_db(name, create=False) for name in names}
-        if META not in handles:
+        with self._env.begin(write=False) as txn:
+            parts = part_names(txn)
+        if not parts:
             return {}  # Killed before its first commit.
-        own = {META: SpaceHandle(handles.pop(META), has_long_keys=False, chunks=None)}
-        snapshot = LmdbSnapshot(self, self._env.begin(write=False), own, {})
+        handles = {part: self._env.open_db(part, create=False) for part in parts}
+
+        def handle_of(database: str, *, has_long_keys: bool) -> SpaceHandle:
+            checked, unchecked, chunks = (
+                handles.get((prefix + database).encode()) for prefix in (CHECKED, "", CHUNKS)
+            )
+            return SpaceHandle(checked, unchecked, chunks, has_long_keys)
+
+        own = handle_of(META, has_long_keys=False)
+        spaces = {} if own.db is None and own.unchecked is None else {META: own}
+        snapshot = LmdbSnapshot(self, self._env.begin(write=False), spaces, {})
         meta = ReadOnlySpace(snapshot, META)
+        verify_names(parts, meta, self._path)
         for key, value in meta.scan(APPLIED_PREFIX, APPLIED_PREFIX + b"\xff" * 5, 1 << 30):
             group_id, applied = decode_applied(key, value)
             self._applied[group_id] = applied
         generations = Generations(meta)
         databases = {}
-        for database, handle in handles.items():
-            if database.startswith(CHUNKS):
-                continue
+        for database in database_names(parts):
             name = generations.name_of(database)
             if name is not None:
                 is_long = meta.get(LONG_PREFIX + database.encode()) is not None
-                databases[name] = SpaceHandle(handle, is_long, handles.get(CHUNKS + database))
+                databases[name] = handle_of(database, has_long_keys=is_long)
         snapshot.close()
         return databases
 

@@ -12,7 +12,8 @@ The manifest is replaced as a whole (write, fsync, rename, fsync of the director
 one of its versions. A newer format is refused before anything else is touched.
 
 Formats: 1; 2, in which the engine may hold values in chunks (value_chunks); 3, in which rows may
-refer to values outside them (long_values). Each includes those before. Opening a store raises it to
+refer to values outside them (long_values); 4, in which commits are confirmed (data_file); 5, in
+which values have checksums (checksums). Each includes those before. Opening a store raises it to
 the newest, and earlier releases refuse it from then on.
 """
 
@@ -28,7 +29,7 @@ import msgspec
 from nodedb.runtime.errors import StorageError, StoreLocked, StoreMismatch, StoreTooNew
 from nodedb.storage.log_file import RealLogDirectory, sync_directory
 
-STORE_FORMAT_VERSION: Final = 4
+STORE_FORMAT_VERSION: Final = 5
 RESERVE_NAME: Final = "reserve"
 RESERVE_BYTES: Final = 128 * 1024
 ENGINE_NAME: Final = "lmdb-0.9"

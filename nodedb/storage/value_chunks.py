@@ -8,33 +8,41 @@ Beside each database that holds such values stands another, with their chunks in
 
     number of the value:8 | number of the chunk:4  ->  chunk
 
-In the value's place stands a *stub*: ``mark:16 | number of the value:8 | chunks:4 | bytes:4``. The
-mark is random, and a value that looks like a stub is stored in chunks itself. Values that were
-written before there were chunks stay as they are until they are replaced.
+In the value's place stands a *stub*::
+
+    mark:16 | number of the value:8 | chunks:4 | bytes:4 | CRC-32 of the value:4
+
+The mark is random, and a value that looks like a stub is stored in chunks itself. A stub has the
+checksums of any value (``checksums``), and its last field covers the chunks. Stubs of store formats
+2 to 4 lack that field, and gain it with their checksums (``lmdb_unchecked``).
 """
 
 import struct
 from itertools import islice
 from typing import Any, Final
+from zlib import crc32
 
 import lmdb
 
+from nodedb.storage.checksums import CHECKSUM_BYTES, VALUE, Mismatch, is_intact
 from nodedb.storage.engine import KeyValue
 
 _MARK: Final = bytes.fromhex("e46fd2089b1c4c53a7f03ec1926d5b78")
 _STUB: Final = struct.Struct(">16sQII")
+_CRC: Final = struct.Struct(">I")
+_STUB_SIZES: Final = (_STUB.size, _STUB.size + _CRC.size)
 _KEY: Final = struct.Struct(">QI")
 _PAGE_HEADER_BYTES: Final = 16
 
 
 def chunk_bytes_max(page_bytes: int) -> int:
-    """Return how long a value may be that takes one page at most."""
+    """Return how long a chunk or an entry may be that takes one page at most."""
     return page_bytes - _PAGE_HEADER_BYTES
 
 
 def is_stub(value: bytes) -> bool:
     """Tell whether a stored value stands for chunks."""
-    return len(value) == _STUB.size and value.startswith(_MARK)
+    return len(value) in _STUB_SIZES and value.startswith(_MARK)
 
 
 class ValueChunkReader:
@@ -46,30 +54,48 @@ class ValueChunkReader:
         self._txn: Any = txn
         self._db: Any = db
 
-    def whole(self, stored: bytes) -> bytes:
-        """Return the value that is stored."""
+    def whole(self, key: bytes, stored: bytes) -> bytes:
+        """Return the value that is stored under a key. Raises Mismatch."""
         if not is_stub(stored):
             return stored
-        _, number, count, length = _STUB.unpack(stored)
+        _, number, count, length = _STUB.unpack_from(stored)
         cursor = self._txn.cursor(self._db)
         try:
             is_found = cursor.set_key(_KEY.pack(number, 0))
             value = b"".join(islice(cursor.iternext(keys=False), count)) if is_found else b""
         finally:
             cursor.close()
-        if len(value) != length:
-            message = f"value {number} has {len(value)} bytes of {length}"
-            raise lmdb.CorruptedError(message)
+        crc = stored[_STUB.size :]
+        if len(value) != length or (crc and crc != _CRC.pack(crc32(value))):
+            raise Mismatch(key)
         return value
 
-    def whole_values(self, stored: list[bytes]) -> list[bytes]:
-        """Return the values that are stored."""
-        return [self.whole(value) if len(value) == _STUB.size else value for value in stored]
+    def head(self, stub: bytes) -> bytes:
+        """Return the first chunk of a value, unverified."""
+        chunk: bytes = self._txn.get(_KEY.pack(_STUB.unpack_from(stub)[1], 0), b"", self._db)
+        return chunk
+
+    def whole_values(
+        self, keyed: list[KeyValue], stored: list[bytes], bytes_max: int
+    ) -> list[bytes]:
+        """Return the first values that are stored, until they have ``bytes_max``.
+
+        ``keyed`` has their keys. Raises Mismatch.
+        """
+        values: list[bytes] = []
+        for value in stored:
+            if len(value) in _STUB_SIZES:
+                value = self.whole(keyed[len(values)][0], value)  # noqa: PLW2901  not the stub
+            values.append(value)
+            bytes_max -= len(value)
+            if bytes_max <= 0:
+                break
+        return values
 
     def whole_pairs(self, pairs: list[KeyValue]) -> list[KeyValue]:
-        """Return pairs with the values that are stored."""
+        """Return pairs with the values that are stored. Raises Mismatch."""
         return [
-            (pair[0], self.whole(pair[1])) if len(pair[1]) == _STUB.size else pair for pair in pairs
+            (pair[0], self.whole(*pair)) if len(pair[1]) in _STUB_SIZES else pair for pair in pairs
         ]
 
 
@@ -84,7 +110,7 @@ class ValueChunks(ValueChunkReader):
         self._bytes_max = bytes_max
         cursor = self._txn.cursor(db)
         try:
-            self._next_number = _KEY.unpack(cursor.key())[0] + 1 if cursor.last() else 1
+            self._next_number = int.from_bytes(cursor.key()[:8], "big") + 1 if cursor.last() else 1
         finally:
             cursor.close()
 
@@ -94,7 +120,7 @@ class ValueChunks(ValueChunkReader):
 
     def store(self, value: bytes) -> bytes:
         """Put a value, return what to store in its place: a stub, or the value if it is short."""
-        if len(value) <= self._bytes_max and not is_stub(value):
+        if len(value) + CHECKSUM_BYTES <= self._bytes_max and not is_stub(value):
             return value
         number = self._next_number
         self._next_number += 1
@@ -110,13 +136,23 @@ class ValueChunks(ValueChunkReader):
             )
         finally:
             cursor.close()
-        return _STUB.pack(_MARK, number, len(starts), len(value))
+        return _STUB.pack(_MARK, number, len(starts), len(value)) + _CRC.pack(crc32(value))
 
-    def remove(self, stored: bytes | None) -> None:
-        """Remove the chunks of what was stored; nothing for a value that has none."""
-        if stored is None or not is_stub(stored):
+    def renew(self, key: bytes, stored: bytes) -> tuple[bytes, int]:
+        """Return what to store for a value or stub of an older format, and the value's length.
+
+        Raises Mismatch.
+        """
+        if not is_stub(stored):
+            return self.store(stored), len(stored)
+        value = self.whole(key, stored)
+        return stored[: _STUB.size] + _CRC.pack(crc32(value)), len(value)
+
+    def remove(self, key: bytes, entry: bytes | None) -> None:
+        """Remove the chunks of an entry. A damaged stub may name another value's: they stay."""
+        if entry is None or not is_stub(entry[VALUE]) or not is_intact(key, entry):
             return
-        _, number, count, _ = _STUB.unpack(stored)
+        _, number, count, _ = _STUB.unpack_from(entry[VALUE])
         for place in range(count):
             self._txn.delete(_KEY.pack(number, place), b"", self._db)
 

@@ -8,6 +8,7 @@ from bisect import bisect_left, insort
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from nodedb.runtime.errors import MapFull, StorageError
+from nodedb.storage.damage_record import DamageRecord
 from nodedb.storage.disk_jobs import DiskJobs, blocking
 from nodedb.storage.engine import TRIM_ROWS, KeyValue, chunked, cut_values
 from nodedb.storage.writeback import Writeback
@@ -127,6 +128,19 @@ class MemorySpace:
         """Return the number of keys."""
         return len(self.generation.keys)
 
+    def put_lost(self, key: bytes) -> None:
+        """Refuse: no value is ever damaged here, so none is lost."""
+        raise AssertionError(key)
+
+    def find_damaged(self, start: bytes, limit: int) -> tuple[list[bytes], bytes | None]:
+        """Pass over ``limit`` keys, of which none is damaged."""
+        return [], cut_values(self.scan(start, None, limit), limit, 1 << 62)[1]
+
+    def delete_damaged(self, key: bytes, near: bytes) -> bool:
+        """Remove a key."""
+        del near
+        return self.delete(key)
+
 
 class MemorySnapshot:
     """A copy of all spaces."""
@@ -161,6 +175,12 @@ class MemorySnapshot:
         found = pairs[low : low + max(limit, 0)]
         return [pair for pair in found if end is None or pair[0] < end]
 
+    def find_damaged(
+        self, space_name: str, start: bytes, limit: int
+    ) -> tuple[list[bytes], bytes | None]:
+        """Pass over ``limit`` keys, of which none is damaged."""
+        return [], cut_values(self.scan(space_name, start, None, limit), limit, 1 << 62)[1]
+
     def chunks(
         self, space_name: str, start: bytes, end: bytes | None, chunk_bytes: int
     ) -> Iterator[list[KeyValue]]:
@@ -191,6 +211,7 @@ class MemoryEngine:
     ) -> None:
         self._size_max = size_max
         self.jobs = DiskJobs()
+        self.damage = DamageRecord()
         self._fsynced_index = fsynced_index
         self._spaces: dict[str, MemorySpace] = {}
         self._staged: dict[str, MemorySpace] = {}

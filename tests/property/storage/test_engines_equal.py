@@ -5,10 +5,11 @@ import time
 
 from hypothesis import settings
 from hypothesis import strategies as st
-from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
+from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
 from nodedb.storage.lmdb_engine import LmdbEngine
 from tests.lib.memory_engine import MemoryEngine
+from tests.lib.unchecked_store import write_unchecked
 
 # Few and close keys, around LMDB's limit too, so that runs of long keys with one prefix happen.
 _STEM = b"k" * 493
@@ -34,15 +35,34 @@ class EnginesAreEqual(RuleBasedStateMachine):
     def __init__(self) -> None:
         super().__init__()
         self.directory = tempfile.TemporaryDirectory()
-        self.real = self._open()
         self.model = MemoryEngine()
-        for name in ("rows", "history"):
-            self.real.space(name)
-            self.model.space(name)
-        self.real.commit()
-        self.model.commit()
         self.snapshots: list[tuple] = []
         self.staged: dict[str, tuple] = {}
+
+    @initialize(old=st.dictionaries(NAMES, st.dictionaries(KEYS, VALUES, max_size=20)))
+    def begin(self, old):
+        """Begin with what a release without checksums has stored."""
+        write_unchecked(self.directory.name, old)
+        self.real = self._open()
+        for name in ("rows", "history"):
+            self.real.space(name)
+            self.model.space(name).put_many(old.get(name, {}).items())
+        self.real.commit()
+        self.model.commit()
+
+    @rule(limit=st.integers(1, 5))
+    def add_checksums(self, limit):
+        before = self.real.unchecked_count()
+        assert bool(self.real.add_checksums(limit)) == bool(before)
+        assert (0 < before - self.real.unchecked_count() <= limit) or not before
+
+    @rule(name=NAMES, limit=st.integers(1, 5))
+    def find_damaged(self, name, limit):
+        for engine in (self.real, self.model):
+            start = b""
+            while start is not None:
+                damaged, start = engine.space(name).find_damaged(start, limit)
+                assert damaged == []
 
     def _open(self) -> LmdbEngine:
         return LmdbEngine(self.directory.name, map_bytes=1 << 24, disk_reserve_bytes=0)
@@ -237,6 +257,8 @@ class EnginesAreEqual(RuleBasedStateMachine):
             assert self.real.applied(group) == self.model.applied(group)
 
     def teardown(self):
+        if not hasattr(self, "real"):
+            return
         for pair in self.snapshots:
             for snapshot in pair:
                 snapshot.close()

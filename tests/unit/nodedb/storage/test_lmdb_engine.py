@@ -7,6 +7,7 @@ import lmdb
 import pytest
 
 from nodedb.runtime.errors import MapFull, StorageError, StorageFull, TooManySnapshots
+from nodedb.storage.lmdb_databases import CHECKED
 from nodedb.storage.lmdb_engine import LmdbEngine
 from tests.lib.memory_engine import MemoryEngine
 
@@ -254,7 +255,9 @@ class TestLongKeys:
         assert rows.get(stem) is None
         assert rows.delete(keys[3])
         assert rows.count() == 39
-        assert {len(key) for key, _ in engine._txn.cursor(engine._databases.open("rows"))} == {511}
+        assert {
+            len(key) for key, _ in engine._txn.cursor(engine._databases.open(CHECKED + "rows"))
+        } == {511}
         engine.close()
 
     def test_short_spaces_do_not_pay(self, path):

@@ -8,7 +8,7 @@ import pytest
 from nodedb.kv.group import DataGroup
 from nodedb.kv.log_commands import RowWrites
 from nodedb.runtime.errors import MapFull, StorageFull
-from nodedb.storage.lmdb_databases import _DROP_PAGES_MAX, CHUNKS
+from nodedb.storage.lmdb_databases import _DROP_PAGES_MAX, CHECKED, CHUNKS
 from nodedb.storage.log_file import RealLogDirectory
 from nodedb.storage.snapshot_digest import digest
 from nodedb.storage.snapshot_format import (
@@ -85,7 +85,7 @@ def restart(engine, kind, path):
 def databases(engine):
     """Return the names of all but those with chunks of long values, which go with their owners."""
     with engine._txn.cursor() as cursor:
-        names = [key.decode() for key in cursor.iternext(keys=True, values=False)]
+        names = [key.decode().removeprefix(CHECKED) for key, _ in cursor.iternext()]
     owners = [name for name in names if not name.startswith(CHUNKS)]
     assert set(names) <= {*owners, *[CHUNKS + name for name in owners]}
     return owners

@@ -3,7 +3,8 @@
 import lmdb
 import pytest
 
-from nodedb.storage.lmdb_databases import CHUNKS
+from nodedb.storage.checksums import VALUE, Mismatch
+from nodedb.storage.lmdb_databases import CHECKED, CHUNKS
 from nodedb.storage.lmdb_engine import LmdbEngine
 from nodedb.storage.value_chunks import ValueChunks
 
@@ -76,7 +77,7 @@ def test_no_chunk_is_left_behind(path):
     engine.drop_space("rows")
     engine.commit()
     with engine._txn.cursor() as cursor:
-        assert [key for key, _ in cursor.iternext()] == [b"nodedb.meta"]
+        assert [key for key, _ in cursor.iternext()] == [b"nodedb.checked/nodedb.meta"]
     engine.close()
 
 
@@ -84,7 +85,7 @@ def test_a_value_that_looks_like_a_stub(path):
     engine = open_engine(path)
     rows = engine.space("rows")
     rows.put(b"a", LONG)
-    stub = engine._txn.get(b"a", db=engine._databases.open("rows"))
+    stub = engine._txn.get(b"a", db=engine._databases.open(CHECKED + "rows"))[VALUE]
     assert len(stub) < 100
     rows.put(b"b", stub)
     rows.put_many([(b"c", stub)])
@@ -139,8 +140,8 @@ def test_a_lost_chunk_is_corruption(tmp_path):
     with env.begin(write=True) as txn:
         chunks = ValueChunks(txn, db, 4080)
         stub = chunks.store(LONG)
-        assert chunks.whole(stub) == LONG
+        assert chunks.whole(b"k", stub) == LONG
         txn.delete(next(iter(txn.cursor(db)))[0], db=db)
-        with pytest.raises(lmdb.CorruptedError):
-            chunks.whole(stub)
+        with pytest.raises(Mismatch):
+            chunks.whole(b"k", stub)
     env.close()

@@ -1,0 +1,100 @@
+"""The checksums of what the engine stores (ADR 0116).
+
+Under each key LMDB holds an *entry*::
+
+    key check:2 | value | CRC-32 of the key and of all this:4        (little-endian)
+
+A CRC that runs on over its own bytes always ends at one number, the residue. Ours also begins at
+that number. So one call verifies any number of keys and entries that are joined, and a scan pays
+for each row little more than a copy.
+
+The *key check* is half of the key's own CRC. It tells a damaged value, which concerns one key, from
+a damaged key, which might have been any key between its neighbours.
+"""
+
+import struct
+from itertools import chain
+from operator import itemgetter
+from typing import Final
+from zlib import crc32
+
+import lmdb
+
+from nodedb.storage.engine import KeyValue
+
+RESIDUE: Final = 0x2144DF1C
+CHECKSUM_BYTES: Final = 6
+"""What an entry has besides its value."""
+VALUE: Final = slice(2, -4)
+"""Where the value is in an entry."""
+_pack_key_check: Final = struct.Struct("<H").pack
+_pack_crc: Final = struct.Struct("<I").pack
+_entry_of: Final = itemgetter(1)
+
+
+class Mismatch(lmdb.Error):
+    """What LMDB has found is not what was stored. Spaces and snapshots raise DamagedValue for it.
+
+    ``is_in_key``: the key fails its check, so it may not be where it belongs.
+    """
+
+    def __init__(self, key: bytes, *, is_in_key: bool = False) -> None:
+        super().__init__(key)
+        self.key = key
+        self.is_in_key = is_in_key
+
+
+def make_entry(key: bytes, value: bytes) -> bytes:
+    """Return the entry to store for a value."""
+    of_key = crc32(key, RESIDUE)
+    checked = _pack_key_check(of_key & 0xFFFF) + value
+    return checked + _pack_crc(crc32(checked, of_key))
+
+
+def spoil(entry: bytes) -> bytes:
+    """Return an entry with a wrong checksum, which stands for a value that is lost."""
+    return entry[:-1] + bytes([entry[-1] ^ 0xFF])
+
+
+def is_intact(key: bytes, entry: bytes) -> bool:
+    """Tell whether a key and its entry are as they were stored."""
+    return crc32(entry, crc32(key, RESIDUE)) == RESIDUE and len(entry) >= CHECKSUM_BYTES
+
+
+def is_key_intact(key: bytes, entry: bytes) -> bool:
+    """Tell whether a key is as it was stored, whatever has become of its value."""
+    return _pack_key_check(crc32(key, RESIDUE) & 0xFFFF) == entry[:2]
+
+
+def mismatch(key: bytes, entry: bytes) -> Mismatch:
+    """Return the error for an entry that is not intact."""
+    return Mismatch(key, is_in_key=not is_key_intact(key, entry))
+
+
+def verify_key(key: bytes, entry: bytes) -> None:
+    """Raise Mismatch unless the key is intact."""
+    if _pack_key_check(crc32(key, RESIDUE) & 0xFFFF) != entry[:2]:
+        raise Mismatch(key, is_in_key=True)
+
+
+def are_intact(pairs: list[KeyValue]) -> bool:
+    """Tell whether all pairs of key and entry are intact."""
+    joined = b"".join(chain.from_iterable(pairs))
+    # A node of LMDB that is all zeros has no key and no entry, and would add nothing to the CRC.
+    return crc32(joined, RESIDUE) == RESIDUE and all(map(_entry_of, pairs))
+
+
+def verify_all(pairs: list[KeyValue]) -> None:
+    """Raise Mismatch for the first pair of key and entry that is not intact."""
+    if not are_intact(pairs):
+        raise next(mismatch(*pair) for pair in pairs if not is_intact(*pair))
+
+
+def original_key(key: bytes, entry: bytes) -> bytes | None:
+    """Return the key that an entry was stored under, if ``key`` differs from it in one bit."""
+    number = int.from_bytes(key, "big")
+    for bit in range(8 * len(key)):
+        candidate = (number ^ 1 << bit).to_bytes(len(key), "big")
+        if is_key_intact(candidate, entry) and is_intact(candidate, entry):
+            return candidate
+    return None
