@@ -48,7 +48,7 @@ class Authority(ReplicaState):
         self._active_since = now
         self._last_activity_at = now
         self._next_heartbeat_at = now + self.config.heartbeat_seconds
-        self._lease_is_given_up = False
+        self._lease_is_given_up = self.is_withdrawn
         self.lease_until = -math.inf
         self._update_lease()
 
@@ -172,7 +172,7 @@ class Authority(ReplicaState):
         this call and the term's empty entry is committed; (context, -1) if leadership is lost or
         was never there. Reads of one cycle share a round; a read never joins one already sent.
         """
-        if self.role is not LEADER:
+        if self.role is not LEADER or self.is_withdrawn:
             self._read_states.append((context, -1))
             return
         self.wake(now)

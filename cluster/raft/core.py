@@ -31,6 +31,11 @@ so in a last heartbeat; leader and followers then need no ticks and send nothing
 them, a proposal, a read, or ``wake``. A quiescent group's lease runs out; the first read takes a
 round.
 
+**Withdrawal.** A replica whose state machine is in doubt keeps its log, term and vote. It has no
+lease, confirms no read, hands the lead over, and may ask the leader for a raft snapshot. It
+campaigns only if nobody else gets elected, since it may be the only one with the whole log, and it
+then leads just long enough to pass that log on.
+
 Layers, each a class on top of the one before: ``state``, ``authority``, ``replication``,
 ``election``, ``following``, and here the dispatch. Source: Ongaro, Ousterhout, "In Search of an
 Understandable Consensus Algorithm" (2014, extended), cited as §n; Ongaro's thesis (2014).
@@ -59,6 +64,7 @@ from cluster.raft.message import (
     PreVoteRequest,
     PreVoteResponse,
     Ready,
+    SnapshotRequest,
     TimeoutNow,
     VoteRequest,
     VoteResponse,
@@ -81,6 +87,7 @@ class RaftCore(Following):
     replica that is the only voter is the leader when the constructor returns, its empty entry
     appended; all others follow, and neither vote nor campaign for one longest election timeout.
     ``floor`` is a committed entry at or beyond all that a removed replica of this node once had.
+    With ``wants_snapshot`` it begins withdrawn.
     """
 
     def __init__(
@@ -95,6 +102,7 @@ class RaftCore(Following):
         random: Random,
         now: float,
         floor: EntryId = NO_ENTRY,
+        wants_snapshot: bool = False,
     ) -> None:
         faults = config.faults()
         assert not faults, faults
@@ -111,6 +119,7 @@ class RaftCore(Following):
             floor=floor,
         )
         self._idle = Ready([], -1, [], [])
+        self.is_withdrawn = self.wants_snapshot = wants_snapshot
         if self._is_alone():
             self.campaign(now)
 
@@ -204,6 +213,31 @@ class RaftCore(Following):
         if self._history.changes:
             self._history.apply(index)
 
+    def withdraw(self, now: float, *, wants_snapshot: bool) -> None:
+        """Serve nothing from now on, and leave the lead to others, until ``resume``."""
+        self.is_withdrawn = True
+        self.wants_snapshot = self.wants_snapshot or wants_snapshot
+        self.wake(now)
+        if self.role is LEADER:
+            self._give_lease_up()
+            self._refuse_reads()
+            self._hand_to_best(now)
+        else:
+            self._request_snapshot()
+
+    def resume(self, now: float) -> None:
+        """End a withdrawal. A replica that still leads needs a new term for a lease."""
+        self._now = now
+        self.is_withdrawn = self.wants_snapshot = False
+        self._missed_count = 0
+        if self.role is LEADER and not self.transferring_to:
+            self._give_transfer_up(now)
+
+    def on_state_replaced(self, configuration: Configuration) -> None:
+        """Take the configuration as of the applied index, which a lost state did not have."""
+        self._history.applied = configuration
+        self._take_configuration()
+
     def on_snapshot_matched(self, index: int, now: float) -> None:
         """Go on from a raft snapshot whose last entry is in the log: the log stays (§7).
 
@@ -224,6 +258,8 @@ class RaftCore(Following):
         answers the next heartbeat.
         """
         progress = self.progress.get(peer)
+        if progress is not None and progress.is_request_open:
+            self._close_request(progress, ok=ok)
         if progress is None or progress.state is not ProgressState.SNAPSHOT:
             return
         progress.become_probe(max(progress.match_index, index if ok else 0) + 1)
@@ -305,4 +341,5 @@ _HANDLERS: Final[dict[type, Callable[[RaftCore, Any, float], None]]] = {
     Heartbeat: RaftCore._on_heartbeat,  # noqa: SLF001
     HeartbeatResponse: RaftCore._on_heartbeat_response,  # noqa: SLF001
     TimeoutNow: RaftCore._on_timeout_now,  # noqa: SLF001
+    SnapshotRequest: RaftCore._on_snapshot_request,  # noqa: SLF001
 }

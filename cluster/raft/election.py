@@ -12,6 +12,8 @@ for a stranger: it may not have heard yet that it was promoted, and nobody could
 it (thesis §4.2, "servers process requests without consulting their configuration").
 """
 
+from typing import Final
+
 from cluster.raft.message import (
     NOBODY,
     EntryId,
@@ -23,6 +25,9 @@ from cluster.raft.message import (
 )
 from cluster.raft.replication import Replication
 from cluster.raft.state import CANDIDATE, LEADER, PRE_CANDIDATE
+
+WITHDRAWN_TIMEOUTS: Final = 3
+"""A withdrawn replica leaves so many election timeouts to the others before it campaigns."""
 
 
 class Election(Replication):
@@ -41,6 +46,10 @@ class Election(Replication):
         """
         self._now = now
         if self.role is LEADER or not self._may_campaign():
+            return
+        if self.is_withdrawn and self._missed_count < WITHDRAWN_TIMEOUTS:
+            self._missed_count += 1
+            self._become_follower(NOBODY, now)
             return
         if not (self._is_alone() or self._may_help_elect(now, is_forced=False)):
             return
@@ -204,7 +213,8 @@ class Election(Replication):
         if self.role is LEADER or not self._is_voter or not self._may_campaign():
             return
         assert message.term == self.term
-        self._become_candidate(now, is_forced=True)
+        if not self.is_withdrawn:
+            self._become_candidate(now, is_forced=True)
 
     # Time
 
@@ -216,6 +226,8 @@ class Election(Replication):
         if not self._has_active_quorum(now):
             self._become_follower(NOBODY, now)
             return
+        if self.is_withdrawn:
+            self._hand_to_best(now)
         if now >= self._next_heartbeat_at:
             self._next_heartbeat_at = now + self.config.heartbeat_seconds
             self._begin_round(now)
@@ -230,9 +242,9 @@ class Election(Replication):
         self._maybe_quiesce(now)
 
     def _give_transfer_up(self, now: float) -> None:
-        """Take proposals again; if TimeoutNow has left, in a new term (PROTOCOL rule 35)."""
+        """Take proposals again; if the lease is given up, in a new term (PROTOCOL rule 35)."""
         self.transferring_to = NOBODY
-        if not self._timeout_now_is_sent:
+        if not (self._timeout_now_is_sent or self._lease_is_given_up):
             return
         if self._may_campaign():
             self._become_candidate(now, is_forced=True)

@@ -14,6 +14,7 @@ from cluster.raft.message import (
     Entry,
     Heartbeat,
     HeartbeatResponse,
+    SnapshotRequest,
 )
 from cluster.raft.state import FOLLOWER, LEADER
 
@@ -127,6 +128,8 @@ class Following(Election):
         if self.role is not FOLLOWER or self.leader_id != leader_id:
             assert self.leader_id in (0, leader_id), f"two leaders in term {self.term}"
             self._become_follower(leader_id, now)
+            self._missed_count = 0
+            self._request_snapshot()
         else:
             self._reset_election_deadline(now)
         self._leader_heard_at = now
@@ -142,6 +145,7 @@ class Following(Election):
             self.is_quiescent = True
         elif heartbeat.round:
             self._answer_heartbeat(heartbeat.sender, heartbeat.round, is_awake=heartbeat.is_quiesce)
+            self._request_snapshot()
 
     def _answer_heartbeat(self, leader_id: int, answered_round: int, *, is_awake: bool) -> None:
         self._outbox.append(
@@ -159,7 +163,7 @@ class Following(Election):
 
     def _may_quiesce(self, heartbeat: Heartbeat) -> bool:
         """Tell whether nothing is missing here: all of the leader's log, known to be committed."""
-        return (
+        return not self.is_withdrawn and (
             heartbeat.commit_index
             == self.commit_index
             == self._matched_index
@@ -173,6 +177,14 @@ class Following(Election):
             self._answer_heartbeat(self.leader_id, 0, is_awake=True)
 
     # Raft snapshots
+
+    def _request_snapshot(self) -> None:
+        if self.wants_snapshot and self.leader_id not in (0, self.node_id):
+            self._outbox.append(
+                SnapshotRequest(
+                    self.group_id, self.node_id, self.leader_id, self.term, self.applied_index
+                )
+            )
 
     def may_install_snapshot(self, term: int, index: int) -> bool:
         """Tell whether a raft snapshot that a leader of ``term`` offers is of use here (§7)."""

@@ -1,4 +1,4 @@
-"""The values of Raft: entries, configurations, hard state, and the nine messages between replicas.
+"""The values of Raft: entries, configurations, hard state, and the messages between replicas.
 
 Every message begins with ``group_id, sender, recipient, term``; ``term`` is the sender's, except in
 a pre-vote, where it is the term the sender would campaign in. On the wire a message is
@@ -193,6 +193,19 @@ class TimeoutNow(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=9):
     term: Count
 
 
+class SnapshotRequest(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=10):
+    """The sender has withdrawn, and wants a raft snapshot at ``index`` or later.
+
+    It repeats this with each heartbeat. Nodes know the message from cluster version 12 on.
+    """
+
+    group_id: Count
+    sender: Count
+    recipient: Count
+    term: Count
+    index: Count
+
+
 Message = Union[
     PreVoteRequest,
     PreVoteResponse,
@@ -203,6 +216,7 @@ Message = Union[
     Heartbeat,
     HeartbeatResponse,
     TimeoutNow,
+    SnapshotRequest,
 ]
 
 

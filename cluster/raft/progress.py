@@ -50,6 +50,15 @@ class Progress:
         """For how long it helps nobody else, from its last answer on; 0: as all do."""
         self.round_min = 0
         """Answers to earlier rounds do not count: it was no voter then (PROTOCOL rule 38)."""
+        self.withdrawn_until = -math.inf
+        """Until then it counts as withdrawn, because it has asked for a snapshot."""
+        self.requested_index = 0
+        """The lowest index of a snapshot that it can use."""
+        self.is_request_open = False
+        """The driver streams the snapshot that it has asked for; appends go on meanwhile."""
+        self.request_pause = 0.0
+        self.next_request_at = -math.inf
+        """Earlier requests are ignored. The pause grows with each snapshot that fails."""
         self.inflight_bytes = 0
         self._inflight: deque[tuple[int, int]] = deque()
 

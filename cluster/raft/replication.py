@@ -6,6 +6,8 @@ disk). They leave without waiting for the answer to the one before, up to the wi
 R2). Entries of earlier terms are never committed by counting (§5.4.2).
 """
 
+from typing import Final
+
 from cluster.errors import ConfChangeInFlight, ConfChangeRefused, NotLeader, TransferInProgress
 from cluster.raft.authority import Authority
 from cluster.raft.configuration import apply_change
@@ -18,11 +20,15 @@ from cluster.raft.message import (
     ConfChange,
     EntryId,
     HeartbeatResponse,
+    SnapshotRequest,
     TimeoutNow,
     encode_conf_change,
 )
 from cluster.raft.progress import Progress, ProgressState, newest_reached_by_quorum
 from cluster.raft.state import LEADER
+
+REQUEST_PAUSE_SECONDS_MIN: Final = 0.25
+REQUEST_PAUSE_SECONDS_MAX: Final = 30.0
 
 
 class Replication(Authority):
@@ -225,9 +231,31 @@ class Replication(Authority):
         """Ask the driver for a raft snapshot, if the peer is there to take it (§7)."""
         if now - progress.heard_at < self.config.election_timeout_seconds_max:
             progress.become_snapshot()
-            self._snapshot_peers.append(peer)
+            if not progress.is_request_open:
+                self._snapshot_peers.append(peer)
         else:
             progress.is_paused = True
+
+    def _on_snapshot_request(self, request: SnapshotRequest, now: float) -> None:
+        """Ask the driver for the raft snapshot that a withdrawn peer wants, one at a time."""
+        progress = self.progress.get(request.sender)
+        if progress is None:
+            return
+        progress.withdrawn_until = now + self.config.election_timeout_seconds_max
+        progress.requested_index = request.index
+        is_busy = progress.is_request_open or progress.state is ProgressState.SNAPSHOT
+        if is_busy or self.is_withdrawn or now < progress.next_request_at:
+            return
+        if self.applied_index >= max(request.index, self._term_start_index):
+            progress.is_request_open = True
+            self._snapshot_peers.append(request.sender)
+
+    def _close_request(self, progress: Progress, *, ok: bool) -> None:
+        """Note the end of a snapshot that a peer has asked for."""
+        progress.is_request_open = False
+        pause = 0.0 if ok else min(2 * progress.request_pause, REQUEST_PAUSE_SECONDS_MAX)
+        progress.request_pause = max(pause, REQUEST_PAUSE_SECONDS_MIN)
+        progress.next_request_at = self._now + progress.request_pause
 
     def _send_commit_index(self) -> None:
         """Tell the peers what was committed, unless an append that has just left did.
@@ -403,14 +431,17 @@ class Replication(Authority):
         """Hand the group to a voter: bring it up to date, then have it campaign at once.
 
         Takes no proposals until then, or until the longest election timeout has passed. Does
-        nothing when the target is no voter or has not been heard lately. After TimeoutNow was sent
-        there is no lease in this term (PROTOCOL rule 35); if the target has not taken over by the
-        deadline, this leader has itself elected again, for a term in which it may have one.
+        nothing when the target is no voter, has withdrawn, or has not been heard lately. After
+        TimeoutNow was sent there is no lease in this term (PROTOCOL rule 35); if the target has not
+        taken over by the deadline, this leader has itself elected again, for a term in which it may
+        have one.
         """
         if self.role is not LEADER or self.transferring_to or target == self.node_id:
             return
         progress = self.progress.get(target)
         if progress is None or target not in self._quorum_members():
+            return
+        if now < progress.withdrawn_until:
             return
         self.wake(now)
         if not self.has_answered(target):
@@ -420,6 +451,12 @@ class Replication(Authority):
         self.transferring_to = target
         self._transfer_deadline = now + self.config.election_timeout_seconds_max
         self._maybe_send_timeout_now()
+
+    def _hand_to_best(self, now: float) -> None:
+        """Hand the group to the voter with the most entries that can take it, if there is one."""
+        ranked = sorted([(-each.match_index, peer) for peer, each in self.progress.items()])
+        for _, peer in ranked:
+            self.transfer_leadership(peer, now)
 
     def has_answered(self, peer: int) -> bool:
         """Tell whether a peer has acknowledged anything to this leader."""
@@ -452,6 +489,7 @@ class Replication(Authority):
             or self.applied_index != last_index
             or self._reads
             or self.transferring_to
+            or self.is_withdrawn
             or any(
                 progress.match_index != last_index or progress.state is not ProgressState.REPLICATE
                 for progress in self.progress.values()

@@ -47,10 +47,11 @@ class ReplicaState:
     # With those of the subclasses they would be too many for CPython's compact attributes.
     __slots__ = (
         "_ack_is_due", "_ack_round", "_election_deadline", "_floor", "_history", "_is_only_voter",
-        "_is_voter", "_leader_heard_at", "_matched_index", "_now", "_outbox", "_quorum", "_random",
-        "_read_states", "_silent_until", "_snapshot_peers", "applied_index", "commit_index",
-        "config", "configuration", "group_id", "is_quiescent", "leader_id", "lease_until", "log",
-        "node_id", "progress", "role", "term", "transferring_to", "voted_for",
+        "_is_voter", "_leader_heard_at", "_matched_index", "_missed_count", "_now", "_outbox",
+        "_quorum", "_random", "_read_states", "_silent_until", "_snapshot_peers", "applied_index",
+        "commit_index", "config", "configuration", "group_id", "is_quiescent", "is_withdrawn",
+        "leader_id", "lease_until", "log", "node_id", "progress", "role", "term", "transferring_to",
+        "voted_for", "wants_snapshot",
     )  # fmt: skip
 
     def __init__(
@@ -84,6 +85,11 @@ class ReplicaState:
         """By peer, learners too; a leader's only."""
         self.lease_until = -math.inf
         self.transferring_to = NOBODY
+        self.is_withdrawn = False
+        """Its state machine is in doubt. Its log and its vote count as ever."""
+        self.wants_snapshot = False
+        self._missed_count = 0
+        """The election timeouts that it has let pass since it last heard a leader."""
 
         self._random = random
         self._now = now

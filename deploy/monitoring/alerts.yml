@@ -54,6 +54,14 @@ groups:
           action: >-
             A slow disk or network there; until it has caught up, the loss of another node may
             cost the majority.
+      - alert: NodedbReplicaDamaged
+        expr: nodedb_replicas_withdrawn > 0 or increase(nodedb_replica_repairs_total[1h]) > 0
+        labels: {severity: warn}
+        annotations:
+          summary: "{{ $labels.instance }} has found damage in a replica"
+          action: >-
+            Its peers repair it. Check that node's disk and memory; if the alert stays, start the
+            nodes that are down.
       - alert: NodedbMemberDead
         expr: max by (job, liveness) (nodedb_swim_members{liveness="dead"}) > 0
         for: 5m

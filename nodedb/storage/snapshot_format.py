@@ -130,6 +130,15 @@ def group_space_prefix(group_id: int) -> str:
     return "metadata." if group_id == 0 else f"group{group_id}."
 
 
+def group_of_space(name: str) -> int | None:
+    """Return the group that a space belongs to, or None for one of the process's own."""
+    owner = name.partition(".")[0]
+    if owner == "metadata":
+        return 0
+    number = owner.removeprefix("group")
+    return int(number) if number.isdecimal() else None
+
+
 def configuration_space(group_id: int) -> str:
     """Return the space that holds the group's Raft configuration, under ``CONFIGURATION_KEY``."""
     return "metadata.state" if group_id == 0 else f"group{group_id}.meta"

@@ -133,17 +133,17 @@ class SnapshotLoad:
         self._received.is_installing = False
         self._engine.discard_staged(self._names)
 
-    def switch(self) -> InstalledSnapshot:
+    def switch(self, *, is_repair: bool = False) -> InstalledSnapshot:
         """Put it in place, durably. See the module for what follows.
 
         Raises SnapshotRefused, with the load discarded, when the group has come as far by itself.
-        The file is removed in both cases.
+        A repair may replace a state of the same index. The file is removed in both cases.
         """
         header = self._header
         assert self._is_loaded
         assert header is not None
         applied_index, _ = self._engine.applied(header.group_id)
-        if applied_index >= header.index:
+        if applied_index - is_repair >= header.index:
             self.discard()
             self._received.discard()
             raise SnapshotRefused(

@@ -54,6 +54,10 @@ CASES = {
     "NodedbReplicaBehind": {
         'nodedb_raft_peer_lag_entries{group="1",peer="2"}': phases(10_000, 10_001)
     },
+    "NodedbReplicaDamaged": {
+        "nodedb_replicas_withdrawn": steady(0),
+        'nodedb_replica_repairs_total{outcome="mended"}': growing(0, 1),
+    },
     "NodedbMemberDead": {
         'nodedb_swim_members{liveness="dead"}': phases(0, 1),
         'nodedb_swim_members{liveness="alive"}': steady(2),

@@ -22,6 +22,7 @@ from functools import partial
 from typing import Final, NamedTuple
 
 from tests.simulation.brief_homes import BriefHomesWorld
+from tests.simulation.damage import DamagedWorld
 from tests.simulation.distributed import DistributedWorld
 from tests.simulation.home_moves import MovingHomesWorld
 from tests.simulation.last_agent_commits import HastyLastAgentWorld, LastAgentWorld
@@ -38,6 +39,7 @@ from tests.simulation.world import World
 LOG_LINES = 200
 WORLDS: Final[dict[str, type[World]]] = {
     "groups": World,
+    "damage": DamagedWorld,
     "transactions": TransactionWorld,
     "hasty": HastyWorld,
     "staged": StagedWorld,

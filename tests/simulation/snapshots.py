@@ -14,6 +14,7 @@ import msgspec
 from nodedb.runtime.errors import MapFull, StorageFull
 from nodedb.storage.snapshot_format import (
     SnapshotError,
+    SnapshotRefused,
     decode_chunk,
     decode_offer,
     decode_resume_point,
@@ -128,7 +129,7 @@ class Snapshots:
         if replica.core.is_leader:
             return
         receiver = self._inbox(node).begin(
-            decode_offer(data), applied_index=replica.applied_index, wall_now=node.now()
+            decode_offer(data), applied_index=replica.superseded_index, wall_now=node.now()
         )
         self._receiving[node.node_id, node.incarnation, group_id] = receiver
         point = encode_resume_point(receiver.resume_point())
@@ -168,7 +169,11 @@ class Snapshots:
                     SLICE_SECONDS, lambda: self._install(node, sender, group_id, load, slices)
                 )
                 return
-            installed = load.switch()
+            replica = node.replicator.replicas[group_id]
+            if replica.core.is_leader and replica.core.is_withdrawn:
+                load.discard()
+                raise SnapshotRefused("it leads by now")
+            installed = load.switch(is_repair=replica.withdrawal is not None)
         except (SnapshotError, StorageFull, MapFull):
             node.replicator.cancel_install(group_id)
             return

@@ -64,7 +64,7 @@ class SlotRetention:
 
     def _look(self) -> None:
         for group_id, replica in list(self._replicator.replicas.items()):
-            if replica.is_installing:
+            if not replica.is_readable:
                 continue
             group = replica.machine
             if isinstance(group, DataGroup):
@@ -89,7 +89,7 @@ class SlotRetention:
 
     def _is_open(self, group: DataGroup) -> bool:
         replica = self._replicator.replicas.get(group.group_id)
-        return replica is not None and replica.machine is group and not replica.is_installing
+        return replica is not None and replica.machine is group and replica.is_readable
 
     async def _collect(self, group: DataGroup) -> None:
         while self._is_open(group) and (byte_count := group.journal.collect()):

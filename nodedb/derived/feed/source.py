@@ -124,7 +124,7 @@ class JournalSource:
         deadline = manager.replicator.now() + REQUEST_SECONDS
         while manager.router is None or not manager.coordination.is_distributed:
             replica, group = manager.replicator.replicas[FIRST_DATA_GROUP], manager.group
-            if group_id == FIRST_DATA_GROUP and not replica.is_installing:
+            if group_id == FIRST_DATA_GROUP and replica.is_readable:
                 if isinstance(request, ReadChunks):
                     return r.Payloads(group.journal.chunks(request.keys))
                 return group.journal.read(request, group.last_timestamp)

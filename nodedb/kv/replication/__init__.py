@@ -13,6 +13,7 @@ over one write-ahead log and one storage engine::
 * ``applier`` applies committed entries, long ones in slices, and commits the engine.
 * ``log_retention`` decides which entries may be dropped, and which fit on the disk.
 * ``replay`` recovers a group at startup, and ``removal`` deletes a replica safely.
+* ``withdrawal`` remembers which replicas are damaged and wait for a snapshot.
 
 Invariants:
 
@@ -21,5 +22,6 @@ Invariants:
   crash can undo the engine commit that contains it.
 * A proposal is either applied, or certainly not applied, or reported as unknown with 40003
   (``proposal_outcomes``). The replicator never guesses.
-* Any failure of the log or the engine, other than a full disk, stops the node.
+* Any failure of the log or the engine, other than a full disk or a damaged value that peers can
+  repair, stops the node.
 """

@@ -22,14 +22,14 @@ from msgspec.structs import astuple
 
 from nodedb.kv.fault_points import PassPlace, Place
 from nodedb.kv.replication.engine_commits import EngineCommits
-from nodedb.kv.replication.proposal_outcomes import surely_not_applied
+from nodedb.kv.replication.proposal_outcomes import leave_unknown, surely_not_applied
 from nodedb.kv.replication.replay import REPLAY_BYTES
 from nodedb.kv.replication.replica import (
     CONF_CHANGE,
     CONFIGURATION_KEY,
     Replica,
 )
-from nodedb.runtime.errors import StorageError
+from nodedb.runtime.errors import DamagedValue, StorageError
 from nodedb.storage.writeback import Writeback
 
 if TYPE_CHECKING:
@@ -89,10 +89,13 @@ class Applier:
         pass_place: PassPlace,
         on_failure: Callable[[StorageError, Sequence[Waiter[int]]], None],
         on_slices_end: Callable[[], None],
+        on_damage: Callable[[DamagedValue], bool],
     ) -> None:
         """``on_failure`` stops the node, and gets the waiters whose outcome that leaves unknown.
 
         ``on_slices_end`` is called when a long entry is applied, which happens outside of a flush.
+        ``on_damage`` tears the replica whose work a damaged value has cut short, and returns False
+        if no peer could replace it.
         """
         self._wal = wal
         self._engine = engine
@@ -103,6 +106,7 @@ class Applier:
         self._pass = pass_place
         self._fail = on_failure
         self._on_slices_end = on_slices_end
+        self._on_damage = on_damage
         self.committed: deque[tuple[Replica, int]] = deque()
         """What is to be applied, up to which index."""
         self._sliced: dict[int, _Sliced] = {}
@@ -156,8 +160,12 @@ class Applier:
         try:
             while queue and (not sliced or self.are_groups_independent):
                 replica, upto = queue.popleft()
-                if replica.group_id not in sliced:
-                    self._apply_replica(replica, upto, done, overwritten)
+                if replica.group_id not in sliced and not replica.is_torn:
+                    try:
+                        self._apply_replica(replica, upto, done, overwritten)
+                    except DamagedValue as damage:
+                        if not self._on_damage(damage):
+                            raise
                 if sliced and (long := sliced.get(replica.group_id)) is not None:
                     long.upto = max(long.upto, upto)
         except Exception as error:
@@ -298,6 +306,9 @@ class Applier:
         try:
             byte_count = next(sliced.slices, None)
         except Exception as error:
+            if isinstance(error, DamagedValue) and self._on_damage(error):
+                self._give_up_slices(sliced)
+                return
             if self._fail_apply(error, [] if sliced.waiter is None else [sliced.waiter]):
                 return
             raise
@@ -320,6 +331,15 @@ class Applier:
         self.apply_committed([] if waiter is None else [(waiter, index)])
         self._on_slices_end()
 
+    def _give_up_slices(self, sliced: _Sliced) -> None:
+        """Go on without the long entry of a replica that is torn."""
+        del self._sliced[sliced.replica.group_id]
+        if self._sliced:
+            self._timers.soon(self._go_on)
+        self.apply_committed([])
+        if sliced.waiter is not None:
+            leave_unknown([sliced.waiter], "this node's replica is damaged")
+
     @property
     def has_free_space(self) -> bool:
         """Tell whether the engine can take a slice now."""
@@ -330,6 +350,8 @@ class Applier:
         try:
             byte_count = next(steps, None)
         except Exception as error:
+            if isinstance(error, DamagedValue) and self._on_damage(error):
+                return False
             if self._fail_apply(error, []):
                 return False
             raise
@@ -465,6 +487,7 @@ class Applier:
         """Save the state machines' counters. The engine calls this before each commit."""
         if not self._is_saved:
             for replica in self._replicas.values():
-                replica.machine.save()
+                if not replica.is_torn:
+                    replica.machine.save()
             self._is_saved = True
             self._pass(Place.COMMIT_SAVED)

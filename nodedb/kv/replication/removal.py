@@ -37,12 +37,17 @@ def floor_of(engine: Engine, group_id: int) -> EntryId:
     return NO_ENTRY if saved is None else EntryId(*_FLOOR.unpack(saved))
 
 
+def store_floor(engine: Engine, group_id: int, floor: EntryId) -> None:
+    """Write a group's floor with the engine's next commit."""
+    engine.space(_FLOORS).put(group_id.to_bytes(4, "big"), _FLOOR.pack(*floor))
+
+
 def remove_replica(wal: Wal, engine: Engine, group_id: int, floor: EntryId) -> None:
     """Give up a stopped replica's rows, durably, and its log with the next flush."""
     names = [name for name in engine.space_names() if name.startswith(group_space_prefix(group_id))]
     for name in names:
         engine.stage_space(name)
-    engine.space(_FLOORS).put(group_id.to_bytes(4, "big"), _FLOOR.pack(*floor))
+    store_floor(engine, group_id, floor)
     engine.switch_staged(names, group_id, index=0, term=0)
     settle_removal(wal, engine, group_id)
 

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 
     from cluster.raft.core import RaftCore
     from nodedb.kv.replication.proposal import Proposed
+    from nodedb.kv.replication.withdrawal import Withdrawal
     from nodedb.runtime.timers import Timers
     from nodedb.runtime.waiter import Waiter
     from nodedb.storage.engine import Engine, Space
@@ -62,12 +63,14 @@ class Replica:
         "core",
         "group_id",
         "is_installing",
+        "is_torn",
         "log",
         "machine",
         "meta",
         "proposed",
         "reads",
         "was_leader",
+        "withdrawal",
     )
 
     def __init__(
@@ -91,6 +94,27 @@ class Replica:
         self.was_leader = core.is_leader
         self.is_installing = False
         """Its state is about to be replaced by a snapshot: nothing is applied meanwhile."""
+        self.withdrawal: Withdrawal | None = None
+        """Why it waits for a snapshot, if it does."""
+        self.is_torn = False
+        """An entry may be applied in part, or the state is lost: nothing can be applied to it."""
+
+    @property
+    def is_readable(self) -> bool:
+        """Tell whether its applied state may answer reads."""
+        return not (self.is_installing or self.core.is_withdrawn)
+
+    @property
+    def may_apply(self) -> bool:
+        """Tell whether to apply entries. A snapshot that it has asked for must not fall behind."""
+        if self.withdrawal is None:
+            return not self.is_installing
+        return self.core.is_leader and not (self.is_torn or self.is_installing)
+
+    @property
+    def superseded_index(self) -> int:
+        """The highest index of a snapshot that is of no use here."""
+        return self.applied_index - (self.withdrawal is not None)
 
     def describe(self, now: float) -> dict[str, Any]:
         """Return where the replica stands, for operators; ``now`` as the core's leases have it."""
@@ -105,6 +129,7 @@ class Replica:
             if core.lease_until < math.inf
             else None,
             "is_quiescent": core.is_quiescent,
+            "is_withdrawn": core.is_withdrawn,
             "proposed": len(self.proposed),
             "progress": {
                 str(peer): {"state": str(p.state), "match": p.match_index, "next": p.next_index}

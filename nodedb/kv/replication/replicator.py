@@ -53,8 +53,10 @@ from nodedb.kv.replication.replica import (
     meta_space,
     stored_configuration,
 )
-from nodedb.runtime.errors import StorageError, StorageFull
+from nodedb.kv.replication.withdrawal import Withdrawal, store_withdrawal, stored_withdrawal
+from nodedb.runtime.errors import DamagedValue, StorageError, StorageFull
 from nodedb.runtime.waiter import Waiter
+from nodedb.storage.snapshot_format import group_of_space
 from nodedb.storage.snapshot_install import settle_log
 from nodedb.storage.wal_format import ENTRY_BYTES_MAX
 
@@ -77,6 +79,11 @@ COMMIT_NEWS_SECONDS: Final = 0.05
 """A group that is written more often than this sends no messages only to tell of its commits."""
 JOB_BYTES: Final = 256 * 1024
 """A shorter flush takes less than handing it to a thread, unless the disk is busy."""
+
+
+def _never(_group_id: int) -> bool:
+    """Say that no peer can replace a replica."""
+    return False
 
 
 def _no_time() -> float:
@@ -137,6 +144,8 @@ class Replicator:
         self._stopped = False
         self._reads: dict[int, Waiter[bool]] = {}
         self._read_number = 0
+        self.can_replace: Callable[[int], bool] = _never
+        """Tells whether peers can replace a group's replica. If not, a torn one stops the node."""
         self.retention = LogRetention(wal, engine)
         self.applier = Applier(
             wal,
@@ -148,6 +157,7 @@ class Replicator:
             pass_place=pass_place,
             on_failure=self._fail,
             on_slices_end=self._tell_peers_side,
+            on_damage=self._tear,
         )
         self.flush_count = 0
         self.entry_count = 0
@@ -171,13 +181,18 @@ class Replicator:
         floor = settle_removal(self._wal, self._engine, group_id)
         settle_log(self._wal, self._engine, group_id)
         stored = stored_configuration(self._engine, group_id)
-        if stored is None:
+        withdrawal = stored_withdrawal(self._engine, group_id)
+        if stored is None and withdrawal is not None:
+            stored = Configuration((), ())  # The state is lost; the log may name the members.
+        elif stored is None:
             stored = configuration or Configuration((self.node_id,), ())
             encoded = msgspec.msgpack.encode(stored)
             meta_space(self._engine, group_id).put(CONFIGURATION_KEY, encoded)
             self.applier.note_unsaved()
         applied_index, _ = self._engine.applied(group_id)
-        if stored.voters == (self.node_id,):
+        if withdrawal is not None:
+            applied_index = max(applied_index, self._wal.first_index(group_id) - 1)
+        elif stored.voters == (self.node_id,):
             try:
                 applied_index, byte_count = replay(
                     self._wal, self._engine, group_id, machine, self._pass
@@ -197,9 +212,12 @@ class Replicator:
             random=Random(self._seed),
             now=self.now(),
             floor=floor,
+            wants_snapshot=withdrawal is not None,
         )
         meta = meta_space(self._engine, group_id)
-        self.replicas[group_id] = Replica(group_id, machine, core, log, meta)
+        started = self.replicas[group_id] = Replica(group_id, machine, core, log, meta)
+        started.withdrawal = withdrawal
+        started.is_torn = withdrawal is not None and not withdrawal.is_usable
         self.raft.add(core)
         if group_id > FIRST_DATA_GROUP:
             # Strong reads ask the leaders now, so a follower may apply rows a little later.
@@ -224,6 +242,7 @@ class Replicator:
         self.raft.remove(group_id)
         self.applier.forget(replica)
         try:
+            store_withdrawal(self._engine, group_id, None)
             remove_replica(self._wal, self._engine, group_id, floor)
         except StorageError as error:
             self._fail(error)
@@ -231,6 +250,45 @@ class Replicator:
         leave_unknown(replica.take_proposed(), "this node has left its group meanwhile")
         for _, waiter in replica.reads:
             waiter.set_result(False)
+        return True
+
+    def withdraw(self, group_id: int, withdrawal: Withdrawal | None = None) -> None:
+        """Stop serving from a replica; with a ``withdrawal``, until a snapshot has replaced it.
+
+        It calls nobody back, so it is safe amid a read or an entry.
+        """
+        replica = self.replicas[group_id]
+        if withdrawal is not None and (replica.withdrawal is None or replica.withdrawal.is_usable):
+            replica.withdrawal = withdrawal
+            store_withdrawal(self._engine, group_id, withdrawal)
+            self._timers.soon(self._commit_between_entries)
+        self.raft.touch(group_id).withdraw(self.now(), wants_snapshot=withdrawal is not None)
+        self._run_cycle()
+
+    def _commit_between_entries(self) -> None:
+        if not self._stopped:
+            self.commit()
+
+    def resume(self, group_id: int) -> None:
+        """Serve from a withdrawn replica again, with the state that it has."""
+        replica = self.replicas[group_id]
+        assert not replica.is_torn, group_id
+        if replica.withdrawal is not None:
+            replica.withdrawal = None
+            store_withdrawal(self._engine, group_id, None)
+            self._timers.soon(self._commit_between_entries)
+        self.raft.touch(group_id).resume(self.now())
+        self._run_cycle()
+
+    def _tear(self, damage: DamagedValue) -> bool:
+        """Withdraw the replica that could not finish an entry; False if nobody can replace it."""
+        group_id = group_of_space(damage.space)
+        if group_id is None or not self.can_replace(group_id):
+            return False
+        replica = self.replicas[group_id]
+        replica.is_torn = True
+        replica.core.on_applied(replica.applied_index)
+        self.withdraw(group_id, Withdrawal(f"an entry met a {damage}"))
         return True
 
     def reconfigure(self, config: RaftConfig) -> None:
@@ -358,7 +416,7 @@ class Replicator:
         """
         waiter: Waiter[bool] = Waiter()
         core = self.raft.touch(group_id) if group_id in self.replicas else None
-        if core is None or not core.is_leader or self._stopped:
+        if core is None or not core.is_leader or core.is_withdrawn or self._stopped:
             waiter.set_result(False)
             return waiter
         self._read_number += 1
@@ -437,12 +495,17 @@ class Replicator:
         try:
             if self._wal.term_at(group_id, index) == term:
                 core.on_snapshot_matched(index, self.now())
+                if replica.withdrawal is not None:
+                    core.on_state_replaced(configuration)
                 replica.set_aside(0, index)
                 self.applier.settle_aside(replica, done, overwritten)
             else:
                 self._wal.reset(group_id, index, term)
                 lost = replica.take_proposed()
                 core.on_snapshot_installed(index, term, configuration, self.now())
+            if core.is_withdrawn:
+                replica.is_torn = False
+                self.resume(group_id)
         except Exception as error:  # noqa: BLE001  the end of the node
             self._stop_for(error, "the log could not follow a snapshot")
         self._run_cycle()
@@ -616,7 +679,7 @@ class Replicator:
             # Rows before the catalog: a definition never shows before rows that came with it.
             output.committed.sort(reverse=True)  # The metadata group's id is 0.
             for group_id, index in output.committed:
-                if not replicas[group_id].is_installing:
+                if replicas[group_id].may_apply:
                     applier.committed.append((replicas[group_id], index))
         if applier.is_due():
             applier.apply_committed([])

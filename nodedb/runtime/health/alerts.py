@@ -81,6 +81,11 @@ ALERTS: Final[dict[str, tuple[AlertSeverity, str]]] = {
         "A slow disk or network there; until it has caught up, the loss of another node may cost "
         "the majority.",
     ),
+    "NodedbReplicaDamaged": (
+        "warn",
+        "Its peers repair it. Check that node's disk and memory; if the alert stays, start the "
+        "nodes that are down.",
+    ),
     "NodedbTimestampsLead": ("warn", "Its clock was set back, or is slow. Set it right."),
     "NodedbClockOffset": ("warn", "Have NTP keep the clocks of all nodes."),
 }

@@ -202,7 +202,7 @@ class FollowerReads:
     def closed_in(self, group_id: int) -> int:
         """Return the timestamp up to which the local replica serves (PROTOCOL rules 46, 51)."""
         replica = self._replicator.replicas.get(group_id)
-        if replica is None or replica.is_installing:
+        if replica is None or not replica.is_readable:
             return 0
         return self._closed.usable(group_id, replica.applied_index)
 

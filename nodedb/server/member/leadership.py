@@ -134,7 +134,7 @@ class DataLeadership:
     def may_serve_stale(self) -> bool:
         """Tell whether this node's replica may answer from its applied state (rule 51)."""
         configuration = self._data.configuration
-        return not self._replica.is_installing and (
+        return self._replica.is_readable and (
             self._node_id in configuration.voters or self._node_id in configuration.learners
         )
 

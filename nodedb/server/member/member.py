@@ -47,6 +47,7 @@ from nodedb.server.member.leadership import DataLeadership
 from nodedb.server.member.leadership_transfer import STEP_SECONDS, LeadershipTransfers
 from nodedb.server.member.newest_reads import NewestReads
 from nodedb.server.member.placing import PERIOD_SECONDS, ReplicaPlacer
+from nodedb.server.member.repairs import Repairs
 from nodedb.server.member.serving import Serving, make_liveness
 from nodedb.server.member.snapshots import SnapshotTransfers
 from nodedb.server.member.tuning import ElectionWindow
@@ -179,6 +180,7 @@ class ClusterMember:
             address_of=self.address_of,
             reload=reload_group,
         )
+        self.repairs = Repairs(replicator, metadata, self.snapshots, self.liveness)
         self.swim = SwimDriver(
             SwimSettings(),
             SwimMember(NodeId(self.node_id), entrance.identity.address, boot=entrance.incarnation),
@@ -312,6 +314,7 @@ class ClusterMember:
         self.tasks.repeat("placement", PERIOD_SECONDS, self.placing.step)
         self.tasks.repeat("liveness", LIVENESS_SECONDS, partial(self.liveness.tick, self._is_live))
         self.tasks.repeat("closed timestamps", KEEP_UP_SECONDS, self.follower_reads.keep_up)
+        self.tasks.repeat("repairs", PERIOD_SECONDS, self.repairs.step)
         self.tasks.repeat("processor", LONELY_SECONDS, self._tell_trouble)
         self.tasks.repeat("promise", LONELY_SECONDS, self._window.settle)
         self.tasks.repeat("leadership transfers", STEP_SECONDS, self._transfer_leads)

@@ -35,6 +35,7 @@ def join_sessions(
     sessions.liveness = liveness
     liveness.on_call(MAINTENANCE, MaintenanceServer(sessions).answer)
     sessions.cluster = member.view
+    member.repairs.report_to(sessions.alerts, sessions.events)
     sessions.propose_metadata = member.propose_metadata
     sessions.stale_reads.source = member.follower_reads
     sessions.stale_reads.reach_newest_by(member.newest_reads)

@@ -13,11 +13,12 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from collections import Counter
 from typing import TYPE_CHECKING, Final
 
 from cluster.transport.api import TransportError
 from cluster.transport.methods import SNAPSHOT
-from nodedb.runtime.errors import MapFull, StorageFull, TooManySnapshots
+from nodedb.runtime.errors import DamagedValue, MapFull, StorageFull, TooManySnapshots
 from nodedb.storage.snapshot_format import (
     SnapshotError,
     SnapshotRefused,
@@ -45,7 +46,14 @@ if TYPE_CHECKING:
 _LOGGER: Final = logging.getLogger("nodedb.snapshots")
 PART_BYTES: Final = 512 * 1024
 INSTALLED: Final = b"installed"
-_FAILURES: Final = (TransportError, SnapshotError, StorageFull, MapFull, TooManySnapshots)
+_FAILURES: Final = (
+    TransportError,
+    SnapshotError,
+    StorageFull,
+    MapFull,
+    TooManySnapshots,
+    DamagedValue,
+)
 COLLECT_SECONDS: Final = 60.0
 READERS_SECONDS: Final = 5.0
 TRIMMED_BYTES: Final = 64 * 1024
@@ -78,6 +86,8 @@ class SnapshotTransfers:
         self._clock = clock
         self._address_of = address_of
         self._reload = reload
+        self.receiving: Counter[int] = Counter()
+        """How many snapshots of each group are arriving or being installed."""
         self.sent_count = 0
         self.received_count = 0
         self.failed_count = 0
@@ -121,13 +131,18 @@ class SnapshotTransfers:
         is_installed = False
         try:
             await self._between_entries(replica)
+            _require_sound(replica)
+            progress = replica.core.progress.get(node_id)
+            requested = 0 if progress is None else progress.requested_index
             reader = self._sources.open(
-                group_id, index_min=replica.log.first_index() - 1, now=self._clock.monotonic()
+                group_id,
+                index_min=max(replica.log.first_index() - 1, requested),
+                now=self._clock.monotonic(),
             )
             index = reader.header.index
             self._replicator.retention.hold(group_id, index)
             try:
-                await self._transfer(reader, node_id)
+                await self._transfer(replica, reader, node_id)
             finally:
                 self._replicator.retention.release(group_id, index)
             is_installed = True
@@ -148,7 +163,7 @@ class SnapshotTransfers:
             if self._replicator.replicas.get(group_id) is replica:
                 self._replicator.on_snapshot_result(group_id, node_id, index, ok=is_installed)
 
-    async def _transfer(self, reader: SnapshotReader, node_id: int) -> None:
+    async def _transfer(self, replica: Replica, reader: SnapshotReader, node_id: int) -> None:
         address = self._address_of(node_id)
         if address is None:
             raise SnapshotRefused(f"no address of node {node_id} is known")
@@ -156,6 +171,7 @@ class SnapshotTransfers:
         try:
             number = reader.resume(decode_resume_point(await _received(stream)))
             while reader.chunk_count is None or number < reader.chunk_count:
+                _require_sound(replica)
                 chunk = encode_chunk(reader.chunk(number, self._clock.monotonic()))
                 for start in range(0, len(chunk), PART_BYTES):
                     part = chunk[start : start + PART_BYTES]
@@ -180,14 +196,20 @@ class SnapshotTransfers:
         if replica is None or replica.core.is_leader:
             raise SnapshotRefused(f"group {offer.group_id} takes no snapshot here")
         receiver = self._inbox.begin(
-            offer, applied_index=replica.applied_index, wall_now=self._clock.wall_us() / 1_000_000
+            offer,
+            applied_index=replica.superseded_index,
+            wall_now=self._clock.wall_us() / 1_000_000,
         )
-        await stream.send(encode_resume_point(receiver.resume_point()))
-        while not receiver.is_complete:
-            receiver.accept(
-                decode_chunk(await _received_chunk(stream)), self._clock.wall_us() / 1_000_000
-            )
-        await self._install(replica, receiver)
+        self.receiving[offer.group_id] += 1
+        try:
+            await stream.send(encode_resume_point(receiver.resume_point()))
+            while not receiver.is_complete:
+                receiver.accept(
+                    decode_chunk(await _received_chunk(stream)), self._clock.wall_us() / 1_000_000
+                )
+            await self._install(replica, receiver)
+        finally:
+            self.receiving[offer.group_id] -= 1
         _LOGGER.info(
             "group %d: installed the snapshot at index %d from node %d",
             offer.group_id,
@@ -208,10 +230,14 @@ class SnapshotTransfers:
             for byte_count in load.slices():
                 replicator.note_local_change(byte_count)
                 await asyncio.sleep(0)
-            installed = load.switch()
+            if replica.core.is_leader:
+                load.discard()
+                raise SnapshotRefused(f"this node leads group {group_id} by now")
+            installed = load.switch(is_repair=replica.withdrawal is not None)
         except BaseException:
             replicator.cancel_install(group_id)
             raise
+        self._sources.forget(group_id)
         self._reload(group_id)
         replicator.finish_install(group_id, installed.index, installed.term)
         self.received_count += 1
@@ -231,6 +257,11 @@ class SnapshotTransfers:
             await asyncio.sleep(0)
         if self._replicator.replicas.get(group_id) is not replica:
             raise SnapshotRefused(f"the replica of group {group_id} is removed")
+
+
+def _require_sound(replica: Replica) -> None:
+    if replica.core.is_withdrawn:
+        raise SnapshotRefused("this node's replica has withdrawn")
 
 
 async def _received(stream: Stream) -> bytes:

@@ -11,6 +11,7 @@ from nodedb.server.metrics.logins import collect_logins
 from nodedb.server.metrics.memory import collect_memory
 from nodedb.server.metrics.process import collect_process, collect_vitals
 from nodedb.server.metrics.processor import collect_processor
+from nodedb.server.metrics.repairs import collect_repairs
 from nodedb.server.metrics.schedules import collect_schedules
 from nodedb.server.metrics.sql import collect_sql
 from nodedb.server.metrics.storage import collect_storage, collect_wal
@@ -59,6 +60,7 @@ def add_collectors(
     if member is not None:
         view, swim = member.view, member.swim
         metrics.add("raft", lambda: cluster.collect_raft(view))
+        metrics.add("repairs", lambda: collect_repairs(member.repairs))
         metrics.add("transport", lambda: cluster.collect_transport(view))
         metrics.add("membership", lambda: cluster.collect_membership(view))
         metrics.add(

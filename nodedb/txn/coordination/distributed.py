@@ -129,7 +129,8 @@ class DistributedCoordination(RoutedCoordination):
         applied, _ = await leaders.until_served(FIRST_DATA_GROUP, r.AskApplied(), REQUEST_SECONDS)
         assert isinstance(applied, r.AppliedUpTo)
         deadline = leaders.now() + REQUEST_SECONDS
-        while self._manager.replicator.applied_index(FIRST_DATA_GROUP) < applied.index:
+        replica = self._manager.replicator.replicas[FIRST_DATA_GROUP]
+        while replica.applied_index < applied.index or replica.core.is_withdrawn:
             if leaders.now() > deadline:
                 raise unreachable(FIRST_DATA_GROUP, "this node's replica is behind")
             await leaders.pause(PAUSE_SECONDS_MIN)

@@ -20,6 +20,7 @@ from cluster.raft.message import (
     Message,
     PreVoteRequest,
     PreVoteResponse,
+    SnapshotRequest,
     TimeoutNow,
     VoteRequest,
     VoteResponse,
@@ -45,6 +46,7 @@ MESSAGES: list[Message] = [
     Heartbeat(7, 1, 2, 300, 70003, 13, is_quiesce=True),
     HeartbeatResponse(7, 2, 1, 300, 13, 70003, is_awake=True),
     TimeoutNow(7, 1, 2, 300),
+    SnapshotRequest(7, 2, 1, 300, 69999),
 ]  # fmt: skip
 
 
