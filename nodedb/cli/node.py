@@ -287,11 +287,12 @@ def _sql_info(url: str) -> dict[str, Any]:
 
 
 def _store_info(store: Path, secret_file: str | None) -> dict[str, Any]:
+    from nodedb.storage.small_files import read_small_file  # noqa: PLC0415  only here
+
     path = store / "manifest.json"
+    data = read_small_file(path)
     try:
-        manifest = json.loads(path.read_text(encoding="utf-8"))
-    except FileNotFoundError:
-        raise CommandFailed(f"{path}: no store of a node") from None
+        manifest = None if data is None else json.loads(data)
     except ValueError as error:
         raise CommandFailed(f"{path}: {error}") from None
     if not isinstance(manifest, dict):

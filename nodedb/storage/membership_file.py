@@ -8,24 +8,24 @@
     DIR/membership/incarnation.json  how often the store was started
     DIR/membership/promise.json      milliseconds for which leaders may rely on this node's word
 
-Each file is replaced as a whole: write beside it, fsync, rename, fsync of the directory. What
-stands under a name is therefore always one of its versions, and once ``save`` has returned the
-newest. A file that cannot be read is an error that stops the node: guessing would let it found a
+Each file is replaced as a whole, and heals from a copy (``small_files``). What stands under a name
+is therefore always one of its versions, and once ``save`` has returned the newest. A file that
+cannot be read all the same is an error that stops the node: guessing would let it found a
 second cluster.
 
 The manifest's cluster id follows the identity. A store made by a standalone node has the
 manifest's only, which makes it the bootstrap node, node 1, of a cluster of one.
 """
 
-import contextlib
 import os
-from typing import Final, Protocol, TypeVar
+from typing import Final, TypeVar
 
 import msgspec
 
 from cluster.membership.catalog import Identity, RoutingSnapshot, SavedMembership, Topology
 from nodedb.runtime.errors import StorageError, StoreMismatch
 from nodedb.storage.log_file import sync_directory
+from nodedb.storage.small_files import RealRecordDirectory, RecordDirectory, SmallFiles
 from nodedb.storage.store import StoreDirectory
 
 _IDENTITY: Final = "identity.json"
@@ -37,75 +37,6 @@ _BOOTSTRAP_NODE_ID: Final = 1
 _Record = TypeVar("_Record", Identity, Topology, RoutingSnapshot, int)
 
 
-class RecordDirectory(Protocol):
-    """The file operations used, one by one: the simulated disk cuts between any two."""
-
-    @property
-    def path(self) -> str:
-        """The path, for messages to an operator."""
-
-    def read(self, name: str) -> bytes | None:
-        """Return a file's content, None if there is no such file."""
-
-    def write(self, name: str, data: bytes) -> None:
-        """Create or overwrite a file; not durable."""
-
-    def sync_file(self, name: str) -> None:
-        """Make a file's content durable."""
-
-    def rename(self, name: str, new_name: str) -> None:
-        """Rename, replacing what stands there; not durable."""
-
-    def remove(self, name: str) -> None:
-        """Remove a file if it is there; not durable."""
-
-    def sync(self) -> None:
-        """Make names durable."""
-
-
-class RealRecordDirectory:
-    """A directory of the operating system, made when needed."""
-
-    def __init__(self, path: str) -> None:
-        self.path = path
-        os.makedirs(path, mode=0o700, exist_ok=True)
-        sync_directory(os.path.dirname(os.path.abspath(path)))
-
-    def read(self, name: str) -> bytes | None:
-        """Return a file's content, None if there is no such file."""
-        try:
-            with open(os.path.join(self.path, name), "rb") as file:
-                return file.read()
-        except FileNotFoundError:
-            return None
-
-    def write(self, name: str, data: bytes) -> None:
-        """Create or overwrite a file."""
-        with open(os.path.join(self.path, name), "wb") as file:
-            file.write(data)
-
-    def sync_file(self, name: str) -> None:
-        """Make a file's content durable."""
-        descriptor = os.open(os.path.join(self.path, name), os.O_RDONLY | os.O_CLOEXEC)
-        try:
-            os.fsync(descriptor)
-        finally:
-            os.close(descriptor)
-
-    def rename(self, name: str, new_name: str) -> None:
-        """Rename, replacing what stands there."""
-        os.replace(os.path.join(self.path, name), os.path.join(self.path, new_name))
-
-    def remove(self, name: str) -> None:
-        """Remove a file if it is there."""
-        with contextlib.suppress(FileNotFoundError):
-            os.unlink(os.path.join(self.path, name))
-
-    def sync(self) -> None:
-        """Make names durable."""
-        sync_directory(self.path)
-
-
 class MembershipFile:
     """The records of one store. Implements ``cluster.membership.catalog.MembershipCatalog``."""
 
@@ -115,11 +46,14 @@ class MembershipFile:
         if directory is None:
             path = os.path.join(store.path, "membership")
             try:
+                os.makedirs(path, mode=0o700, exist_ok=True)
+                sync_directory(store.path)
                 directory = RealRecordDirectory(path)
             except OSError as error:
                 message = f'cannot open "{path}": {error}'
                 raise StorageError(message) from error
         self._directory = directory
+        self._files = SmallFiles(directory, store.write_small)
 
     def load(self) -> SavedMembership:
         """Return what was saved. Raises StorageError, StoreMismatch (damaged or of two minds)."""
@@ -165,13 +99,10 @@ class MembershipFile:
         For a store whose rows are those of a standalone node: they are from an attempt to make a
         cluster of it that was cut short. Raises StorageError.
         """
-        directory = self._directory
         try:
-            for name in (_ROUTING, _TOPOLOGY, _IDENTITY):
-                directory.remove(name)
-            directory.sync()
+            self._files.remove(_ROUTING, _TOPOLOGY, _IDENTITY)
         except OSError as error:
-            message = f'cannot remove the records in "{directory.path}": {error}'
+            message = f'cannot remove the records in "{self._directory.path}": {error}'
             raise StorageError(message) from error
 
     def raise_incarnation(self) -> int:
@@ -191,30 +122,24 @@ class MembershipFile:
     def _read(self, name: str, kind: type[_Record]) -> _Record | None:
         path = os.path.join(self._directory.path, name)
         try:
-            data = self._directory.read(name)
+            data = self._files.read(name)
         except OSError as error:
             message = f'cannot read "{path}": {error}'
             raise StorageError(message) from error
         if data is None:
             return None
         try:
-            return msgspec.json.decode(data, type=kind)
+            record = msgspec.json.decode(data, type=kind)
         except msgspec.MsgspecError as error:
             message = f'"{path}" is damaged: {error}'
             raise StoreMismatch(message) from error
+        self._files.heal(name, data)
+        return record
 
     def _replace(self, name: str, record: Identity | Topology | RoutingSnapshot | int) -> None:
         data = msgspec.json.format(msgspec.json.encode(record)) + b"\n"
-        directory = self._directory
-
-        def write() -> None:
-            directory.write(name + ".new", data)
-            directory.sync_file(name + ".new")
-
         try:
-            self._store.write_small(write)
-            directory.rename(name + ".new", name)
-            directory.sync()
+            self._files.replace(name, data)
         except OSError as error:
-            message = f'cannot write "{os.path.join(directory.path, name)}": {error}'
+            message = f'cannot write "{os.path.join(self._directory.path, name)}": {error}'
             raise StorageError(message) from error

@@ -8,8 +8,8 @@
     DIR/data/          the engine's environment (lmdb_engine)
     DIR/reserve        nothing: blocks for small files, which have to be replaced on a full disk too
 
-The manifest is replaced as a whole (write, fsync, rename, fsync of the directory), so it is always
-one of its versions. A newer format is refused before anything else is touched.
+The manifest is replaced as a whole, and heals from a copy (``small_files``), so it is always one of
+its versions. A newer format is refused before anything else is touched.
 
 Formats: 1; 2, in which the engine may hold values in chunks (value_chunks); 3, in which rows may
 refer to values outside them (long_values); 4, in which commits are confirmed (data_file); 5, in
@@ -28,8 +28,10 @@ import msgspec
 
 from nodedb.runtime.errors import StorageError, StoreLocked, StoreMismatch, StoreTooNew
 from nodedb.storage.log_file import RealLogDirectory, sync_directory
+from nodedb.storage.small_files import COPY_SUFFIX, RealRecordDirectory, SmallFiles, read_small_file
 
 STORE_FORMAT_VERSION: Final = 5
+MANIFEST_NAME: Final = "manifest.json"
 RESERVE_NAME: Final = "reserve"
 RESERVE_BYTES: Final = 128 * 1024
 ENGINE_NAME: Final = "lmdb-0.9"
@@ -61,6 +63,7 @@ class StoreDirectory:
         Raises StoreLocked, StoreTooNew, StoreMismatch (manifest unreadable), StorageError.
         """
         self.path = path
+        self._files = SmallFiles(RealRecordDirectory(path), self.write_small)
         try:
             os.makedirs(path, mode=0o700, exist_ok=True)
             self._lock = _take_lock(os.path.join(path, "LOCK"))
@@ -71,6 +74,7 @@ class StoreDirectory:
             self.manifest = read_manifest(path) or self._create(new_id())
             if self.manifest.format_version < STORE_FORMAT_VERSION:
                 self._raise_version()
+            self._files.heal(MANIFEST_NAME, _encode(self.manifest))
             self._keep_reserve()
         except BaseException:
             os.close(self._lock)
@@ -140,10 +144,10 @@ class StoreDirectory:
         """Take the newest format. A full disk may have no space for another manifest."""
         before = self.manifest
         after = msgspec.structs.replace(before, format_version=STORE_FORMAT_VERSION)
-        path = os.path.join(self.path, "manifest.json")
+        path = os.path.join(self.path, MANIFEST_NAME)
         try:
             with open(path, "r+b") as file:
-                if file.read() == _encode(before):
+                if file.read() == _encode(before) and not os.path.exists(path + COPY_SUFFIX):
                     # One byte differs, so a crash leaves one or the other.
                     file.seek(0)
                     file.write(_encode(after))
@@ -157,19 +161,9 @@ class StoreDirectory:
         self._write_manifest(after)
 
     def _write_manifest(self, manifest: Manifest) -> Manifest:
-        path = os.path.join(self.path, "manifest.json")
-        data = _encode(manifest)
-
-        def write() -> None:
-            with open(path + ".new", "wb") as file:
-                file.write(data)
-                file.flush()
-                os.fsync(file.fileno())
-
+        path = os.path.join(self.path, MANIFEST_NAME)
         try:
-            self.write_small(write)
-            os.replace(path + ".new", path)
-            sync_directory(self.path)
+            self._files.replace(MANIFEST_NAME, _encode(manifest))
             sync_directory(os.path.dirname(os.path.abspath(self.path)))
         except OSError as error:
             message = f'cannot write "{path}": {error}'
@@ -187,15 +181,14 @@ def read_manifest(store_path: str) -> Manifest | None:
 
     Raises StoreTooNew, StoreMismatch (unreadable), StorageError.
     """
-    path = os.path.join(store_path, "manifest.json")
+    path = os.path.join(store_path, MANIFEST_NAME)
     try:
-        with open(path, "rb") as file:
-            data = file.read()
-    except FileNotFoundError:
-        return None
+        data = read_small_file(path)
     except OSError as error:
         message = f'cannot read "{path}": {error}'
         raise StorageError(message) from error
+    if data is None:
+        return None
     try:
         version = msgspec.json.decode(data, type=_AnyManifest).format_version
         if version > STORE_FORMAT_VERSION:

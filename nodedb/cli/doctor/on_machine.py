@@ -23,6 +23,7 @@ from cluster.membership.message import STATE_CODES
 from nodedb.cli.doctor.facts import PortTrouble
 from nodedb.runtime.errors import StorageError, StoreLocked, StoreTooNew
 from nodedb.server.multiprocess import layout
+from nodedb.storage.small_files import read_small_file
 from nodedb.storage.stopped_store import StoppedStore
 from nodedb.storage.store import read_manifest
 
@@ -34,7 +35,15 @@ if TYPE_CHECKING:
     from nodedb.runtime.config.node_config import Address
 
 _RECORDS: Final = {"identity": Identity, "topology": Topology, "routing": RoutingSnapshot}
-_NODES_OWN: Final = ("LOCK", "manifest.json", "log", "data", "membership", "processes")
+_NODES_OWN: Final = (
+    "LOCK",
+    "manifest.json",
+    "manifest.json.copy",
+    "log",
+    "data",
+    "membership",
+    "processes",
+)
 """What else lies in a store, as lost+found, may be anybody's."""
 
 
@@ -164,10 +173,9 @@ def _membership(root: Path) -> tuple[Identity | None, Topology | None]:
     records = []
     for name, kind in _RECORDS.items():
         path = root / "membership" / f"{name}.json"
+        data = read_small_file(path)
         try:
-            records.append(msgspec.json.decode(path.read_bytes(), type=kind))
-        except FileNotFoundError:
-            records.append(None)
+            records.append(None if data is None else msgspec.json.decode(data, type=kind))
         except msgspec.MsgspecError as error:
             raise StorageError(f'"{path}" is damaged: {error}') from error
     return records[0], records[1]

@@ -173,7 +173,7 @@ class NodeSupervisor:
     def _serve(self) -> None:
         root = self._config.store
         if not self._is_enclosed:
-            layout.secret_path(root).unlink(missing_ok=True)
+            layout.remove_secret(root)
         for listener in self._sql_sockets:
             listener.listen(WAITING_MAX)
             self._sql.serve(listener)

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.storage.log_file import sync_directory
 from nodedb.storage.membership_file import MembershipFile
+from nodedb.storage.small_files import RealRecordDirectory, SmallFiles
 from nodedb.storage.store import StoreDirectory
 
 if TYPE_CHECKING:
@@ -102,16 +103,21 @@ def secret_path(root: Path) -> Path:
 
 
 def ensure_secret(root: Path) -> None:
-    """Make that file unless it is there. Raises OSError."""
-    path = secret_path(root)
-    if path.exists():
+    """Make that file unless it is there, and heal it if it is. Raises OSError."""
+    path, files = secret_path(root), _secret_files(root)
+    if (secret := files.read(path.name)) is not None:
+        files.heal(path.name, secret)
         return
     path.parent.mkdir(mode=0o700, exist_ok=True)
-    fresh = path.with_suffix(".new")
-    with os.fdopen(os.open(fresh, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "w") as file:
-        file.write(secrets.token_hex(32) + "\n")
-        file.flush()
-        os.fsync(file.fileno())
-    fresh.rename(path)
-    sync_directory(str(path.parent))
+    files.replace(path.name, secrets.token_hex(32).encode() + b"\n")
     sync_directory(str(root))
+
+
+def remove_secret(root: Path) -> None:
+    """Remove that file if it is there. Raises OSError."""
+    if secret_path(root).exists():
+        _secret_files(root).remove(secret_path(root).name)
+
+
+def _secret_files(root: Path) -> SmallFiles:
+    return SmallFiles(RealRecordDirectory(str(root / _FOLDER), 0o600))

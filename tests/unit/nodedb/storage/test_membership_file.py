@@ -115,11 +115,12 @@ def test_what_was_saved_is_there_after_a_restart(store: StoreDirectory) -> None:
     assert MembershipFile(store).load().is_complete
     assert store.manifest.cluster_id == "c1"
     names = sorted(path.name for path in Path(store.path, "membership").iterdir())
-    assert names == ["identity.json", "routing.json", "topology.json"]
+    assert names[::2] == ["identity.json", "routing.json", "topology.json"]
+    assert names[1::2] == [name + ".copy" for name in names[::2]]
 
 
 @pytest.mark.parametrize("seed", range(5))
-@pytest.mark.parametrize("operations", range(13))
+@pytest.mark.parametrize("operations", range(22))
 def test_a_crash_at_any_operation_leaves_a_prefix(
     store: StoreDirectory, operations: int, seed: int
 ) -> None:
@@ -127,14 +128,14 @@ def test_a_crash_at_any_operation_leaves_a_prefix(
     catalog = MembershipFile(store, directory)
     try:
         record_membership(catalog, IDENTITY, TOPOLOGY, ROUTING)
-        assert operations >= 12, "four operations for each of three records"
+        assert operations >= 21, "seven operations for each of three records"
     except PowerCut:
-        assert operations < 12
+        assert operations < 21
     after = MembershipFile(store, directory.after_crash())
     saved = after.load()
     parts = [part is not None for part in saved]
     assert parts == sorted(parts, reverse=True), "identity, then topology, then routing"
-    done = operations // 4
+    done = operations // 7
     assert sum(parts) >= done, "what was acknowledged is there"
     assert tuple(saved)[: sum(parts)] == tuple(COMPLETE)[: sum(parts)]
     # The same membership can be written again.
@@ -157,7 +158,7 @@ def test_a_crash_while_replacing_leaves_the_old_or_the_new(store: StoreDirectory
     found = set()
     for seed in range(60):
         chance = random.Random(seed)
-        directory = CrashingDirectory(chance, 12 + chance.randrange(5))
+        directory = CrashingDirectory(chance, 21 + chance.randrange(8))
         catalog = MembershipFile(store, directory)
         record_membership(catalog, IDENTITY, TOPOLOGY, ROUTING)
         try:
@@ -227,14 +228,14 @@ def test_incarnations_rise_with_every_start(store: StoreDirectory) -> None:
     assert [MembershipFile(store).raise_incarnation() for _ in range(3)] == [1, 2, 3]
 
 
-@pytest.mark.parametrize("operations", range(5))
+@pytest.mark.parametrize("operations", range(8))
 def test_an_incarnation_is_never_given_twice(store: StoreDirectory, operations: int) -> None:
     directory = CrashingDirectory(random.Random(operations), operations)
     given = []
     try:
         given.append(MembershipFile(store, directory).raise_incarnation())
     except PowerCut:
-        assert operations < 4
+        assert operations < 7
     after = MembershipFile(store, directory.after_crash())
     assert after.raise_incarnation() > max(given, default=0)
 

@@ -7,6 +7,7 @@ import pytest
 
 from nodedb.runtime.errors import StoreLocked, StoreMismatch, StoreTooNew
 from nodedb.storage.membership_file import MembershipFile
+from nodedb.storage.small_files import RealRecordDirectory, SmallFiles
 from nodedb.storage.store import StoreDirectory
 from tests.lib.small_disk import fill_to_the_last_byte, small_disk
 
@@ -56,7 +57,7 @@ def test_newer_format_is_refused_and_leaves_the_lock(tmp_path):
     StoreDirectory(str(tmp_path)).close()
     manifest = tmp_path / "manifest.json"
     newer = manifest.read_text().replace('"format_version": 5', '"format_version": 6')
-    manifest.write_text(newer)
+    SmallFiles(RealRecordDirectory(str(tmp_path))).replace(manifest.name, newer.encode())
     for _ in range(2):
         with pytest.raises(StoreTooNew, match="has format 6, newest known is 5"):
             StoreDirectory(str(tmp_path))
@@ -71,6 +72,7 @@ def test_an_older_format_is_raised(tmp_path, version, is_edited):
     newest = manifest.read_text()
     older = newest.replace('"format_version": 5', f'"format_version": {version}')
     assert older != newest
+    (tmp_path / "manifest.json.copy").unlink()
     manifest.write_text(older.replace("\n", " ") if is_edited else older)
     store = StoreDirectory(str(tmp_path))
     assert store.manifest.format_version == 5
@@ -99,7 +101,8 @@ def test_small_files_are_replaced_on_a_full_disk(tmp_path):
 def test_other_engine_is_refused(tmp_path):
     StoreDirectory(str(tmp_path)).close()
     manifest = tmp_path / "manifest.json"
-    manifest.write_text(manifest.read_text().replace("lmdb-0.9", "lmdb-1.0"))
+    other = manifest.read_bytes().replace(b"lmdb-0.9", b"lmdb-1.0")
+    SmallFiles(RealRecordDirectory(str(tmp_path))).replace(manifest.name, other)
     with pytest.raises(StoreTooNew, match="lmdb"):
         StoreDirectory(str(tmp_path))
 
