@@ -173,6 +173,22 @@ SETTINGS: Final = (
         " are several data groups; 0: never.",
     ),
     ClusterSetting(
+        "check_interval",
+        "duration",
+        "1d",
+        0,
+        3650 * _DAY_MS,
+        "How often replicas, checksums and indexes are checked in the background; 0: never.",
+    ),
+    ClusterSetting(
+        "check_cpu_percent",
+        "integer",
+        "5",
+        1,
+        100,
+        "Share of a core that the background check may use in any process.",
+    ),
+    ClusterSetting(
         "read_only",
         "bool",
         "off",

@@ -35,6 +35,7 @@ CHANGED_KEYS: Final = 23
 CHANGED_KEYS_HERE: Final = 24
 NOTIFY_LAST: Final = 25
 NOTIFY_LAST_HERE: Final = 26
+CHECK: Final = 30
 QUESTION: Final = 111
 
 # Streams.
@@ -69,6 +70,7 @@ METHOD_NAMES: Final = {
     CHANGED_KEYS_HERE: "changed keys here",
     NOTIFY_LAST: "notify last",
     NOTIFY_LAST_HERE: "notify last here",
+    CHECK: "check",
     QUESTION: "question",
 }
 STREAM_NAMES: Final = {EXECUTE: "execute", SNAPSHOT: "snapshot", EXECUTE_AT_HOME: "execute at home"}

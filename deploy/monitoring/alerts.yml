@@ -62,6 +62,37 @@ groups:
           action: >-
             Its peers repair it. Check that node's disk and memory; if the alert stays, start the
             nodes that are down.
+      - alert: NodedbReplicaDiffers
+        expr: max by (job) (nodedb_check_findings{kind=~"replacing|not replaced"}) > 0
+        labels: {severity: warn}
+        annotations:
+          summary: a replica differs from the majority, or is damaged
+          action: >-
+            It is being replaced by a copy of a healthy one; CHECK CLUSTER REPLICAS WAIT waits for
+            that. Examine that machine's disk and memory.
+      - alert: NodedbReplicasDisagree
+        expr: max by (job) (nodedb_check_findings{kind="no majority"}) > 0
+        labels: {severity: page}
+        annotations:
+          summary: replicas differ, and no majority agrees, so none is replaced
+          action: >-
+            Start the replicas that are down, and run CHECK CLUSTER. If there is still no majority,
+            forget the node that you distrust, or restore from a backup.
+      - alert: NodedbDamageWithoutCopy
+        expr: max by (job) (nodedb_check_findings{kind="damaged"}) > 0
+        labels: {severity: page}
+        annotations:
+          summary: stored data is damaged, and no replica has a healthy copy
+          action: >-
+            No other replica has a healthy copy. Run REINDEX for an index; restore a table from a
+            backup.
+      - alert: NodedbIndexWrong
+        expr: max by (job) (nodedb_check_findings{kind="wrong index"}) > 0
+        labels: {severity: page}
+        annotations:
+          summary: an index does not match its table; nodedb_internal.checks names it
+          action: >-
+            Run REINDEX, then CHECK CLUSTER INDEXES.
       - alert: NodedbMemberDead
         expr: max by (job, liveness) (nodedb_swim_members{liveness="dead"}) > 0
         for: 5m

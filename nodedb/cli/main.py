@@ -44,6 +44,7 @@ _MODULES: Final = {
     "restore": "backup.restore",
     "import": "importer.command",
     "doctor": "doctor.command",
+    "check": "check",
     "debug": "debug",
     "workload": "workload.command",
     "reset-password": "reset_password",

@@ -5,6 +5,7 @@
 * ``vectors`` keeps vector graphs in worker processes, for nearest-neighbour searches.
 * ``index_build`` builds indexes while writers continue.
 * ``redistribution`` copies a table into a storage with another distribution in the same way.
+* ``checks`` compares replicas with each other, and indexes with their tables.
 
 The stored rows remain the only source of truth. Columnar copies and graphs are caches that can be
 dropped and rebuilt. These packages read rows through ``nodedb.txn``, and do not import sessions.

@@ -91,7 +91,7 @@ if TYPE_CHECKING:
 RECHECKED_KEYS_MAX: Final = 1 << 15
 RECHECKED_BYTES_MAX: Final = 16 << 20
 """Looking over a longer range for new versions would keep others waiting."""
-_STATE_KEY: Final = b"group-state"
+STATE_KEY: Final = b"group-state"
 _PREPARED: Final = b"prepared/"
 _write_key: Final = itemgetter(1)
 _write_payload: Final = itemgetter(2)
@@ -188,7 +188,7 @@ class DataGroup:
         self.prepared = {int.from_bytes(key[len(_PREPARED) :], "big") for key, _ in found}
         self.chunks.load()
         self.staged.load()
-        saved = self._meta.get(_STATE_KEY)
+        saved = self._meta.get(STATE_KEY)
         if saved is None:
             return
         state = msgspec.msgpack.decode(saved, type=SavedGroup)
@@ -229,7 +229,7 @@ class DataGroup:
             without_unused_homes(self.vshard_bytes),
             self.clearing,
         )
-        self._meta.put(_STATE_KEY, msgspec.msgpack.encode(state))
+        self._meta.put(STATE_KEY, msgspec.msgpack.encode(state))
 
     # Applying
 

@@ -80,6 +80,12 @@ def first_key(timestamp: int) -> bytes:
     return timestamp.to_bytes(TIMESTAMP_BYTES, "big")
 
 
+def index_of_entry(key: bytes) -> bytes:
+    """Return the prefix of the row that an entry in the meta space is about."""
+    start = len(_ENTRIES) + _SECTION.stop
+    return key[start : start + PREFIX.size]
+
+
 def section_of(old: bytes, new: bytes) -> bytes:
     """Return where the change of a row belongs; b"" is no row."""
     return UPDATED if old and new else DELETED if old else INSERTED

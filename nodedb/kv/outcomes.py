@@ -53,7 +53,7 @@ _DECISION: Final = b"decision/"
 _APPLYING: Final = b"applying/"
 _FLOOR: Final = b"outcome-floor"
 _FENCE: Final = b"coordinator-fence"
-_USED: Final = b"outcomes-used"
+USED_KEY: Final = b"outcomes-used"
 RECENT_MAX: Final = 100_000
 """How many outcomes of finished transactions are remembered."""
 STEP_WRITES: Final = 512
@@ -144,7 +144,7 @@ class TransactionRecords:
         self.floor = 0 if saved is None else int.from_bytes(saved, "big")
         saved = self._meta.get(_FENCE)
         self.fence = 0 if saved is None else int.from_bytes(saved, "big")
-        saved = self._meta.get(_USED)
+        saved = self._meta.get(USED_KEY)
         self.is_used = saved is not None
         self.used_since = int.from_bytes(saved or b"", "big")
         self.vshard_fences.load()
@@ -211,7 +211,7 @@ class TransactionRecords:
         """
         if not self.is_used:
             self.is_used, self.used_since = True, last_timestamp
-            self._meta.put(_USED, last_timestamp.to_bytes(8, "big"))
+            self._meta.put(USED_KEY, last_timestamp.to_bytes(8, "big"))
         match value:
             case CommitSteps():
                 return self._apply_steps(value.steps)

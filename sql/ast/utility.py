@@ -417,6 +417,14 @@ class Rebalance(Node, frozen=True):
     span: Span = NO_SPAN
 
 
+class CheckCluster(Node, frozen=True):
+    """``CHECK CLUSTER [REPLICAS | INDEXES] [WAIT]``; ``waits``: until the repairs have ended."""
+
+    scope: Literal["all", "replicas", "indexes"]
+    waits: bool
+    span: Span = NO_SPAN
+
+
 class Do(Node, frozen=True):
     """``DO [LANGUAGE name] 'source'``; ``source_span`` is the constant's, with its quotes."""
 
@@ -479,6 +487,7 @@ UtilityStatement = Union[
     ResizeGroup,
     KillConnection,
     Rebalance,
+    CheckCluster,
     Do,
     CallProcedure,
     EmptyStatement,

@@ -1,10 +1,11 @@
-"""What operators write: ALTER CLUSTER, ALTER NODE n, ALTER GROUP n, CANCEL MIGRATION, REBALANCE."""
+"""What operators write: ALTER CLUSTER, NODE and GROUP, CHECK CLUSTER, REBALANCE and the like."""
 
 from typing import Final, Literal
 
 from sql.ast.utility import (
     AlterCluster,
     AlterVshards,
+    CheckCluster,
     KillConnection,
     MoveNode,
     Rebalance,
@@ -78,6 +79,16 @@ class ClusterParser(RoleParser):
         elif not self.accept_word("split"):
             raise self.unexpected()
         return ResizeGroup(group_id, target, self.span(start))
+
+    def parse_check_cluster(self, start: int) -> CheckCluster:
+        """Finish CHECK CLUSTER."""
+        scope: Literal["all", "replicas", "indexes"] = "all"
+        if self.accept_word("replicas"):
+            scope = "replicas"
+        elif self.accept("indexes"):
+            scope = "indexes"
+        waits = scope != "indexes" and self.accept_word("wait")
+        return CheckCluster(scope, waits, self.span(start))
 
     def _vshard_range(self) -> tuple[int, int]:
         at = self.pos

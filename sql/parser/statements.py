@@ -205,6 +205,7 @@ _PRODUCTIONS: Final[Productions] = {
     **routines.PRODUCTIONS,
     **schedules.PRODUCTIONS,
     "alter large object": Parser.parse_alter_large_object,
+    "check cluster": Parser.parse_check_cluster,
     **collections.PRODUCTIONS,
     **enums.PRODUCTIONS,
     **extensions.PRODUCTIONS,

@@ -20,6 +20,7 @@ _TAGS: Final[dict[type, str]] = {
     u.AlterSystem: "ALTER SYSTEM",
     u.AlterVshards: "ALTER CLUSTER",
     u.CallProcedure: "CALL",
+    u.CheckCluster: "CHECK CLUSTER",
     u.CloseCursor: "CLOSE CURSOR",
     u.CommitStatement: "COMMIT",
     u.CreateFromPrepared: "CREATE TABLE AS",

@@ -254,6 +254,17 @@ INTERNAL_VIEWS: Final[dict[str, Columns]] = {
         ("summary", TEXT),
         ("action", TEXT),
     ),
+    "checks": (
+        ("subject", TEXT),
+        ("group_id", INT8),
+        ("node_id", INT8),
+        ("status", TEXT),
+        ("detail", TEXT),
+        ("action", TEXT),
+        ("keys", INT8),
+        ("seconds", FLOAT8),
+        ("ended_at", TIMESTAMPTZ),
+    ),
     "node_settings": (
         ("node_id", INT8),
         ("name", TEXT),

@@ -58,6 +58,10 @@ CASES = {
         "nodedb_replicas_withdrawn": steady(0),
         'nodedb_replica_repairs_total{outcome="mended"}': growing(0, 1),
     },
+    "NodedbReplicaDiffers": {'nodedb_check_findings{kind="replacing"}': phases(0, 1)},
+    "NodedbReplicasDisagree": {'nodedb_check_findings{kind="no majority"}': phases(0, 1)},
+    "NodedbDamageWithoutCopy": {'nodedb_check_findings{kind="damaged"}': phases(0, 1)},
+    "NodedbIndexWrong": {'nodedb_check_findings{kind="wrong index"}': phases(0, 2)},
     "NodedbMemberDead": {
         'nodedb_swim_members{liveness="dead"}': phases(0, 1),
         'nodedb_swim_members{liveness="alive"}': steady(2),

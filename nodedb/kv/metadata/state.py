@@ -47,8 +47,9 @@ if TYPE_CHECKING:
 
 OUTCOMES_MAX: Final = 1000
 """How many of the newest entries have their outcome remembered."""
+DESCRIPTORS_SPACE: Final = "metadata.descriptors"
 _STATE_KEY: Final = b"metadata-state"
-_CLUSTER_KEY: Final = b"cluster-state"
+CLUSTER_KEY: Final = b"cluster-state"
 _decoder: Final = msgspec.msgpack.Decoder(AnyDescriptor)
 
 
@@ -61,7 +62,7 @@ class _State(msgspec.Struct, array_like=True):
 
 def stored_cluster(engine: Engine) -> ClusterState:
     """Return what the cluster had agreed on when the engine last committed."""
-    return ClusterState.decode(engine.space("metadata.state").get(_CLUSTER_KEY) or b"")
+    return ClusterState.decode(engine.space("metadata.state").get(CLUSTER_KEY) or b"")
 
 
 class MetadataState:
@@ -95,14 +96,14 @@ class MetadataState:
         return self._needed_at.get(relation_id, self._loaded_at) > schema_version
 
     def _open_spaces(self) -> None:
-        self._descriptors = self._engine.space("metadata.descriptors")
+        self._descriptors = self._engine.space(DESCRIPTORS_SPACE)
         self._meta = self._engine.space("metadata.state")
         self.audit = Audit(self._engine)
         self.changed = ChangeTimes(self._engine)
         self.past = PastChanges(self._meta)
 
     def _load(self) -> None:
-        self.cluster = ClusterState.decode(self._meta.get(_CLUSTER_KEY) or b"")
+        self.cluster = ClusterState.decode(self._meta.get(CLUSTER_KEY) or b"")
         self._is_cluster_saved = True
         self.schedules = {}
         saved = self._meta.get(_STATE_KEY)
@@ -149,7 +150,7 @@ class MetadataState:
         )
         self._meta.put(_STATE_KEY, msgspec.msgpack.encode(state))
         if not self._is_cluster_saved:
-            self._meta.put(_CLUSTER_KEY, self.cluster.encode())
+            self._meta.put(CLUSTER_KEY, self.cluster.encode())
             self._is_cluster_saved = True
 
     def outcome(self, index: int) -> Outcome | None:

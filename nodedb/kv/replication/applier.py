@@ -162,7 +162,8 @@ class Applier:
                 replica, upto = queue.popleft()
                 if replica.group_id not in sliced and not replica.is_torn:
                     try:
-                        self._apply_replica(replica, upto, done, overwritten)
+                        apply = self._apply_with_stops if replica.stops else self._apply_replica
+                        apply(replica, upto, done, overwritten)
                     except DamagedValue as damage:
                         if not self._on_damage(damage):
                             raise
@@ -181,6 +182,21 @@ class Applier:
     def is_due(self) -> bool:
         """Tell whether ``apply_committed`` has something to do."""
         return bool(self.committed) and (not self._sliced or self.are_groups_independent)
+
+    def _apply_with_stops(
+        self,
+        replica: Replica,
+        upto: int,
+        done: list[tuple[Waiter[int], int]],
+        overwritten: list[Waiter[int]],
+    ) -> None:
+        """Do as ``_apply_replica``, and make the calls of the replica's ``stops`` on the way."""
+        for index in sorted({upto, *(stop for stop in replica.stops if stop < upto)}):
+            self._apply_replica(replica, index, done, overwritten)
+            if replica.group_id in self._sliced:
+                return
+            for call in replica.stops.pop(index, ()):
+                call()
 
     def _apply_replica(
         self,

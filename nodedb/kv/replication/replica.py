@@ -18,7 +18,7 @@ from cluster.raft.message import Configuration, Entry, HardState
 from nodedb.kv.replication.proposal_outcomes import leave_unknown
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Callable, Iterator, Sequence
 
     from cluster.raft.core import RaftCore
     from nodedb.kv.replication.proposal import Proposed
@@ -69,6 +69,7 @@ class Replica:
         "meta",
         "proposed",
         "reads",
+        "stops",
         "was_leader",
         "withdrawal",
     )
@@ -91,6 +92,8 @@ class Replica:
         """
         self.reads: list[tuple[int, Waiter[bool]]] = []
         """Confirmed reads, and the index that must be applied before they are served."""
+        self.stops: dict[int, list[Callable[[], None]]] = {}
+        """What is to be called once an index is applied or passed, before the next entry is."""
         self.was_leader = core.is_leader
         self.is_installing = False
         """Its state is about to be replaced by a snapshot: nothing is applied meanwhile."""

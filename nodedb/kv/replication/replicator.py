@@ -698,6 +698,11 @@ class Replicator:
     # The engine's commits
 
     @property
+    def engine(self) -> Engine:
+        """The engine that holds the replicas."""
+        return self._engine
+
+    @property
     def commit_count(self) -> int:
         """How often the engine was committed."""
         return self.applier.commit_count

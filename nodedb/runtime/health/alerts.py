@@ -86,6 +86,22 @@ ALERTS: Final[dict[str, tuple[AlertSeverity, str]]] = {
         "Its peers repair it. Check that node's disk and memory; if the alert stays, start the "
         "nodes that are down.",
     ),
+    "NodedbReplicaDiffers": (
+        "warn",
+        "It is being replaced by a copy of a healthy one; CHECK CLUSTER REPLICAS WAIT waits for "
+        "that. Examine that machine's disk and memory.",
+    ),
+    "NodedbReplicasDisagree": (
+        "page",
+        "Start the replicas that are down, and run CHECK CLUSTER. If there is still no majority, "
+        "forget the node that you distrust, or restore from a backup.",
+    ),
+    "NodedbDamageWithoutCopy": (
+        "page",
+        "No other replica has a healthy copy. Run REINDEX for an index; restore a table from a "
+        "backup.",
+    ),
+    "NodedbIndexWrong": ("page", "Run REINDEX, then CHECK CLUSTER INDEXES."),
     "NodedbTimestampsLead": ("warn", "Its clock was set back, or is slow. Set it right."),
     "NodedbClockOffset": ("warn", "Have NTP keep the clocks of all nodes."),
 }

@@ -37,6 +37,8 @@ def join_sessions(
     sessions.cluster = member.view
     member.repairs.report_to(sessions.alerts, sessions.events)
     sessions.propose_metadata = member.propose_metadata
+    sessions.checker.calls.attach(member.transport, member.address_of)
+    sessions.checker.repairs = member.repairs
     sessions.stale_reads.source = member.follower_reads
     sessions.stale_reads.reach_newest_by(member.newest_reads)
     sessions.forward_by(member.serving, member.transport)

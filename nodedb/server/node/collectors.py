@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from nodedb.server.metrics import cluster
 from nodedb.server.metrics.backups import collect_backups
+from nodedb.server.metrics.checks import collect_checks
 from nodedb.server.metrics.columns import collect_columns
 from nodedb.server.metrics.logins import collect_logins
 from nodedb.server.metrics.memory import collect_memory
@@ -52,6 +53,7 @@ def add_collectors(
     metrics.add("vectors", lambda: collect_vectors(graphs))
     metrics.add("schedules", lambda: collect_schedules(scheduler))
     metrics.add("backups", lambda: collect_backups(scheduler.backups, sessions.backups))
+    metrics.add("checks", lambda: collect_checks(sessions.checker))
     metrics.add("sql", lambda: collect_sql(sessions))
     metrics.add("storage", lambda: collect_storage(sessions.transactions))
     metrics.add("wal", lambda: collect_wal(wal, disk_space))

@@ -58,6 +58,7 @@ from nodedb.runtime.memory import (
 )
 from nodedb.runtime.tasks import LoopTimers, loop_result
 from nodedb.runtime.tracing import Tracer
+from nodedb.server.cron.checks import BackgroundChecks
 from nodedb.server.cron.outgrown_tables import OutgrownTables
 from nodedb.server.cron.scheduler import Scheduler
 from nodedb.server.cron.side_storages import SideStorages
@@ -252,6 +253,8 @@ class NodeServer:
         self.sessions.load.run()
         self._scheduler.backups.run()
         self.sessions.auto_analyze.run()
+        self._checks = BackgroundChecks(self.sessions)
+        self._checks.run()
         SideStorages(self.sessions, self.data.collections[0].unneeded_until).run()
         if self._member is not None:
             OutgrownTables(self.sessions).run()
@@ -684,6 +687,7 @@ class NodeServer:
         """Everything that still has to be said, after the drain."""
         self._monitor.stop(self._drain.progress().reason, self._fatal or self._exit_reason)
         self.sessions.auto_analyze.stop()
+        self._checks.stop()
         self._scheduler.stop()
         if self._fatal is None:
             self.sessions.schema_changes.stop()

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final, Generic, Protocol, TypeVar
 from cluster.ids import METADATA_GROUP
 from cluster.metadata.command import encode_command
 from nodedb.backup.status import BackupBoard
+from nodedb.derived.checks.checker import Checker, CheckServices
 from nodedb.derived.feed.slots import Slots
 from nodedb.derived.feed.source import JournalSource
 from nodedb.derived.index_build.build import BuildServices
@@ -137,6 +138,7 @@ class NodeServices(Generic[SessionT]):
         "alerts",
         "allocate_id",
         "backups",
+        "checker",
         "clock",
         "cluster",
         "cluster_secret",
@@ -296,6 +298,21 @@ class NodeServices(Generic[SessionT]):
                 self.background_routines,
             ),
             self.take_process_id,
+        )
+        self.checker = Checker(
+            node_id,
+            CheckServices(
+                transactions,
+                metadata,
+                clock,
+                timers,
+                self.alerts,
+                self.events,
+                lambda group_id: self.cluster.leader_of_group(group_id),  # noqa: PLW0108  it is replaced
+                self._access_of,
+                self.background_routines,
+                self.take_process_id,
+            ),
         )
 
     async def _propose_here(self, command: Command) -> int:

@@ -16,7 +16,7 @@ from nodedb.session.context.api import Result, ResultColumn
 from nodedb.session.context.prepared import Portal, PreparedStatement
 from nodedb.session.execution import admission, as_of, constraints, cursors, plan_log, preparing
 from nodedb.session.statements import maintenance
-from nodedb.session.statements.admin import cluster_settings, leaving, rebalancing
+from nodedb.session.statements.admin import checking, cluster_settings, leaving, rebalancing
 from nodedb.session.statements.admin.alter_system import alter_system
 from nodedb.session.statements.arguments import evaluate_arguments, explain_columns, filled_in
 from nodedb.session.statements.copy import copying
@@ -185,6 +185,10 @@ async def execute_utility(  # one case per statement
             return await rebalancing.rebalance(
                 session, statement, in_multi_statement=in_multi_statement
             )
+        case u.CheckCluster():
+            return await checking.check_cluster(
+                session, statement, in_multi_statement=in_multi_statement
+            )
         case u.Do() | u.CallProcedure():
             raise AssertionError("programs are run by nodedb.session.running")
         case u.EmptyStatement():
@@ -219,6 +223,8 @@ def columns_of(
         return cluster_rows.columns(statement)
     if isinstance(statement, u.Rebalance):
         return rebalancing.COLUMNS
+    if isinstance(statement, u.CheckCluster):
+        return checking.COLUMNS
     return None
 
 

@@ -23,6 +23,7 @@ CHECKED_ALERTS: Final = frozenset(
         *("ConnectionsNearLimit", "DescriptorsNearLimit", "MemoryShort", "StarvedOfCpu"),
         *("CertificateExpires", "CertificateExpiresNow", "CertificateRefused"),
         *("LockWaitLong", "TransactionLong", "BackupFailed", "BackupOverdue", "ArchiveBehind"),
+        *("ReplicaDiffers", "ReplicasDisagree", "DamageWithoutCopy", "IndexWrong"),
     )
 )
 """Those whose cause a check of its own names."""
@@ -93,6 +94,16 @@ def certificate_refused(
         directory = directories.get(found.node_id)
         listing = f"nodedb cert list --certs-dir {shlex.quote(directory)}" if directory else ""
         yield found._replace(command=listing)
+
+
+@CHECKS.add
+def check_failed(
+    cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
+) -> Iterator[DoctorFinding]:
+    """Find replicas that differ or are damaged, and wrong indexes, as the last check saw them."""
+    listing = sql_command(facts, "SELECT * FROM nodedb_internal.checks")
+    for name in ("ReplicaDiffers", "ReplicasDisagree", "DamageWithoutCopy", "IndexWrong"):
+        yield from _alerts(cluster, f"Nodedb{name}", listing)
 
 
 @CHECKS.add

@@ -17,6 +17,7 @@ from cluster.metadata.settings import SETTINGS, bounds_text
 from nodedb.session.context.api import Result, ResultColumn
 from nodedb.session.context.cluster_view import machines_of
 from nodedb.session.statements.admin.asking import of_clients_node
+from nodedb.session.statements.admin.checking import check_rows
 from nodedb.session.statements.admin.home_names import home_names
 from nodedb.session.statements.admin.node_reports import may_monitor
 from nodedb.session.statements.admin.range_rows import range_rows
@@ -454,6 +455,7 @@ _ROWS: Final[dict[str, Callable[[Any], list[Row]]]] = {
     "outdated_indexes": object_rows.outdated_index_rows,
     "table_distributions": distribution_rows,
     "routing": _routing,
+    "checks": check_rows,
     "settings": _settings,
 }
 _GATHERED: Final[dict[str, Callable[[Any], Awaitable[list[Row]]]]] = {
