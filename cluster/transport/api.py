@@ -77,6 +77,9 @@ class PeerHealth(NamedTuple):
     is_connected: bool = False
     queue_bytes: int = 0
     dropped_count: int = 0  # messages that were not accepted, or lost with a connection
+    via: str = ""  # the relay's address, while the connection takes a detour
+    detour_seconds: float = 0.0  # for how long it has
+    silent_seconds: float = 0.0  # for how long the peer has not answered on any route
 
 
 class HandshakeRefusal(NamedTuple):

@@ -99,6 +99,7 @@ class PeerConnection:
         self.socket_address = "an unknown address"
         self.is_over = False
         self.is_heard = False  # anything at all
+        self.is_relayed = False  # it takes a detour
         self._owner = owner
         self._waiting_session = session
         self._on_outcome: Callable[[Exception | None], None] | None = on_outcome
@@ -251,7 +252,8 @@ class PeerConnection:
                 self._refuse(refused)
                 return
             peer = handshake.peer
-            if self.link is None and peer is not None and self._owner.is_cut(peer.address):
+            is_direct = self.link is None and not self.is_relayed
+            if is_direct and peer is not None and self._owner.is_cut(peer.address):
                 self._is_mute = True
                 return
             self._send_step(step)

@@ -28,6 +28,8 @@ from cluster.transport.certificate import CertificateInfo, is_node_certificate, 
 from cluster.transport.config import FRAME_BYTES_MAX, LocalIdentity, TransportSettings
 from cluster.transport.connection import ChannelSecurity, PeerConnection
 from cluster.transport.credentials.driver import load_credentials
+from cluster.transport.detours.driver import HANDSHAKE_ROUND_TRIPS, SILENCE, Detours
+from cluster.transport.detours.tunnel import Tunnel
 from cluster.transport.environment import Counters
 from cluster.transport.frame import ENVELOPE_VERSION, HELLO, REFUSED, encode_frame
 from cluster.transport.handshake import (
@@ -39,6 +41,7 @@ from cluster.transport.handshake import (
     write_reason,
 )
 from cluster.transport.link import Link
+from cluster.transport.methods import FIND_DETOUR, RELAY
 from cluster.transport.refusal import Refusals, tls_sentence
 from cluster.transport.runner import HandlerRun
 from cluster.transport.session import PeerSession
@@ -46,7 +49,8 @@ from cluster.transport.session import PeerSession
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
 
-    from cluster.transport.api import Duplex, DuplexOwner
+    from cluster.transport.api import Duplex, DuplexOwner, Stream
+    from cluster.transport.connection import Socket
     from cluster.transport.credentials.driver import Credentials
     from cluster.transport.faults import FaultPolicy
     from cluster.transport.stream import StreamEnd
@@ -64,6 +68,8 @@ _CLOSED: Final = "this node's transport was closed"
 _NO_TLS: Final = "what the peer says is not TLS (does it run with --insecure?)"
 _TLS_ONLY: Final = "this node speaks TLS only: it needs certificates (see nodedb cert)"
 _RESTARTED: Final = "the peer has restarted"
+_BROKEN_LINK: Final = "the link is silent, though the peer answers others"
+_RETURN_INTERVALS: Final = 2
 
 
 class TcpTransport:
@@ -82,6 +88,7 @@ class TcpTransport:
         admit: Callable[[Peer], str] = lambda _peer: "",
         faults: FaultPolicy | None = None,
         now: Callable[[], float] = time.monotonic,
+        credentials: Credentials | None = None,
     ) -> None:
         if problems := settings.faults():
             raise ValueError("; ".join(problems))
@@ -98,7 +105,7 @@ class TcpTransport:
         self.loop: Any = None  # the event loop, from start on
         self.connections: dict[_SocketConnection, None] = {}  # a dict, because it keeps the order
         self.accepted: dict[tuple[int, str, str], PeerConnection] = {}
-        self.credentials = self.read_credentials()
+        self.credentials = credentials or self.read_credentials()
         self._pins: dict[int, str] = {}
         self._links: dict[str, Link] = {}
         self._refusals = Refusals()
@@ -109,6 +116,9 @@ class TcpTransport:
         self._sweep_timer: asyncio.TimerHandle | None = None
         self._dial_count = 0
         self._is_closed = False
+        self._detours = Detours(self, self._links)
+        self.on_call(FIND_DETOUR, self._detours.on_search)
+        self.on_stream(RELAY, self._detours.on_relay)
 
     # Starting and stopping.
 
@@ -125,6 +135,17 @@ class TcpTransport:
         if self.credentials is None and not (self.settings.secret and host == "127.0.0.1"):
             _LOGGER.warning("INSECURE: nodes speak without encryption on %s", self.identity.address)
         return bound
+
+    def messenger(self) -> TcpTransport:
+        """Return a transport for the calling thread's event loop, which can only send messages.
+
+        It does not listen, and has no node id: peers must not take its connections for this one's.
+        """
+        identity = LocalIdentity(cluster_id=self.identity.cluster_id)
+        made = TcpTransport(identity, self.settings, now=self.now, credentials=self.credentials)
+        made.loop = asyncio.get_running_loop()
+        made.set_pins(self._pins)
+        return made
 
     async def close(self) -> None:
         """End everything: calls and streams fail, handlers that run in tasks are cancelled."""
@@ -222,6 +243,7 @@ class TcpTransport:
         session = link.session
         if session is None:
             _check_length(payload)
+            link.wanted_at = self.now()
             # What cannot leave soon is stale when it could: it is dropped, and its owner repeats.
             if link.wait_seconds(self.now()) or not link.breaker.may_try(self.now()):
                 link.dropped_count += 1
@@ -329,7 +351,8 @@ class TcpTransport:
     def on_accepted(self, connection: PeerConnection, peer: Peer, target: str) -> PeerSession:
         """Take an accepted connection whose peer has proved itself; returns its session."""
         self._entering.pop(connection, None)
-        session = PeerSession(self, peer.address or connection.socket_address, is_dialler=False)
+        address = peer.address or connection.socket_address
+        session = PeerSession(self, address, is_dialler=False, is_relayed=connection.is_relayed)
         key = (peer.node_id, peer.address, target)
         other = self.accepted.get(key)
         if other is None or other.peer is None:
@@ -340,6 +363,8 @@ class TcpTransport:
         elif connection.peer_serial >= other.peer_serial:
             self.accepted[key] = connection
             other.supersede()
+            if connection.is_relayed:
+                other.abort(_BROKEN_LINK)  # The peer has ended it, but that cannot arrive.
         else:
             # Begun before the other one and done after it: the peer has put it away meanwhile.
             session.is_superseded = True
@@ -380,9 +405,12 @@ class TcpTransport:
             session.lose(reason)
             is_news = False
         if is_news and not self._is_closed:
-            _LOGGER.info("connection with %s ended: %s", session.address, reason)
-            for handler in self._lost_handlers:
-                handler(session.address)
+            self._tell_lost(session.address, reason)
+
+    def _tell_lost(self, address: str, reason: str) -> None:
+        _LOGGER.info("connection with %s ended: %s", address, reason)
+        for handler in self._lost_handlers:
+            handler(address)
 
     def enter(self, connection: PeerConnection) -> None:
         """Take an accepted connection, in the place of the oldest that has proved nothing.
@@ -392,6 +420,60 @@ class TcpTransport:
         if len(self._entering) >= self.settings.handshakes_max:
             next(iter(self._entering)).abort("too many handshakes are under way")
         self._entering[connection] = None
+
+    # detours.driver.DetourHost
+
+    def accepted_from(self, address: str) -> list[PeerSession]:
+        """Return the connections that a peer has dialled."""
+        sessions = (each.session for each in self.accepted.values())
+        return [each for each in sessions if each is not None and each.address == address]
+
+    def redial(self, link: Link, via: str) -> None:
+        """End a link's connection, and dial it through a relay; or directly, for ""."""
+        old = link.put_away()
+        link.on_evidence(self.now())
+        if via:
+            link.begin_detour(via, self.now())
+        self._dial(link)  # First, so that whoever hears of the loss finds the new one.
+        if old is not None:
+            was_connected = old.is_connected
+            for connection in [each for each in self.connections if each.session is old]:
+                connection.abort(_BROKEN_LINK)
+            old.lose(_BROKEN_LINK)
+            if was_connected:
+                self._tell_lost(link.address, _BROKEN_LINK)
+
+    async def dial_directly(self, link: Link) -> bool:
+        """Try to replace a link's detour by a direct connection, and tell whether that worked."""
+        detour, via = link.session, link.via
+        if detour is None or not via:
+            return False
+        seconds = _RETURN_INTERVALS * self.settings.ping_interval_seconds
+        seconds += HANDSHAKE_ROUND_TRIPS * (detour.round_trip_seconds or 0.0)
+        session = self._new_session(link, "")
+        connection, error = await self._establish(link, session, "", seconds)
+        if error is not None:
+            session.lose(_dial_sentence(error))
+        if link.session is not detour:
+            return False
+        if not session.lost_by:
+            link.end_detour(session, self.now())
+        elif connection.peer is not None:
+            # The peer may have accepted it, and then drops the messages of the older connection.
+            link.put_away()
+            link.via = via
+            self._dial(link)
+        return not session.lost_by
+
+    async def accept_tunnel(self, stream: Stream) -> None:
+        """Accept the connection that a stream carries, and return when it has ended."""
+        await self._begin_tunnel(_SocketConnection(self), stream)
+
+    def _begin_tunnel(self, connection: _SocketConnection, stream: Stream) -> asyncio.Task[Any]:
+        tunnel = Tunnel(stream, connection, self.loop, self.spawn)
+        connection.is_relayed = True
+        connection.begin(tunnel)
+        return self.spawn(tunnel.read())
 
     # The rest.
 
@@ -406,29 +488,53 @@ class TcpTransport:
             return link.session
         if self._is_closed:
             raise PeerUnavailable(f"{address}: {_CLOSED}")
+        link.wanted_at = self.now()
         if not link.breaker.may_try(self.now()):
             raise PeerUnavailable(f"{address}: circuit breaker is open: {link.last_error}")
         return self._dial(link)
 
-    def _dial(self, link: Link) -> PeerSession:
-        assert self.loop is not None, "not started"
+    def _new_session(self, link: Link, via: str) -> PeerSession:
         session = PeerSession(
-            self, link.address, is_dialler=True, on_silent_call=lambda: self._on_silent_call(link)
+            self,
+            link.address,
+            is_dialler=True,
+            is_relayed=bool(via),
+            on_silent_call=lambda: self._on_silent_call(link),
         )
         self._dial_count += 1
         session.serial = self._dial_count
-        link.session = session
+        return session
+
+    def _dial(self, link: Link) -> PeerSession:
+        assert self.loop is not None, "not started"
+        session = link.session = self._new_session(link, link.via)
         if self._is_closed:
             link.put_away()
             session.lose(_CLOSED)
         else:
-            self.spawn(self._connect(link, session, link.wait_seconds(self.now())))
+            self.spawn(self._connect(link, session, link.via, link.wait_seconds(self.now())))
         return session
 
-    async def _connect(self, link: Link, session: PeerSession, wait_seconds: float) -> None:
+    async def _connect(
+        self, link: Link, session: PeerSession, via: str, wait_seconds: float
+    ) -> None:
         """Make a session's connection, or let the session fail."""
         if wait_seconds:
             await asyncio.sleep(wait_seconds)
+        seconds = self.settings.rpc_timeout_seconds
+        connection, error = await self._establish(link, session, via, seconds)
+        if error is None:
+            return
+        if link.session is session:
+            link.is_refused = connection.is_heard and not isinstance(error, TimeoutError)
+            link.on_failed(self.now(), _dial_sentence(error))
+        else:
+            session.lose(_dial_sentence(error))
+
+    async def _establish(
+        self, link: Link, session: PeerSession, via: str, seconds: float
+    ) -> tuple[PeerConnection, Exception | None]:
+        """Dial for a session, and return the connection and why it has failed, if it has."""
         outcome: asyncio.Future[Exception | None] = self.loop.create_future()
 
         def decide(error: Exception | None) -> None:
@@ -436,27 +542,24 @@ class TcpTransport:
                 outcome.set_result(error)
 
         connection = _SocketConnection(self, link, session, decide)
-        timeout = self.settings.rpc_timeout_seconds
         error: Exception | None
         try:
-            async with asyncio.timeout(timeout):
-                await self._open(connection, link.address)
+            async with asyncio.timeout(seconds):
+                await self._open(connection, link.address, via)
                 error = await outcome
         except TimeoutError:
             what = "handshake" if connection.is_heard else "answer"
-            error = ConnectionError(f"no {what} within {timeout:g} s")
-        except (OSError, ValueError) as caught:
+            error = TimeoutError(f"no {what} within {seconds:g} s")
+        except (OSError, ValueError, PeerUnavailable) as caught:
             error = caught
-        if error is None:
-            return
-        reason = _dial_sentence(error)
-        connection.abort(reason)
-        if link.session is session:
-            link.on_failed(self.now(), reason)
-        else:
-            session.lose(reason)
+        if error is not None:
+            connection.abort(_dial_sentence(error))
+        return connection, error
 
-    async def _open(self, connection: _SocketConnection, address: str) -> None:
+    async def _open(self, connection: _SocketConnection, address: str, via: str) -> None:
+        if via:
+            self._begin_tunnel(connection, await self._detours.open(via, address))
+            return
         if self.is_cut(address):
             await self.loop.create_future()  # a partition answers nothing, not even a refusal
         host, port = split_address(address)
@@ -479,6 +582,13 @@ class TcpTransport:
                 self.on_evidence(accepted.session.address)
         for connection in list(self.connections):
             connection.on_interval()
+        if len(self._links) > 1:  # A detour needs a third node.
+            self._detours.mark()
+            self.later(SILENCE * self.settings.ping_interval_seconds, self._look_for_detours)
+
+    def _look_for_detours(self) -> None:
+        if not self._is_closed:
+            self._detours.look(self.now())
 
 
 def _check_length(payload: bytes) -> None:
@@ -513,7 +623,7 @@ class _TlsSocket:
     the accepting side, and differ in when they begin to read.
     """
 
-    def __init__(self, below: asyncio.Transport, context: ssl.SSLContext, target: str) -> None:
+    def __init__(self, below: Socket, context: ssl.SSLContext, target: str) -> None:
         self.is_established = False
         self.buffer = memoryview(bytearray(_TLS_READ_BYTES))
         self._below = below
@@ -621,14 +731,18 @@ class _SocketConnection(PeerConnection, asyncio.BufferedProtocol):
     # asyncio.BufferedProtocol
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        owner = self._owner
         stream = cast("asyncio.Transport", transport)
-        self.socket = stream
-        owner.connections[self] = None
         peer = stream.get_extra_info("peername")
         if peer:
             self.socket_address = peer[0]  # the port says nothing, and differs each time
         _set_up(stream)
+        self.begin(stream)
+
+    def begin(self, stream: Socket) -> None:
+        """Begin TLS and the handshake, on a socket or in a tunnel."""
+        owner = self._owner
+        self.socket = stream
+        owner.connections[self] = None
         if self.link is None:
             self.limit_handshake()
             owner.enter(self)

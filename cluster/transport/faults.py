@@ -4,7 +4,8 @@ A plain object that the driver asks for every frame's direction. Nothing here is
 operator of a test node says so.
 
 A peer is named by its advertised address; ``*`` is every peer that has no fault of its own.
-``out`` is what this node sends, ``in`` what it receives.
+``out`` is what this node sends, ``in`` what it receives. A fault is one of the direct link:
+a detour meets only those of the two links that carry it.
 
 What a fault does: ``cut`` loses everything silently, as a partition does, and keeps new connections
 from being made; ``delay`` holds everything back, in order; ``drop`` loses messages, requests and

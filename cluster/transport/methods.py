@@ -7,6 +7,7 @@ RAFT: Final = 1
 NODE_BEAT: Final = 2
 CLOSED_TIMESTAMPS: Final = 3
 GLOBAL_LOCKS: Final = 4
+FITNESS: Final = 36
 
 # Calls.
 GREET: Final = 1
@@ -36,11 +37,13 @@ CHANGED_KEYS_HERE: Final = 24
 NOTIFY_LAST: Final = 25
 NOTIFY_LAST_HERE: Final = 26
 CHECK: Final = 30
+FIND_DETOUR: Final = 37
 QUESTION: Final = 111
 
 # Streams.
 EXECUTE: Final = 1
 SNAPSHOT: Final = 2
+RELAY: Final = 38
 EXECUTE_AT_HOME: Final = 110
 
 METHOD_NAMES: Final = {
@@ -71,6 +74,12 @@ METHOD_NAMES: Final = {
     NOTIFY_LAST: "notify last",
     NOTIFY_LAST_HERE: "notify last here",
     CHECK: "check",
+    FIND_DETOUR: "find detour",
     QUESTION: "question",
 }
-STREAM_NAMES: Final = {EXECUTE: "execute", SNAPSHOT: "snapshot", EXECUTE_AT_HOME: "execute at home"}
+STREAM_NAMES: Final = {
+    EXECUTE: "execute",
+    SNAPSHOT: "snapshot",
+    RELAY: "relay",
+    EXECUTE_AT_HOME: "execute at home",
+}

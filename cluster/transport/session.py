@@ -12,7 +12,7 @@ write, or fails with the dialling. After ``lose`` it is over.
 from __future__ import annotations
 
 import logging
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
 
@@ -47,6 +47,14 @@ would wake its gateway each time."""
 _failure_decoder: Final = msgspec.msgpack.Decoder(tuple[str, str])
 
 
+class Progress(NamedTuple):
+    """How far a connection had come at some moment."""
+
+    pong_count: int
+    heard_count: int
+    unsent_bytes: int
+
+
 class PeerSession:
     """One connection's state; see the head of this module.
 
@@ -55,11 +63,11 @@ class PeerSession:
 
     __slots__ = (
         "_calls", "_calls_running", "_connect_waiters", "_duplex", "_environment",
-        "_first_after_silence", "_gate_in", "_gate_out", "_heard_count", "_io", "_is_dialler",
-        "_is_flush_due", "_is_input_paused", "_is_paused", "_is_receiving", "_next_number",
-        "_on_silent_call", "_outbox", "_ping_at", "_ping_number", "_sequence", "_silent_intervals",
-        "_streams", "_unsent_bytes", "_version", "address", "dropped_count", "is_superseded",
-        "lost_by", "peer", "round_trip_seconds", "serial",
+        "_first_after_silence", "_gate_in", "_gate_out", "_heard_at", "_heard_count", "_io",
+        "_is_dialler", "_is_flush_due", "_is_input_paused", "_is_paused", "_is_receiving",
+        "_next_number", "_on_silent_call", "_outbox", "_ping_at", "_ping_number", "_pong_count",
+        "_sequence", "_silent_intervals", "_streams", "_unsent_bytes", "_version", "address",
+        "dropped_count", "is_superseded", "lost_by", "peer", "round_trip_seconds", "serial",
     )  # fmt: skip
 
     def __init__(
@@ -68,6 +76,7 @@ class PeerSession:
         address: str,
         *,
         is_dialler: bool,
+        is_relayed: bool = False,
         on_silent_call: Callable[[], None] = lambda: None,
     ) -> None:
         self.address = address
@@ -96,14 +105,16 @@ class PeerSession:
         self._first_after_silence = 0
         self._streams: dict[int, StreamEnd] = {}
         self._heard_count = 0
+        self._heard_at = 0.0
         self._silent_intervals = 0
         self._unsent_bytes = 0
         self._ping_number = 0
         self._ping_at = 0.0
+        self._pong_count = 0
         self._gate_out: FaultGate | None = None
         self._gate_in: FaultGate | None = None
         faults = environment.faults
-        if faults is not None:
+        if faults is not None and not is_relayed:
             self._gate_out, self._gate_in = (
                 FaultGate(
                     faults,
@@ -151,6 +162,7 @@ class PeerSession:
         self.peer = peer
         self._version = peer.wire_version
         self._sequence = sequence
+        self._pong_count += 1  # The handshake has gone both ways too.
         for waiter in self._connect_waiters:
             waiter.set_result(None)
         self._connect_waiters.clear()
@@ -212,6 +224,28 @@ class PeerSession:
             self._ping_at = self._environment.now()
             self._send((f.PING, 0, self._ping_number, 0, b""))
         return ""
+
+    def progress(self) -> Progress:
+        """Return a mark of how far the connection has come."""
+        unsent_bytes = 0 if self._io is None else self._io.unsent_bytes()
+        return Progress(self._pong_count, self._heard_count, unsent_bytes)
+
+    def has_answered(self, since: Progress) -> bool:
+        """Tell whether a ping was answered since a mark, or a long frame is still being taken."""
+        now = self.progress()
+        return now.pong_count != since.pong_count or now.unsent_bytes < since.unsent_bytes
+
+    def ping(self) -> None:
+        """Send an extra ping, which is not timed."""
+        if self._io is not None:
+            self._send_now((f.PING, 0, 0, 0, b""))
+
+    def reassure(self, seconds: float) -> bool:
+        """Tell whether the dialler was heard within so many seconds, and if so show it life."""
+        is_heard = self._is_input_paused or self._environment.now() - self._heard_at < seconds
+        if is_heard:
+            self._send_now((f.PONG, 0, 0, 0, b""))
+        return is_heard
 
     # What this node says.
 
@@ -371,6 +405,7 @@ class PeerSession:
         """Take that bytes came, whole frames or not: a sign of life."""
         if self._gate_in is None or not self._gate_in.is_cut(self.address):
             self._heard_count += 1
+            self._heard_at = self._environment.now()
             self._silent_intervals = 0
 
     def receive(self, frames: list[f.Frame]) -> None:
@@ -468,7 +503,8 @@ class PeerSession:
         return ""
 
     def _on_pong(self, number: int) -> None:
-        if number != self._ping_number:
+        self._pong_count += 1
+        if not number or number != self._ping_number:
             return
         sample = self._environment.now() - self._ping_at
         old = self.round_trip_seconds
