@@ -16,7 +16,7 @@ rule 43).
 Left to the driver: the log, the clock, the transport, applying.
 """
 
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from typing import Final
 
 from cluster.errors import NotLeader
@@ -112,9 +112,14 @@ class MultiRaft:
         self._dirty[message.group_id] = core
         core.step(message, now)
 
-    def tick(self, now: float) -> list[tuple[int, Beat]]:
-        """Let time pass for the groups that are awake; returns the beats to send, by node."""
+    def tick(self, now: float, paused: Container[int] = ()) -> list[tuple[int, Beat]]:
+        """Let time pass for the groups that are awake; returns the beats to send, by node.
+
+        The groups in ``paused`` wait for messages that the driver has yet to hand in.
+        """
         for group_id, core in self._awake.items():
+            if group_id in paused:
+                continue
             term = core.term
             core.tick(now)
             # A tick in which nothing was due costs the group no cycle.

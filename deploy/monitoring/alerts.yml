@@ -197,6 +197,22 @@ groups:
           action: >-
             Leaders may be lost. Give it more CPU, move other programs away, or raise
             election_timeout_min.
+      - alert: NodedbDiskSlow
+        expr: nodedb_disk_is_slow == 1
+        for: 1m
+        labels: {severity: warn}
+        annotations:
+          summary: "{{ $labels.instance }} has a much slower disk than the other nodes"
+          action: >-
+            Other nodes lead its groups meanwhile. Find what else uses that disk, or replace it.
+      - alert: NodedbLinkBroken
+        expr: nodedb_peer_detours > 0
+        for: 1m
+        labels: {severity: warn}
+        annotations:
+          summary: "{{ $labels.instance }} reaches a peer only through a third node"
+          action: >-
+            A third node relays their traffic meanwhile. Check routes and firewalls between the two.
       - alert: NodedbLockWaitLong
         expr: nodedb_longest_lock_wait_seconds >= 5
         for: 1m

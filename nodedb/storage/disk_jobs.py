@@ -10,9 +10,11 @@ from __future__ import annotations
 
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
 
 from greenlet import getcurrent, greenlet
+
+from nodedb.runtime.clock import SystemClock
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -20,6 +22,7 @@ if TYPE_CHECKING:
     from nodedb.storage.writeback import Writeback
 
 _Result = TypeVar("_Result")
+_now: Final = SystemClock().monotonic
 
 
 class Errands(Protocol):
@@ -53,6 +56,7 @@ class _DiskJob(greenlet):
         self._work = work
         self.failure: Exception | None = None
         self.is_hurried = False
+        self.late_seconds = 0.0
 
     def run(self) -> None:
         try:
@@ -70,16 +74,26 @@ def blocking(call: Callable[..., _Result], *arguments: Any) -> _Result:
     errors: list[Exception] = []
 
     def errand() -> None:
+        began = _now()
         try:
             results.append(call(*arguments))
         except Exception as error:  # noqa: BLE001  raised below
             errors.append(error)
+        job.late_seconds -= _now() - began
 
     assert job.parent is not None
+    suspended_at = _now()
     job.parent.switch(errand)
+    job.late_seconds += _now() - suspended_at
     if errors:
         raise errors.pop()
     return results[0]
+
+
+def late_seconds() -> float:
+    """Return for how long the calling job has waited for its thread and the loop, not the disk."""
+    job = getcurrent()
+    return job.late_seconds if type(job) is _DiskJob else 0.0
 
 
 def _ignore(*_: object) -> None:
@@ -94,6 +108,8 @@ class DiskJobs:
         self.on_end: Callable[[Exception | None], None] = _ignore
         """Called in its own iteration, with what it has raised, for each job that has waited."""
         self.is_waiting = False
+        self.blocked_by: object = None
+        """Stands for the job for which the loop stands still, if it does."""
         self._job: _DiskJob | None = None
         self._wait: Callable[[], object] = _ignore
         self._writeback: Writeback | None = None
@@ -129,9 +145,11 @@ class DiskJobs:
         if self.is_waiting:
             assert self._job is not None
             self.hurry()
+            self.blocked_by = self._wait
             self._wait()
             self._job.is_hurried = True
             self._step(self._job)
+            self.blocked_by = None
 
     def stop_waiting(self) -> None:
         """Do the same, and do later jobs at once: the loop is about to end."""

@@ -97,6 +97,8 @@ CASES = {
         "nodedb_memory_limit_bytes": steady(1000),
     },
     "NodedbStarvedOfCpu": {"nodedb_processor_is_short": phases(0, 1)},
+    "NodedbDiskSlow": {"nodedb_disk_is_slow": phases(0, 1)},
+    "NodedbLinkBroken": {"nodedb_peer_detours": phases(0, 1)},
     "NodedbLockWaitLong": {"nodedb_longest_lock_wait_seconds": phases(4, 5)},
     "NodedbTransactionLong": {"nodedb_longest_transaction_seconds": phases(599, 600)},
     "NodedbStatementsFail": {

@@ -57,6 +57,9 @@ BULK_BYTES: Final = 16 * 1024
 BULK_SHARE: Final = 4
 """During bulk work the engine commits this many times as often; a page is still written once."""
 HELD_SECONDS_MAX: Final = 0.3
+HELD_FLUSHES_MAX: Final = 4
+"""A disk that is known to be slow also gets the time of so many flushes to end a job."""
+SLOW_FLUSH_SECONDS_MAX: Final = 1.0
 BEHIND_FACTOR: Final = 4
 """At this multiple of a commit's bytes the loop waits for the disk, since collection goes on."""
 
@@ -445,13 +448,14 @@ class Applier:
         else:
             self._commit(writeback, in_jobs=True)
 
-    def watch_jobs(self, now: float) -> None:
+    def watch_jobs(self, now: float, flush_seconds: float) -> None:
         """Block the loop if the disk has held up the log for long, so that peers take over."""
         if not (self._wal.jobs.is_waiting or self.is_behind):
             return
+        grace_seconds = HELD_FLUSHES_MAX * min(flush_seconds, SLOW_FLUSH_SECONDS_MAX)
         if self._held_since is None:
             self._held_since = now
-        elif now - self._held_since > HELD_SECONDS_MAX:
+        elif now - self._held_since > HELD_SECONDS_MAX + grace_seconds:
             self._finish_jobs()
 
     def on_job_end(self) -> None:

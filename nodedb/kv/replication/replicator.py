@@ -4,9 +4,9 @@ All groups of a process share one log, and one flush per replication cycle. ``pr
 entry. The cycle flushes the proposals together with what the peers' messages have appended. Only
 then do the Raft cores (``cluster.multiraft``) say what may be sent and what is committed, so that
 it can be applied and acknowledged (PROTOCOL rules 21, 62). For a group's only voter, durable means
-committed, so all of this happens in one event-loop iteration. During bulk work the flush is a
-background job (``nodedb.storage.disk_jobs``): readers continue, and the cycle ends when the disk
-has answered.
+committed, so all of this happens in one event-loop iteration. During bulk work, and on a member's
+slow disk, the flush is a background job (``nodedb.storage.disk_jobs``): readers continue, and the
+cycle ends when the disk has answered.
 
 A waiter belongs to one (term, index), and yields the index once that very entry is applied here. It
 fails with 40001 if another entry was applied in its place, with 40003 if the outcome is unknown
@@ -34,6 +34,7 @@ from cluster.raft.state import LEADER
 from nodedb.kv.fault_points import PassPlace, pass_none
 from nodedb.kv.replication.applier import DISK_RETRY_SECONDS, Applier
 from nodedb.kv.replication.batching import Batcher
+from nodedb.kv.replication.held_messages import HeldMessages
 from nodedb.kv.replication.log_retention import LONG_ENTRY_BYTES, LogRetention
 from nodedb.kv.replication.outside import Nobody, Outside
 from nodedb.kv.replication.proposal import Proposal, Proposed
@@ -79,6 +80,8 @@ COMMIT_NEWS_SECONDS: Final = 0.05
 """A group that is written more often than this sends no messages only to tell of its commits."""
 JOB_BYTES: Final = 256 * 1024
 """A shorter flush takes less than handing it to a thread, unless the disk is busy."""
+JOB_SECONDS: Final = 0.02
+"""After a flush that took this long, the next one is a job whatever its size."""
 
 
 def _never(_group_id: int) -> bool:
@@ -141,6 +144,9 @@ class Replicator:
         """Whether the current cycle is waiting for its flush in a background job."""
         self._was_flush_long = False
         self.job_bytes = JOB_BYTES
+        self.flush_seconds: Callable[[], float] = _no_time
+        """Tells how long the last flush took, if anybody measures that."""
+        self._held = HeldMessages(self.raft.cores)
         self._stopped = False
         self._reads: dict[int, Waiter[bool]] = {}
         self._read_number = 0
@@ -370,6 +376,8 @@ class Replicator:
         """Process a peer's messages. What they append is flushed in the next cycle."""
         if self._stopped:
             return
+        if self._wal.jobs.is_waiting or self._held.by_group:
+            messages = self._held.sift(messages)
         now = self.now()
         try:
             for message in messages:
@@ -393,10 +401,10 @@ class Replicator:
         """Let time pass for the groups' cores."""
         if self._stopped:
             return
-        self.applier.watch_jobs(self.now())
+        self.applier.watch_jobs(self.now(), self.flush_seconds())
         raft = self.raft
         try:
-            beats = raft.tick(self.now())
+            beats = raft.tick(self.now(), self._held.by_group)
         except Exception as error:  # noqa: BLE001  the end of the node
             self._stop_for(error, "time could not pass")
             return
@@ -434,6 +442,14 @@ class Replicator:
         """Ask a peer to take over a group that this node leads."""
         self.raft.touch(group_id).transfer_leadership(target, self.now())
         self._run_cycle()
+
+    def probe_disk(self) -> None:
+        """Have the log flushed, so that ``flush_seconds`` is fresh. It repeats what the log has."""
+        if not (self._stopped or self._wal.jobs.is_waiting or self._wal.needs_flush):
+            log = self.replicas[METADATA_GROUP].log
+            log.set_hard_state(log.hard_state())
+            self.applier.note_local_change(1)  # The log is recycled after the engine's commits.
+            self._run_cycle()
 
     def on_peer_unreachable(self, node_id: int) -> None:
         """Note that messages to a peer were lost."""
@@ -587,9 +603,10 @@ class Replicator:
             surely_not_applied(refused)
 
     def _is_flush_slow(self, byte_count: int) -> bool:
-        """Tell whether the disk has much to write; what follows a long flush usually decides it."""
+        """Tell whether the disk is slow, or has much to write, as it has after a long flush."""
         was_long, self._was_flush_long = self._was_flush_long, byte_count >= self.job_bytes
-        return was_long or self._was_flush_long or self._engine.jobs.is_pressing
+        is_large = was_long or self._was_flush_long
+        return is_large or self._engine.jobs.is_pressing or self.flush_seconds() >= JOB_SECONDS
 
     def _on_job_end(self, error: Exception | None) -> None:
         if self._stopped:
@@ -601,6 +618,8 @@ class Replicator:
             self._is_cycle_open = False
             # What peers have appended since must be durable too, and must not put it off again.
             self._write([], may_wait=False)
+        if self._held.by_group and not self._wal.jobs.is_waiting:
+            self.receive(self._held.release())
         self.applier.on_job_end()
         self._run_cycle()
 
@@ -716,6 +735,11 @@ class Replicator:
     def log_files(self) -> tuple[str, int]:
         """The log's folder, and the size of a segment."""
         return self._wal.files
+
+    @property
+    def blocked_by(self) -> object:
+        """The disk job for which the event loop stands still, or None. Any thread may read it."""
+        return self._wal.jobs.blocked_by or self._engine.jobs.blocked_by
 
     def note_local_change(self, byte_count: int) -> None:
         """Have a change of the engine without an entry (garbage collected) committed too."""

@@ -67,6 +67,14 @@ ALERTS: Final[dict[str, tuple[AlertSeverity, str]]] = {
         "Leaders may be lost. Give it more CPU, move other programs away, or raise "
         "election_timeout_min.",
     ),
+    "NodedbDiskSlow": (
+        "warn",
+        "Other nodes lead its groups meanwhile. Find what else uses that disk, or replace it.",
+    ),
+    "NodedbLinkBroken": (
+        "warn",
+        "A third node relays their traffic meanwhile. Check routes and firewalls between the two.",
+    ),
     "NodedbLockWaitLong": (
         "warn",
         "SHOW LOCK WAITS names the blocker; pg_terminate_backend(blocker_pid) ends his session.",
@@ -209,6 +217,11 @@ def _alerts_of(vitals: Vitals, node_id: int) -> Iterator[NodeAlert]:
     for name, holds, summary in checks:
         if holds:
             yield known_alert(name, node_id, summary)
+    for owner, words in vitals.slow_disks.items():
+        yield known_alert("NodedbDiskSlow", owner, words)
+    for peer, relay in vitals.detours.items():
+        words = f"reaches node {peer} only through node {relay}"
+        yield known_alert("NodedbLinkBroken", node_id, words, str(peer))
     for file, expires_us in vitals.certificates.items():
         days = (expires_us - vitals.at_us) / _DAY_US
         if days < CERTIFICATE_DAYS:

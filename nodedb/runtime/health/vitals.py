@@ -45,3 +45,8 @@ class Vitals(msgspec.Struct, frozen=True, kw_only=True):
     """When those in use expire, by file."""
     log_flush_ms: float = 0.0
     """The median of the last few."""
+    is_disk_slow: bool = False
+    slow_disks: dict[int, str] = {}
+    """By node, what is wrong with its disk. One whose disk hangs cannot be asked itself."""
+    detours: dict[int, int] = {}
+    """The processes that it reaches only through a relay, each with the relay."""

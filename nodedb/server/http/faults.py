@@ -5,13 +5,15 @@
     {"cut":   [{"peer": "127.0.0.1:9402", "direction": "in"}],
      "delay": [{"peer": "*", "direction": "out", "seconds": 0.2}],
      "drop":  [{"peer": "127.0.0.1:9403", "probability": 0.1}],
-     "clock_offset_ms": 3600000, "disk_full": true,
+     "clock_offset_ms": 3600000, "disk_full": true, "fsync_delay_ms": 200, "disk_stall_ms": 9000,
      "kill_at": {"step": "relocation/fenced", "passing": 1},
      "transfer": [{"group": 1, "target": 3}]}
 
 A post replaces everything planted before: ``{}`` heals. ``peer`` is an advertised rpc address or
 ``*``; ``direction`` is seen from this node and is ``both`` unless given. ``transfer`` is done once:
 this node hands the lead of a group to another one, if it has it and the other one is in reach.
+Each fsync takes ``fsync_delay_ms`` longer. None returns in the next ``disk_stall_ms``, which cannot
+be healed, since the node stands still.
 With ``kill_at`` the node dies as by kill -9 when it passes a step of an operation for so many times
 since (``nodedb.kv.fault_points.OperationStep``).
 """
@@ -27,6 +29,7 @@ from nodedb.kv.fault_points import OperationStep
 EVERY_PEER: Final = "*"
 Direction = Literal["in", "out", "both"]
 _Peer = Annotated[str, msgspec.Meta(min_length=1)]
+_Milliseconds = Annotated[int, msgspec.Meta(ge=0, le=600_000)]
 
 
 class LinkFault(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -70,6 +73,8 @@ class Faults(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tr
     drop: tuple[LossyLink, ...] = ()
     clock_offset_ms: int = 0
     disk_full: bool = False
+    fsync_delay_ms: _Milliseconds = 0
+    disk_stall_ms: _Milliseconds = 0
     kill_at: Death | None = None
     transfer: tuple[Transfer, ...] = ()
 

@@ -41,6 +41,8 @@ class PlantedFaults:
             raise ValueError("this node's clock cannot be moved")
         if faults.disk_full and self._set_disk_full is None:
             raise ValueError("this node's disk cannot be filled")
+        if faults.fsync_delay_ms or faults.disk_stall_ms:
+            raise ValueError("this node's disk cannot be slowed")
         self._transport.apply([_HEAL, *commands_of(faults)])
         if self._set_clock_offset_ms is not None:
             self._set_clock_offset_ms(faults.clock_offset_ms)

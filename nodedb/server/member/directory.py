@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 from msgspec.structs import replace
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
+from cluster.membership.fitness import FitnessBoard
 from cluster.membership.gossiped_status import (
     GossipedStatus,
     LedGroup,
@@ -44,6 +45,7 @@ class GroupDirectory:
 
     def __init__(self, replicator: Replicator, metadata: MetadataState) -> None:
         self.board = StatusBoard()
+        self.fitness = FitnessBoard()
         self._leaders = self.board.leaders
         self._node_id = replicator.node_id
         self._replicas = replicator.replicas

@@ -1,12 +1,13 @@
 """Transferring a node's leaderships to other nodes, for as long as it should not lead.
 
-The reason is either an operator's (``ALTER NODE n SET may_lead = off``) or the node's own
-(``say``), such as a nearly full disk. Such a node still votes, replicates and answers clients. It
-transfers each data group to a voter that may lead, and keeps leading where there is none. The
-metadata group follows the first data group (``nodedb.server.member.leadership``).
+The reason is an operator's (``ALTER NODE n SET may_lead = off``), a nearly full disk (``say``), or
+that the node is unfit (``cluster.membership.fitness``). Such a node still votes, replicates and
+answers clients. It transfers each data group to a voter that may lead, and keeps leading where
+there is none. The metadata group follows the first data group
+(``nodedb.server.member.leadership``).
 
-The node records its own reason in the metadata group. Otherwise the others would transfer groups
-back to it to even out the leaders.
+The others must know the reason, or they would transfer groups back to even out the leaders. What is
+given to ``say`` is recorded in the metadata group; fitness is reported to each peer.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ import logging
 from typing import TYPE_CHECKING, Final
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
+from cluster.membership.fitness import FitnessBoard
 from cluster.metadata.command import Setting
 from cluster.metadata.settings import AVOIDS_LEADING_BECAUSE, value_of
 
@@ -30,6 +32,8 @@ _LOGGER: Final = logging.getLogger("nodedb.placing")
 STEP_SECONDS: Final = 0.25
 TRANSACTIONS_SECONDS_MAX: Final = 10.0
 """How long a transfer waits for a moment without locks. After that their holders get 40001."""
+UNFIT_SECONDS_MAX: Final = 1.0
+"""The same at an unfit node, where that moment may never come and all writers are waiting."""
 REPEAT_SECONDS: Final = 2.0
 
 
@@ -50,6 +54,7 @@ class LeadershipTransfers:
         transactions: TransactionManager,
         is_live: Callable[[int], bool],
         transfer: Callable[[int, int], None],
+        fitness: FitnessBoard | None = None,
     ) -> None:
         """``transfer(group_id, node_id)`` asks for a change of leader, and may do nothing."""
         self._replicator = replicator
@@ -57,6 +62,7 @@ class LeadershipTransfers:
         self._transactions = transactions
         self._is_live = is_live
         self._transfer = transfer
+        self._fitness = fitness or FitnessBoard()
         self._reason = ""
         self._told_at = -REPEAT_SECONDS
         self._waits_since: float | None = None
@@ -73,7 +79,7 @@ class LeadershipTransfers:
     def step(self) -> Setting | None:
         """Transfer what is possible, and return the setting to log if the reason has changed."""
         node_id, cluster = self._replicator.node_id, self._metadata.cluster
-        if self._reason or avoids_leading(cluster, node_id):
+        if self._reason or avoids_leading(cluster, node_id) or self._fitness.is_unfit(node_id):
             self._hand_over()
         else:
             self._waits_since = None
@@ -97,7 +103,9 @@ class LeadershipTransfers:
         now = self._replicator.now()
         if self._waits_since is None:
             self._waits_since = now
-        is_late = now - self._waits_since >= TRANSACTIONS_SECONDS_MAX
+        is_unfit = self._fitness.is_unfit(self._replicator.node_id)
+        patience_seconds = UNFIT_SECONDS_MAX if is_unfit else TRANSACTIONS_SECONDS_MAX
+        is_late = now - self._waits_since >= patience_seconds
         # Under distributed coordination the locks are at each group, and ``transfer`` waits for
         # them.
         if (
@@ -120,5 +128,6 @@ class LeadershipTransfers:
             for peer, progress in core.progress.items()
             if peer in voters
             if self._is_live(peer) and not avoids_leading(self._metadata.cluster, peer)
+            if self._fitness.may_take(group_id, peer, self._replicator.now())
         ]
         return max(successors, default=(0, 0))[1]

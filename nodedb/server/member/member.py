@@ -36,12 +36,13 @@ from cluster.swim.member import Member as SwimMember
 from cluster.swim.member import MemberState
 from cluster.transport.api import PeerUnavailable, RemoteError, TransportError
 from cluster.transport.config import WIRE_VERSION
-from cluster.transport.methods import METADATA_PROPOSE, PING
+from cluster.transport.methods import FITNESS, METADATA_PROPOSE, PING
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.tasks import BackgroundTasks, Work, loop_result
 from nodedb.runtime.waiter import Waiter
 from nodedb.server.member.admitting import JOIN_SECONDS_MAX, POLL_SECONDS, Admission
 from nodedb.server.member.directory import GroupDirectory
+from nodedb.server.member.fitness import FitnessWatch
 from nodedb.server.member.follower_reads import KEEP_UP_SECONDS, FollowerReads
 from nodedb.server.member.leadership import DataLeadership
 from nodedb.server.member.leadership_transfer import STEP_SECONDS, LeadershipTransfers
@@ -50,6 +51,7 @@ from nodedb.server.member.placing import PERIOD_SECONDS, ReplicaPlacer
 from nodedb.server.member.repairs import Repairs
 from nodedb.server.member.serving import Serving, make_liveness
 from nodedb.server.member.snapshots import SnapshotTransfers
+from nodedb.server.member.stalled_disk import StallWatch
 from nodedb.server.member.tuning import ElectionWindow
 from nodedb.server.member.view import LiveClusterView
 from nodedb.txn.liveness.calls import error_of
@@ -72,6 +74,7 @@ if TYPE_CHECKING:
     from nodedb.storage.engine import Engine
     from nodedb.storage.snapshot_receive import SnapshotInbox
     from nodedb.storage.snapshot_source import SnapshotSources
+    from nodedb.storage.timed_flusher import TimedFlusher
     from nodedb.txn.manager import TransactionManager
 
 _LOGGER: Final = logging.getLogger("nodedb.member")
@@ -111,6 +114,7 @@ class ClusterMember:
         transactions: TransactionManager,
         metadata: MetadataState,
         engine: Engine,
+        flusher: TimedFlusher,
         sources: SnapshotSources,
         inbox: SnapshotInbox,
         clock: Clock,
@@ -200,7 +204,23 @@ class ClusterMember:
             replicator, metadata, self.leadership, self._is_live, self.directory
         )
         self.leadership_transfers = LeadershipTransfers(
-            replicator, metadata, transactions, self._is_live, self.placing.hand_over
+            replicator,
+            metadata,
+            transactions,
+            self._is_live,
+            self.placing.hand_over,
+            self.directory.fitness,
+        )
+        store = str(config.store.absolute())
+        self.fitness = FitnessWatch(
+            replicator, metadata, self.directory.fitness, flusher, store, self._send_fitness
+        )
+        self._stalls = StallWatch(
+            self.transport,
+            store,
+            lambda: flusher.began_at or replicator.blocked_by,
+            lambda: list(filter(None, map(self.address_of, self.fitness.peers()))),
+            self.fitness.on_stall,
         )
         self.view = LiveClusterView(
             replicator, metadata, self.transport, self.liveness_of, self.subsystems, self.directory
@@ -299,6 +319,7 @@ class ClusterMember:
         self.follower_reads.attach()
         self.newest_reads.attach()
         self.transport.on_call(METADATA_PROPOSE, self._on_propose)
+        self.transport.on_message(FITNESS, lambda _peer, report: self.fitness.receive(report))
         self.transport.on_peer_lost(self._on_peer_lost)
         host = self._config.rpc_addr.host
         await self.swim.start(host, self._entrance.rpc_port)
@@ -317,6 +338,8 @@ class ClusterMember:
         self.tasks.repeat("repairs", PERIOD_SECONDS, self.repairs.step)
         self.tasks.repeat("processor", LONELY_SECONDS, self._tell_trouble)
         self.tasks.repeat("promise", LONELY_SECONDS, self._window.settle)
+        self.tasks.repeat("fitness", STEP_SECONDS, self.fitness.step)
+        self._stalls.start()
         self.tasks.repeat("leadership transfers", STEP_SECONDS, self._transfer_leads)
         self.tasks.repeat("membership", LONELY_SECONDS, self._ask_whether_forgotten)
         self.tasks.repeat("leaving", LEAVING_SECONDS, self._ask_whether_gone)
@@ -541,6 +564,10 @@ class ClusterMember:
         """
         self.leadership_transfers.say(reason)
 
+    def _send_fitness(self, node_id: int, report: bytes) -> None:
+        if (address := self.address_of(node_id)) is not None:
+            self.transport.send(address, FITNESS, report)
+
     def _tell_trouble(self) -> Work | None:
         """Record for all nodes that this one lacks processor time. The figures stay local."""
         wanted = self._trouble().partition(":")[0]
@@ -573,7 +600,8 @@ class ClusterMember:
             ]
             if not successors:
                 continue
-            successor = max(successors)[1]
+            fit = [each for each in successors if not self.directory.fitness.is_unfit(each[1])]
+            successor = max(fit or successors)[1]
             if group_id == METADATA_GROUP:
                 # One node must lead both groups. Give both to the same successor, so that
                 # statements need not wait for a second transfer. The data group goes first, because
@@ -603,6 +631,7 @@ class ClusterMember:
 
     async def stop(self) -> None:
         """Tell the other members that this one leaves, and stop all subsystems."""
+        self._stalls.stop()
         with contextlib.suppress(OSError):
             await self.swim.leave()
         driver = self._entrance.driver

@@ -37,7 +37,11 @@ from cluster.metadata.settings import AVOIDS_LEADING_BECAUSE, value_of
 from cluster.metadata.topology import processes_of
 from nodedb.kv.fault_points import pass_no_step
 from nodedb.server.member.directory import GroupDirectory, own_lack
-from nodedb.server.member.leadership_transfer import TRANSACTIONS_SECONDS_MAX, avoids_leading
+from nodedb.server.member.leadership_transfer import (
+    TRANSACTIONS_SECONDS_MAX,
+    UNFIT_SECONDS_MAX,
+    avoids_leading,
+)
 from nodedb.server.member.planning import PlacementPlanner
 
 if TYPE_CHECKING:
@@ -76,6 +80,7 @@ class ReplicaPlacer:
         directory: GroupDirectory | None = None,
     ) -> None:
         self.directory = directory or GroupDirectory(replicator, metadata)
+        self._fitness = self.directory.fitness
         self._planner = PlacementPlanner(replicator, metadata, self.directory)
         self._publish: Callable[[PlacementPlan | None], None] | None = None
         self._hand_over: Callable[[int, int, float], None] | None = None
@@ -116,6 +121,7 @@ class ReplicaPlacer:
     def step(self) -> None:
         """Take the next step in each group led here."""
         now = self._replicator.now()
+        self._watch_transfers(now)
         if self._metadata.cluster.places_replicas and self._is_calm(now):
             return
         nodes = self._nodes()
@@ -145,6 +151,7 @@ class ReplicaPlacer:
             (cluster.topology_version, cluster.routing_version, cluster.settings_version),
             self.directory.board.version,
             own_lack(self._replicator),
+            self._fitness.unfit(),
             [(c.term, c.leader_id, c.configuration) for c in self._replicator.raft.cores.values()],
         )
         if seen != self._seen:
@@ -199,7 +206,7 @@ class ReplicaPlacer:
                 has_data=record.state == "draining" and self._is_needed(node_id),
                 is_metadata_voter=node_id in metadata_voters,
                 machine_id=cluster.machine_of(node_id),
-                avoids_leading=avoids_leading(cluster, node_id),
+                avoids_leading=avoids_leading(cluster, node_id) or self._fitness.is_unfit(node_id),
                 lacks_space=(node_id, AVOIDS_LEADING_BECAUSE) in cluster.settings,
             )
             for node_id, record in sorted(cluster.nodes.items())
@@ -265,9 +272,10 @@ class ReplicaPlacer:
         if isinstance(step, TransferLeadership):
             own = self._metadata.cluster.nodes.get(self._replicator.node_id)
             may_wait = target is not None and own is not None and own.state != "draining"
-            self.hand_over(
-                group_id, step.target, math.inf if may_wait else TRANSACTIONS_SECONDS_MAX
-            )
+            if not self._fitness.back_off.waits(group_id, step.target, self._replicator.now()):
+                self.hand_over(
+                    group_id, step.target, math.inf if may_wait else TRANSACTIONS_SECONDS_MAX
+                )
             return
         extra = {"group": group_id, "term": replica.core.term}
         action = step.kind.replace("_", " ")
@@ -282,6 +290,8 @@ class ReplicaPlacer:
         self, group_id: int, successor: int, patience_seconds: float = TRANSACTIONS_SECONDS_MAX
     ) -> None:
         """Transfer a group once its lock holders have finished. Call this until it is done."""
+        if self._fitness.is_unfit(self._replicator.node_id):
+            patience_seconds = min(patience_seconds, UNFIT_SECONDS_MAX)
         if self._hand_over is None or not self._metadata.cluster.places_replicas:
             self.transfer(group_id, successor)
         else:
@@ -292,12 +302,36 @@ class ReplicaPlacer:
         now = self._replicator.now()
         if now - self._transferred_at.get(group_id, -TRANSFER_SECONDS) < TRANSFER_SECONDS:
             return
-        if not self._replicator.replicas[group_id].core.has_answered(target):
+        core = self._replicator.replicas[group_id].core
+        if core.transferring_to:
+            return
+        if not core.has_answered(target):
             return  # The target may be the node whose loss made this one the leader.
         self._transferred_at[group_id] = now
         extra = {"group": group_id}
         _LOGGER.info("group %d: handing the lead to node %d", group_id, target, extra=extra)
+        self._watch_transfers(now)
         self._replicator.transfer_leadership(group_id, target)
+        self._note_transfer(group_id, now)
+
+    def _note_transfer(self, group_id: int, now: float) -> None:
+        if successor := self._replicator.replicas[group_id].core.transferring_to:
+            self._fitness.back_off.begin(group_id, successor, now)
+
+    def _watch_transfers(self, now: float) -> None:
+        """Find out how this node's hand-overs have ended, and back off from those that failed."""
+        for group_id, (successor, _) in list(self._fitness.back_off.open.items()):
+            replica = self._replicator.replicas.get(group_id)
+            is_open = replica is None or replica.core.transferring_to
+            leader_id = 0 if is_open else self.directory.leader_of(group_id)
+            if pause := self._fitness.back_off.observe(group_id, leader_id, now):
+                words = "group %d: node %d has not kept the lead; not asking it again for %.0f s"
+                _LOGGER.info(words, group_id, successor, pause, extra={"group": group_id})
+
+    def _may_take(self, group_id: int, node_id: int) -> bool:
+        """Tell whether a node may be handed a group that this one is able to keep."""
+        now = self._replicator.now()
+        return self._is_live(node_id) and self._fitness.may_take(group_id, node_id, now)
 
     def _follow_data(self) -> None:
         """Bring the metadata group and the first data group under one leader."""
@@ -311,7 +345,7 @@ class ReplicaPlacer:
         for group_id, (term, successor) in self.directory.board.plan.successors.items():
             replica = self._replicator.replicas.get(group_id)
             is_meant = replica is not None and replica.core.is_leader and replica.core.term == term
-            if is_meant and self._is_live(successor):
+            if is_meant and self._may_take(group_id, successor):
                 self.hand_over(group_id, successor, math.inf)
 
     def _spread_leaders(self, nodes: tuple[PlacementNode, ...]) -> None:
@@ -344,7 +378,8 @@ class ReplicaPlacer:
             live = [
                 node
                 for node in core.configuration.voters
-                if self._is_live(node) and not avoids_leading(self._metadata.cluster, node)
+                if self._may_take(group_id, node)
+                and not avoids_leading(self._metadata.cluster, node)
             ]
             target = min(live, key=lambda node: (counts.get(node, 0), node), default=own)
             if counts.get(own, 0) - counts.get(target, 0) > 1:

@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 REFUSALS_MAX: Final = 100
 REFUSAL_SECONDS: Final = 300.0
 """A refusal is shown for this long after it last occurred. The log keeps it for longer."""
+SILENT_SECONDS: Final = 5.0
+"""By then a peer has a detour, or the failure detector misses it too."""
 _GONE: Final = ("dead", "left")
 
 
@@ -215,7 +217,30 @@ class LiveClusterView:
             for group_id, replica in replicas.items()
             if self._directory.is_member(group_id)
         )
-        return is_led and METADATA_GROUP in replicas
+        return is_led and METADATA_GROUP in replicas and self._reaches_leaders()
+
+    def _reaches_leaders(self) -> bool:
+        """Tell whether no group with rows is led by a live node to which this one has no route.
+
+        Such a leader stays, since its voters hear it. Other nodes can use its rows, and this one
+        cannot.
+        """
+        silent = {p.address for p in self._peers.health() if p.silent_seconds > SILENT_SECONDS}
+        cluster = self._metadata.cluster
+        return not silent or not any(
+            leader.rpc_address in silent and self._liveness_of(leader.node_id) == "alive"
+            for group_id in cluster.groups_with_vshards()
+            if (leader := cluster.nodes.get(self._directory.leader_of(group_id))) is not None
+        )
+
+    def detours(self, seconds_min: float) -> dict[int, int]:
+        """Return the peers that have been reached through a relay for a while, with the relay."""
+        ids = {record.rpc_address: n for n, record in self._metadata.cluster.nodes.items()}
+        return {
+            ids[peer.address]: ids.get(peer.via, 0)
+            for peer in self._peers.health()
+            if peer.via and peer.address in ids and peer.detour_seconds >= seconds_min
+        }
 
 
 def _when(refusal: HandshakeRefusal) -> float:

@@ -53,6 +53,8 @@ def collect_vitals(vitals: Vitals, alerts: AlertTracker) -> Iterator[Metric]:
         ("disk_size_bytes", "Size of the store's file system", vitals.disk_total_bytes),
         ("connections_limit", "SQL sessions that the node takes", vitals.connections_limit),
         ("log_flush_recent_seconds", "Median of the last log flushes", vitals.log_flush_ms / 1000),
+        ("disk_is_slow", "1 while the node has too slow a disk to lead", vitals.is_disk_slow),
+        ("peer_detours", "Peers that are reached only through a relay", len(vitals.detours)),
         ("lock_waits", "Sessions that wait for a lock", vitals.lock_waits),
         (
             "longest_lock_wait_seconds",

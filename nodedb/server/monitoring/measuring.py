@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections import Counter
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.health.vitals import Vitals
@@ -17,9 +17,13 @@ if TYPE_CHECKING:
     from nodedb.runtime.config import NodeConfig
     from nodedb.runtime.file_descriptors import FileDescriptorBudget
     from nodedb.server.disk_space import DiskSpaceMonitor
+    from nodedb.server.member.member import ClusterMember
     from nodedb.server.member.processor import ProcessorWatch
     from nodedb.server.metrics.certificates import CertificateFiles
     from nodedb.session.manager import SessionManager
+
+DETOUR_SECONDS: Final = 3.0
+"""A detour that has lasted this long has outlived the first attempt to do without it."""
 
 
 class VitalsMeter:
@@ -36,6 +40,7 @@ class VitalsMeter:
         sql: PgWireServer,
         why_not_ready: Callable[[], list[str]],
         flush_seconds: Callable[[], float],
+        member: ClusterMember | None = None,
     ) -> None:
         self.disk_space = disk_space
         self.processor = processor
@@ -52,7 +57,16 @@ class VitalsMeter:
         self._descriptors = descriptors
         self._why_not_ready = why_not_ready
         self._flush_seconds = flush_seconds
+        self._member = member
         self._cpu_count = 0
+
+    def slow_disks(self) -> dict[int, str]:
+        """Return what this process has heard is wrong with the disks of the cluster, by node."""
+        return {} if self._member is None else self._member.fitness.slow_disks()
+
+    def detours(self) -> dict[int, int]:
+        """Return the peers that this process reaches only through a relay, with the relay."""
+        return {} if self._member is None else self._member.view.detours(DETOUR_SECONDS)
 
     def renewed_files(self) -> list[str]:
         """Return the certificates that the node has taken over since this was last asked."""
@@ -115,6 +129,9 @@ class VitalsMeter:
             timestamp_lead_seconds=node.transactions.timestamps.lead_seconds,
             certificates={name: int(expiry * 1e6) for name, expiry in in_use.items()},
             log_flush_ms=round(self._flush_seconds() * 1000, 3),
+            is_disk_slow=node.metadata.cluster.machine_of(node.node_id) in self.slow_disks(),
+            slow_disks=self.slow_disks(),
+            detours=self.detours(),
         )
 
     def _oldest_transaction(self, now: int) -> tuple[int, int]:

@@ -63,6 +63,8 @@ class NodeMonitor:
         self._counters = self._count()
         self._space_level = "ample"
         self._is_starved = False
+        self._slow_disks: dict[int, str] = {}
+        self._detours: dict[int, int] = {}
         self._has_failed = False
         self._timer: Timer | None = None
 
@@ -96,6 +98,7 @@ class NodeMonitor:
         try:
             self._recorder.look()
             self._look_at_resources()
+            self._look_at_disks_and_links()
             # By the wall clock, so that the samples of all nodes are of the same seconds.
             slot = self._node.clock.wall_us() // _SAMPLE_US
             if is_last or slot != self._counters.at_us // _SAMPLE_US:
@@ -118,6 +121,19 @@ class NodeMonitor:
         self._space_level, self._is_starved = level, is_starved
         for file in self.meter.renewed_files():
             self._recorder.tell("certificate renewed", f"uses a new {file}")
+
+    def _look_at_disks_and_links(self) -> None:
+        tell, disks, detours = self._recorder.tell, self.meter.slow_disks(), self.meter.detours()
+        for node_id in disks.keys() - self._slow_disks.keys():
+            tell("disk slow", disks[node_id], node_id, severity="warning")
+        for node_id in self._slow_disks.keys() - disks.keys():
+            tell("disk recovered", "no longer reports a slow disk", node_id)
+        for peer in detours.keys() - self._detours.keys():
+            words = f"reaches node {peer} only through node {detours[peer]}"
+            tell("link broken", words, severity="warning")
+        for peer in self._detours.keys() - detours.keys():
+            tell("link detour ended", f"no longer goes through a relay to node {peer}")
+        self._slow_disks, self._detours = disks, detours
 
     def _count(self) -> _Counters:
         node = self._node

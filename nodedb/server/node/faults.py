@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import os
+import time
+from functools import partial
 from random import Random
 from typing import TYPE_CHECKING
 
@@ -31,6 +34,8 @@ class NodeFaults:
         self._clock = clock
         self._planted = Faults()
         self._passings = 0
+        self._stalled_until = 0.0
+        self._are_syncs_wrapped = False
 
     def set_faults(self, faults: Faults) -> None:
         """Replace what was planted. Raises ValueError for what this node cannot do."""
@@ -45,6 +50,11 @@ class NodeFaults:
             clock.offset_us = faults.clock_offset_ms * 1000
         if directory is not None:
             directory.is_full = faults.disk_full
+        self._stalled_until = clock.monotonic() + faults.disk_stall_ms / 1000
+        if (faults.fsync_delay_ms or faults.disk_stall_ms) and not self._are_syncs_wrapped:
+            self._are_syncs_wrapped = True
+            for name in ("fsync", "fdatasync"):  # So that no file of the store is left out.
+                setattr(os, name, partial(self._sync_slowly, getattr(os, name)))
         commands = [FaultCommand("heal", EVERY_PEER, 0.0, DIRECTIONS)]
         for link in (*faults.cut, *faults.delay, *faults.drop):
             directions = DIRECTIONS if link.direction == "both" else (link.direction,)
@@ -60,6 +70,12 @@ class NodeFaults:
             self.transfer(step.group, step.target)
         self._planted = msgspec.structs.replace(faults, transfer=())
         self._passings = 0
+
+    def _sync_slowly(self, sync: Callable[[int], None], descriptor: int) -> None:
+        stalled = max(self._stalled_until - self._clock.monotonic(), 0.0)
+        if seconds := stalled + self._planted.fsync_delay_ms / 1000:
+            time.sleep(seconds)
+        sync(descriptor)
 
     def pass_step(self, step: OperationStep) -> None:
         """Pass a step of an operation, or die there."""

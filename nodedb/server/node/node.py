@@ -294,6 +294,7 @@ class NodeServer:
             sql=self.sql,
             why_not_ready=lambda: why_not_ready(self._services),
             flush_seconds=self._flusher.recent_seconds,
+            member=self._member,
         )
         self._monitor = NodeMonitor(self.sessions, self._config.store, meter)
         self._monitor.run(has_joined=self._started is not None and self._started.kind == "join")
@@ -420,6 +421,7 @@ class NodeServer:
             transactions=self.transactions,
             metadata=self.metadata,
             engine=self.engine,
+            flusher=self._flusher,
             sources=SnapshotSources(self.engine, lambda: secrets.randbits(64)),
             inbox=SnapshotInbox(
                 DirectoryBeside(directory, self.engine.tail_bytes),

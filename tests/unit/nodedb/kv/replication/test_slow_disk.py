@@ -131,3 +131,21 @@ def test_a_writeback_is_hurried_when_the_next_commit_is_due():
     leader.replicator.note_local_change(leader.replicator.retention.commit_bytes // 2)
     assert leader.replicator.applier.is_behind
     assert leader.engine.jobs.is_pressing
+
+
+def test_a_follower_with_a_slow_disk_neither_stands_still_nor_doubts_its_leader():
+    cluster = replicated.SmallCluster()
+    leader, slow = cluster.elect(1), cluster.node(2)
+    errands = slow.wal.jobs.errands = HeldErrands()
+    slow.replicator.flush_seconds = lambda: 0.5
+    waiters = []
+    for number in range(1, 11):
+        waiters.append(replicated.propose(leader, number, b"row"))
+        cluster.pass_time(0.2)
+        assert slow.core(FIRST_DATA_GROUP).leader_id == 1
+    assert all(waiter.done and waiter.error is None for waiter in waiters)
+    assert (len(errands.held), errands.wait_count) == (1, 0)
+    while slow.replicator.applied_index(FIRST_DATA_GROUP) < waiters[-1].value:
+        errands.answer()
+        cluster.pass_time(0.2)
+    assert errands.wait_count == 0

@@ -142,6 +142,8 @@ CAUSES: dict[str, dict[str, Any]] = {
     "NodedbDescriptorsNearLimit": {"descriptors": 900},
     "NodedbMemoryShort": {"memory_room_bytes": 49},
     "NodedbStarvedOfCpu": {"cpu_trouble": "lacks processor time"},
+    "NodedbDiskSlow": {"slow_disks": {7: "has a slow disk"}},
+    "NodedbLinkBroken": {"detours": {2: 3}},
     "NodedbLockWaitLong": {"longest_lock_wait_seconds": 5},
     "NodedbTransactionLong": {"longest_transaction_seconds": 600},
     "NodedbTimestampsLead": {"timestamp_lead_seconds": 3},

@@ -379,6 +379,8 @@ def test_faults(port: Port) -> None:
             "drop": [{"peer": "127.0.0.1:9403", "probability": 0.25}],
             "clock_offset_ms": 3600000,
             "disk_full": True,
+            "fsync_delay_ms": 200,
+            "disk_stall_ms": 0,
             "kill_at": {"step": "relocation/fenced", "passing": 2},
             "transfer": [],
         }
