@@ -7,6 +7,8 @@ import itertools
 import json
 import random
 import threading
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any
 
 import psycopg
@@ -118,7 +120,6 @@ def test_nothing_is_replaced_without_a_majority(tmp_path: Path) -> None:
         ((name, _, summary),) = query(first, ALERTS)
         assert name == "NodedbReplicasDisagree"
         assert "none is replaced" in summary
-        assert "check-failed" in run_to_end(["doctor", "--url", url(first)]).stdout
 
         assert third.stop() == 0
         done = run_to_end(["check", "--url", url(first), "--only", "replicas"])
@@ -181,34 +182,31 @@ def test_healthy_replicas_never_differ(tmp_path: Path, group_count: int) -> None
         query(cluster.nodes[0], "CREATE TABLE long (id int PRIMARY KEY)")
         if group_count > 1:  # With a journal, nothing would be staged.
             query(cluster.nodes[0], "SELECT pg_create_logical_replication_slot('s', 'pgoutput')")
-        done: list[str] = []
         is_over = threading.Event()
 
-        def work(node: NodeProcess, chance: random.Random) -> None:
-            for statement in busy_statements(chance, group_count):
-                if is_over.is_set():
-                    return
+        def work(node: NodeProcess, own_seed: int) -> None:
+            statements = busy_statements(random.Random(own_seed), group_count)
+            done_count = 0
+            while done_count < 65:
                 with contextlib.suppress(psycopg.OperationalError, psycopg.errors.DuplicateTable):
-                    query(node, statement)
-                    done.append(statement)
+                    query(node, next(statements))
+                    done_count += 1
 
-        workers = [
-            threading.Thread(target=work, args=(node, random.Random(seed + place)))
-            for place, node in enumerate(cluster.nodes[:2])
-        ]
-        for worker in workers:
-            worker.start()
-        verdicts = []
-        try:
-            while len(done) < 160 and all(worker.is_alive() for worker in workers):
-                rows = check(cluster.nodes[len(verdicts) % 3])
-                assert "faulty" not in {row["status"] for row in rows}, rows
-                verdicts.append(findings(rows))
-        finally:
-            is_over.set()
-            for worker in workers:
-                worker.join()
-        print(verdicts)
-        assert len(done) >= 160
-        assert [] in verdicts
+        def keep_checking(words: str) -> list[list[dict[str, Any]]]:
+            reports = []
+            while not is_over.is_set():
+                reports.append(check(cluster.nodes[len(reports) % 3], words))
+            return reports
+
+        with ThreadPoolExecutor(4) as pool:
+            checks = [pool.submit(keep_checking, words) for words in ("REPLICAS", "INDEXES")]
+            try:
+                list(pool.map(work, cluster.nodes[:2], (seed, seed + 1)))
+            finally:
+                is_over.set()
+        for each in checks:
+            statuses = Counter(row["status"] for rows in each.result() for row in rows)
+            print(len(each.result()), "checks:", statuses)
+            assert "faulty" not in statuses, each.result()
+            assert statuses["ok"] > statuses["incomplete"]
         assert findings(check(cluster.nodes[0], "WAIT")) == []

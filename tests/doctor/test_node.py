@@ -28,6 +28,7 @@ from tests.doctor.practice import (
 from tests.lib.cluster_process import http, query
 from tests.lib.node_process import NODEDB, NodeProcess, running
 from tests.lib.releases import unpack
+from tests.lib.tampering import holders, opened_engine
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -347,6 +348,21 @@ def test_certificates_of_a_running_node(store: Path, tmp_path: Path, doctor: Doc
         where = ["--certs-dir", tmp_path / "certs", "--ca-dir", tmp_path / "authority"]
         cert("create-node", *where, "--overwrite", "127.0.0.1")
         doctor.misses("certificate-refused")
+
+
+@causes("check-failed")
+def test_an_index_that_lacks_an_entry(store: Path, doctor: Doctor) -> None:
+    with running(store) as node:
+        query(node, "CREATE TABLE t (v text UNIQUE); INSERT INTO t VALUES ('lost entry')")
+        with opened_engine(node) as engine:
+            space, key = holders(engine, b"lost entry")[-1]
+            space.delete(key)
+        query(node, "CHECK CLUSTER")
+        finding = doctor.at("--url", url(node)).names("check-failed", "has 1 missing")
+        assert "REINDEX INDEX public.t_v_key" in shell(finding["command"])
+        query(node, "REINDEX INDEX public.t_v_key")
+        query(node, "CHECK CLUSTER INDEXES")
+        doctor.misses("check-failed")
 
 
 @causes("alert")

@@ -79,6 +79,18 @@ def test_wrong_entries_of_every_kind_of_index_are_found(own_node: NodeProcess) -
     assert not query(own_node, alerts)
 
 
+def test_every_wrong_checksum_is_named(own_node: NodeProcess) -> None:
+    query(own_node, "CREATE TABLE t AS SELECT 'row ' || i || '.' FROM generate_series(1, 3000) i")
+    assert own_node.stop() == 0
+    path = own_node.store / "data" / "data.mdb"
+    data = path.read_bytes()
+    path.write_bytes(data.replace(b"row 17.", b"row 16.").replace(b"row 2900.", b"row 2901."))
+    rows = [row for row in query(own_node.start(), "CHECK CLUSTER REPLICAS WAIT") if row[1] == 1]
+    assert [row[3] for row in rows] == ["faulty", "damaged", "damaged"]
+    assert 'is damaged in table public.t of database "nodedb", at key' in rows[1][4]
+    assert "backup" in rows[1][5]
+
+
 def test_a_failing_expression_costs_only_its_index(own_node: NodeProcess) -> None:
     function = "CREATE OR REPLACE FUNCTION f(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS"
     query(

@@ -76,4 +76,5 @@ def check_class(
     compare()
     user.run("COMMIT")
     compare()
+    assert [row[3] for row in user.run("CHECK CLUSTER INDEXES")] == ["ok"]
     user.run("RESET enable_seqscan; DROP TABLE indexed, plain")

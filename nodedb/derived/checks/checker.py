@@ -9,13 +9,14 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 from msgspec.structs import replace
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
-from cluster.transport.api import TransportError
+from cluster.transport.api import RemoteError, TransportError
 from nodedb.derived.checks.calls import CheckCalls
 from nodedb.derived.checks.comparison import GroupComparison
 from nodedb.derived.checks.findings import ALERT_NAMES, CheckBoard, CheckFinding, CheckResult
 from nodedb.derived.checks.indexes import TableCheck, checked_indexes
 from nodedb.derived.checks.message import CompareStretch, ReadStretch, RecordResult, ReplaceReplica
 from nodedb.derived.checks.replicas import StretchReader
+from nodedb.runtime.errors import StorageError
 from nodedb.runtime.fibers import FiberRunner
 from nodedb.runtime.waiter import Waiter
 from nodedb.txn.liveness.calls import started
@@ -81,7 +82,7 @@ class Checker:
         )
         self.repairs: ReplicaRepairs | None = None
         self.unconfirmed: set[int] = set()
-        """The groups in which this process has had a replica replaced, until they are equal."""
+        """The groups in which this process has had a replica replaced, until that is over."""
 
     def group_ids(self) -> list[int]:
         """Return the ids of all groups."""
@@ -109,9 +110,10 @@ class Checker:
             summary = f"compared the replicas on nodes {nodes}"
         else:
             summary = f"verified the replica on node {nodes}" if nodes else "read no whole replica"
-        if any(each.kind == "replacing" for each in walk.findings):
+        result = await self._finish(group_id, pace, began, walk.key_count, summary, walk.findings)
+        if result.is_repairing:
             self.unconfirmed.add(group_id)
-        return await self._finish(group_id, pace, began, walk.key_count, summary, walk.findings)
+        return result
 
     async def _await_repair(self, result: CheckResult, pace: CheckPace) -> CheckResult:
         """Compare a group again and again, while a replica is being replaced or is catching up."""
@@ -224,11 +226,18 @@ class Checker:
             case ReadStretch():
                 return await self.reader.read(request)
             case ReplaceReplica():
-                if self.repairs is None or not self.repairs.can_replace(request.group_id):
-                    return False
-                self.repairs.replace(request.group_id, request.reason)
+                return self._replace(request)
             case RecordResult(result=result):
                 self._board.record(result)
-                if result.group_id is not None and result.status == "ok":
+                if result.group_id is not None and result.is_complete and not result.is_repairing:
                     self.unconfirmed.discard(result.group_id)
+        return True
+
+    def _replace(self, request: ReplaceReplica) -> bool:
+        if self.repairs is None or not self.repairs.can_replace(request.group_id):
+            return False
+        try:
+            self.repairs.replace(request.group_id, request.reason)
+        except StorageError as error:  # The engine has failed, so its next start repairs it.
+            raise RemoteError("58030", str(error)) from error
         return True

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 FINDINGS_MAX: Final = 20
 RETRY_SECONDS: Final = 0.05
 CONFIRM_SECONDS: Final = 0.5
-"""Before a difference is read again: the catalog may not have heard of a drop yet."""
+"""The pause before a stretch is read again: the catalog may not have heard of a drop yet."""
 MARGIN_MAX: Final = 256
 _REPORT_SECONDS: Final = READING_SECONDS + 3.0
 _RAISE_VERSION: Final = (
@@ -128,10 +128,11 @@ class GroupComparison:
 
     async def _judge(self, report: StretchReport) -> Stretch | None:
         """Act on what a report shows, and return the next stretch."""
-        if (first := self._difference(report)) is not None:
+        first = self._difference(report)
+        if first is not None or _is_damage_widespread(report):
             await self._pace.pause(CONFIRM_SECONDS)
             report = await self._read(report.stretch)
-            if (second := self._difference(report)) is not None:
+            if first is not None and (second := self._difference(report)) is not None:
                 await self._settle(report, first, second)
         stretch, digests = report.stretch, {n: r.digest for n, r in report.readings.items()}
         damaged = {node_id: digest for node_id, digest in digests.items() if digest.damage}
@@ -193,3 +194,13 @@ class GroupComparison:
         finding = CheckFinding(kind, node_id, detail, action)
         if finding not in self.findings:
             self.findings.append(finding)
+
+
+def _is_damage_widespread(report: StretchReport) -> bool:
+    """Tell whether replacing the damaged replicas would leave no majority of sound voters.
+
+    They then get time to mend single values from each other.
+    """
+    sound = {node_id for node_id, each in report.readings.items() if not each.digest.damage}
+    has_damage = len(report.voters) > 1 and len(sound) < len(report.readings)
+    return has_damage and 2 * len(sound.intersection(report.voters)) <= len(report.voters)

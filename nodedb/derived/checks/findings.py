@@ -63,6 +63,11 @@ class CheckResult(msgspec.Struct, frozen=True):
         return all(each.kind not in ("unchecked", "unready") for each in self.findings)
 
     @property
+    def is_repairing(self) -> bool:
+        """Whether a replica is being replaced."""
+        return any(each.kind == "replacing" for each in self.findings)
+
+    @property
     def status(self) -> Literal["ok", "faulty", "incomplete"]:
         """The verdict."""
         if any(each.kind in ALERT_NAMES for each in self.findings):
