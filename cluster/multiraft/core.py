@@ -148,6 +148,10 @@ class MultiRaft:
         """Wake the groups that a node leads, which others say is gone or unreachable."""
         self._wake([core for core in self._asleep.values() if core.leader_id == node_id], now)
 
+    def wake_all(self, now: float) -> None:
+        """Wake every quiescent group."""
+        self._wake(list(self._asleep.values()), now)
+
     # Output
 
     def after_flush(self, now: float) -> CycleOutput:

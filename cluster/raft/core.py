@@ -50,6 +50,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
+from cluster.raft.amnesia import NOTHING_FORGOTTEN, Bound, Standing
 from cluster.raft.following import Following
 from cluster.raft.message import (
     NO_ENTRY,
@@ -86,6 +87,7 @@ class RaftCore(Following):
     ``configuration`` is that of ``applied_index``; changes in the log above it are found there. A
     replica that is the only voter is the leader when the constructor returns, its empty entry
     appended; all others follow, and neither vote nor campaign for one longest election timeout.
+    ``bound`` covers the promises that it has forgotten; with None it abstains (``amnesia``).
     ``floor`` is a committed entry at or beyond all that a removed replica of this node once had.
     With ``wants_snapshot`` it begins withdrawn.
     """
@@ -101,6 +103,7 @@ class RaftCore(Following):
         applied_index: int,
         random: Random,
         now: float,
+        bound: Bound | None = NOTHING_FORGOTTEN,
         floor: EntryId = NO_ENTRY,
         wants_snapshot: bool = False,
     ) -> None:
@@ -120,6 +123,9 @@ class RaftCore(Following):
         )
         self._idle = Ready([], -1, [], [])
         self.is_withdrawn = self.wants_snapshot = wants_snapshot
+        self.is_abstaining = True
+        if bound is not None:
+            self.end_abstention(bound)
         if self._is_alone():
             self.campaign(now)
 
@@ -127,6 +133,27 @@ class RaftCore(Following):
     def is_leader(self) -> bool:
         """Tell whether this replica takes proposals; another may have been elected meanwhile."""
         return self.role is LEADER
+
+    # Forgotten promises
+
+    def standing(self) -> Standing:
+        """Return where this replica stands, for a peer that has forgotten its promises."""
+        index = self.log.durable_index()
+        last = EntryId(self.log.term_at(index) or 0, index)
+        is_out = self.is_abstaining or self.is_contradicted
+        is_whole = not is_out and last >= max(self._floor, self._bound_floor)
+        return Standing(self.term, last, self.configuration.voters, self.is_leader, is_whole)
+
+    def end_abstention(self, bound: Bound) -> None:
+        """Take part again, as if this replica had voted in the bound's term and held its floor."""
+        if not self.is_abstaining:
+            return
+        self.is_abstaining = False
+        self._bound_floor = bound.floor
+        if bound.term > self.term:
+            self._enter_term(bound.term, self.node_id)
+        elif bound.term == self.term > 0 and self.voted_for == NOBODY:
+            self._vote(self.node_id)
 
     # Inputs
 
@@ -147,6 +174,8 @@ class RaftCore(Following):
     def step(self, message: Message, now: float) -> None:
         """Take a message. One that is not for this replica, or makes no sense now, is dropped."""
         if message.recipient != self.node_id or message.group_id != self.group_id:
+            return
+        if self.is_abstaining or self.is_contradicted:
             return
         self._now = now
         kind = type(message)

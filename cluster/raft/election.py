@@ -143,7 +143,7 @@ class Election(Replication):
             return
         is_granted = (
             request.term > self.term
-            and EntryId(request.last_term, request.last_index) >= self.last_promised()
+            and EntryId(request.last_term, request.last_index) >= self._required_entry()
         )
         self._outbox.append(
             PreVoteResponse(
@@ -164,7 +164,7 @@ class Election(Replication):
             self.voted_for in (NOBODY, request.sender)
             # The leader of this term is known: nobody else may win it.
             and self.leader_id in (NOBODY, request.sender)
-            and EntryId(request.last_term, request.last_index) >= self.last_promised()
+            and EntryId(request.last_term, request.last_index) >= self._required_entry()
         )
         if is_granted:
             if self.voted_for == NOBODY:
@@ -186,7 +186,8 @@ class Election(Replication):
             self._become_follower(NOBODY, now)
 
     def _on_vote_response(self, response: VoteResponse, now: float) -> None:
-        if self.role is not CANDIDATE:
+        """Count a vote, but not after the timeout: its giver may have forgotten it since."""
+        if self.role is not CANDIDATE or now >= self._election_deadline:
             return
         assert response.term == self.term
         self._count(response)

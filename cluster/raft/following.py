@@ -26,8 +26,14 @@ class Following(Election):
 
     def _on_append_request(self, request: AppendRequest, now: float) -> None:
         """Take entries behind a place where the logs match, or say where they may (§5.3)."""
-        self._hear_leader(request.sender, now)
+        if not self._hear_leader(request.sender, now):
+            return
         prev_index = request.prev_index
+        if prev_index <= self.commit_index and self._contradicts_committed(request):
+            self.is_contradicted = True
+            self._ack_is_due = False
+            self.leader_id = 0
+            return
         entries = request.entries
         if prev_index >= self.commit_index:
             if self.log.term_at(prev_index) != request.prev_term:
@@ -41,6 +47,18 @@ class Following(Election):
         commit_index = min(request.commit_index, self._matched_index)
         if commit_index > self.commit_index:
             self._commit_to(commit_index)
+
+    def _contradicts_committed(self, request: AppendRequest) -> bool:
+        """Tell whether the leader has another entry where one is committed here.
+
+        That takes a voter whose store has gone back unnoticed (``amnesia``).
+        """
+        count = min(len(request.entries), self.commit_index - request.prev_index)
+        term = request.entries[count - 1][1] if count else request.prev_term
+        own_term = self.log.term_at(request.prev_index + count)
+        if own_term is None:  # It is compacted, and terms never fall along a log.
+            return term > (self.log.term_at(self.log.first_index() - 1) or 0)
+        return term != own_term
 
     def _take_entries(self, entries: list[Entry]) -> None:
         """Append what is not there yet; the first that conflicts replaces all that follow (§5.3).
@@ -122,22 +140,27 @@ class Following(Election):
             )
         )
 
-    def _hear_leader(self, leader_id: int, now: float) -> None:
-        """Follow the leader of this term; for the shortest election timeout help nobody else."""
-        assert self.role is not LEADER, f"nodes {leader_id} and {self.node_id} lead one term"
+    def _hear_leader(self, leader_id: int, now: float) -> bool:
+        """Follow the leader of this term; for the shortest election timeout help nobody else.
+
+        Return False for a second leader of the term, elected by a vote that was given twice.
+        """
         if self.role is not FOLLOWER or self.leader_id != leader_id:
-            assert self.leader_id in (0, leader_id), f"two leaders in term {self.term}"
+            if self.leader_id not in (0, leader_id):
+                return False
             self._become_follower(leader_id, now)
             self._missed_count = 0
             self._request_snapshot()
         else:
             self._reset_election_deadline(now)
         self._leader_heard_at = now
+        return True
 
     # Heartbeats and quiescence
 
     def _on_heartbeat(self, heartbeat: Heartbeat, now: float) -> None:
-        self._hear_leader(heartbeat.sender, now)
+        if not self._hear_leader(heartbeat.sender, now):
+            return
         commit_index = min(heartbeat.commit_index, self._matched_index)
         if commit_index > self.commit_index:
             self._commit_to(commit_index)

@@ -270,7 +270,7 @@ def encode_messages(messages: Iterable[Message]) -> bytes:
     return _VERSION_BYTE + _encoder.encode(list(messages))
 
 
-def decode_messages(data: bytes) -> list[Message]:
+def decode_messages(data: bytes | memoryview) -> list[Message]:
     """Read a batch; BadMessage for anything else."""
     _check_version(data)
     try:
@@ -282,7 +282,7 @@ def decode_messages(data: bytes) -> list[Message]:
     return messages
 
 
-def _check_version(data: bytes) -> None:
+def _check_version(data: bytes | memoryview) -> None:
     if not data or data[0] != WIRE_VERSION:
         found = str(data[0]) if data else "none"
         reason = f"raft messages of wire version {found}, this node speaks {WIRE_VERSION}"

@@ -294,7 +294,8 @@ class Replication(Authority):
 
     def _on_matched(self, peer: int, progress: Progress, index: int, now: float) -> None:
         """Count what a peer holds durably; send more."""
-        assert index <= self.log.last_index(), f"node {peer} matched {index}, which is not there"
+        if index > self.log.last_index():
+            return  # The peer has committed another history, and finds that out from an append.
         probed_index = progress.next_index - 1
         is_news = progress.on_matched(index)
         match progress.state:

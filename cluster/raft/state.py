@@ -14,7 +14,7 @@ import math
 from typing import TYPE_CHECKING, Final
 
 from cluster.raft.configuration import ConfigurationHistory, quorum_size
-from cluster.raft.message import NOBODY, Configuration, EntryId, HardState, Message
+from cluster.raft.message import NO_ENTRY, NOBODY, Configuration, EntryId, HardState, Message
 
 if TYPE_CHECKING:
     from random import Random
@@ -46,12 +46,43 @@ class ReplicaState:
 
     # With those of the subclasses they would be too many for CPython's compact attributes.
     __slots__ = (
-        "_ack_is_due", "_ack_round", "_election_deadline", "_floor", "_history", "_is_only_voter",
-        "_is_voter", "_leader_heard_at", "_matched_index", "_missed_count", "_now", "_outbox",
-        "_quorum", "_random", "_read_states", "_silent_until", "_snapshot_peers", "applied_index",
-        "commit_index", "config", "configuration", "group_id", "is_quiescent", "is_withdrawn",
-        "leader_id", "lease_until", "log", "node_id", "progress", "role", "term", "transferring_to",
-        "voted_for", "wants_snapshot",
+        "_ack_is_due",
+        "_ack_round",
+        "_bound_floor",
+        "_election_deadline",
+        "_floor",
+        "_history",
+        "_is_only_voter",
+        "_is_voter",
+        "_leader_heard_at",
+        "_matched_index",
+        "_missed_count",
+        "_now",
+        "_outbox",
+        "_quorum",
+        "_random",
+        "_read_states",
+        "_silent_until",
+        "_snapshot_peers",
+        "applied_index",
+        "commit_index",
+        "config",
+        "configuration",
+        "group_id",
+        "is_abstaining",
+        "is_contradicted",
+        "is_quiescent",
+        "is_withdrawn",
+        "leader_id",
+        "lease_until",
+        "log",
+        "node_id",
+        "progress",
+        "role",
+        "term",
+        "transferring_to",
+        "voted_for",
+        "wants_snapshot",
     )  # fmt: skip
 
     def __init__(
@@ -69,6 +100,11 @@ class ReplicaState:
     ) -> None:
         self.config = config
         self._floor = floor
+        self._bound_floor = NO_ENTRY
+        self.is_abstaining = False
+        """It has forgotten promises, and has no bound on them yet (``amnesia``)."""
+        self.is_contradicted = False
+        """A leader lacks what is committed here, so its log is of no use to the group any more."""
         self.group_id = group_id
         self.node_id = node_id
         self.log = log
@@ -152,7 +188,9 @@ class ReplicaState:
         log nobody refuses: it must be able to be elected once more, though its own vote does not
         count (thesis §4.2.2).
         """
-        if self._last_entry() < self._floor:
+        if self.is_abstaining or self.is_contradicted:
+            return False
+        if self._last_entry() < self._required_entry():
             return False  # The configurations that it reads are those of the past.
         return self._is_voter or (
             self.conf_change_in_flight and self.node_id in self._history.before_last_change.voters
@@ -183,8 +221,12 @@ class ReplicaState:
         return EntryId(term, index)
 
     def last_promised(self) -> EntryId:
-        """Return what a candidate must have: the last entry, of this log or of a removed one."""
+        """Return the last entry, of this log or of a removed one."""
         return max(self._last_entry(), self._floor)
+
+    def _required_entry(self) -> EntryId:
+        """Return what a candidate must have: also what this replica may have forgotten."""
+        return max(self.last_promised(), self._bound_floor)
 
     def _enter_term(self, term: int, voted_for: int) -> None:
         """Begin a newer term; durable before anything of it leaves (§5.1).

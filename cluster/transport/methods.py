@@ -8,6 +8,7 @@ NODE_BEAT: Final = 2
 CLOSED_TIMESTAMPS: Final = 3
 GLOBAL_LOCKS: Final = 4
 FITNESS: Final = 36
+MARKED_RAFT: Final = 33
 
 # Calls.
 GREET: Final = 1
@@ -38,6 +39,8 @@ NOTIFY_LAST: Final = 25
 NOTIFY_LAST_HERE: Final = 26
 CHECK: Final = 30
 FIND_DETOUR: Final = 37
+MARKS: Final = 34
+STANDINGS: Final = 35
 QUESTION: Final = 111
 
 # Streams.
@@ -75,6 +78,8 @@ METHOD_NAMES: Final = {
     NOTIFY_LAST_HERE: "notify last here",
     CHECK: "check",
     FIND_DETOUR: "find detour",
+    MARKS: "marks",
+    STANDINGS: "standings",
     QUESTION: "question",
 }
 STREAM_NAMES: Final = {

@@ -9,6 +9,7 @@ for bad settings or arguments.
 
 import argparse
 import asyncio
+import contextlib
 import gc
 import importlib
 import logging
@@ -26,7 +27,7 @@ from nodedb.runtime import log, stack
 from nodedb.runtime.config import ConfigFaults, NodeConfig, load_config
 from nodedb.runtime.config.cluster_checks import idle_flags
 from nodedb.runtime.config.node_facts import idle_variables
-from nodedb.runtime.errors import StorageError
+from nodedb.runtime.errors import StartAgain, StorageError
 from nodedb.runtime.memory import process_limits
 from nodedb.runtime.version import describe_build, release_number
 from nodedb.server.member.processor import usable_cores
@@ -177,6 +178,7 @@ def _run_process(
             raise ReloadFailed("; ".join(faults.faults)) from faults
 
     async def serve() -> int:
+        nonlocal config
         # The loop would keep a set of all asynchronous generators. Operators are such, several for
         # each statement, and closed by the code that opens them (``sql.executor.node``).
         sys.set_asyncgen_hooks(firstiter=None, finalizer=None)
@@ -186,9 +188,15 @@ def _run_process(
             return await SupervisedProcess(slot, config, read_config_again).serve()
         # Inside a program the service is that program, and readiness is for it to tell.
         announce = _announcer() if config.has_http else partial(print, flush=True)
-        return await NodeServer(config, read_config=read_config_again).run(announce)
+        node = NodeServer(config, read_config=read_config_again)
+        try:
+            return await node.run(announce)
+        finally:
+            config = node.config_with_ports()
 
-    return _run_loop(serve(), START_FAILURES)
+    while True:
+        with contextlib.suppress(StartAgain):
+            return _run_loop(serve(), START_FAILURES)
 
 
 def _run_loop(serving: Coroutine[Any, Any, int], failures: tuple[type[Exception], ...]) -> int:

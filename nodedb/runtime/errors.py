@@ -94,6 +94,13 @@ class TooManySnapshots(StorageError):
     """No further snapshot can be opened before others are closed; nothing else is wrong."""
 
 
+class StartAgain(Exception):
+    """A node has stopped in order to repair its store, and has to be started at once."""
+
+    EXIT_STATUS = 75
+    """With this a process asks its supervisor for that."""
+
+
 class ProcessEnded(Exception):
     """A child process is gone, and will not answer."""
 

@@ -7,6 +7,8 @@
     DIR/membership/routing.json      the groups and vshards, likewise
     DIR/membership/incarnation.json  how often the store was started
     DIR/membership/promise.json      milliseconds for which leaders may rely on this node's word
+    DIR/membership/lineage.json      the store's runs, and what it has forgotten
+    DIR/membership/marks.json        how far the peers' stores and this one have come
 
 Each file is replaced as a whole, and heals from a copy (``small_files``). What stands under a name
 is therefore always one of its versions, and once ``save`` has returned the newest. A file that
@@ -23,6 +25,7 @@ from typing import Final, TypeVar
 import msgspec
 
 from cluster.membership.catalog import Identity, RoutingSnapshot, SavedMembership, Topology
+from cluster.membership.lineage import KnownMarks, Lineage
 from nodedb.runtime.errors import StorageError, StoreMismatch
 from nodedb.storage.log_file import sync_directory
 from nodedb.storage.small_files import RealRecordDirectory, RecordDirectory, SmallFiles
@@ -33,8 +36,10 @@ _TOPOLOGY: Final = "topology.json"
 _ROUTING: Final = "routing.json"
 _INCARNATION: Final = "incarnation.json"
 _PROMISE: Final = "promise.json"
+_LINEAGE: Final = "lineage.json"
+_MARKS: Final = "marks.json"
 _BOOTSTRAP_NODE_ID: Final = 1
-_Record = TypeVar("_Record", Identity, Topology, RoutingSnapshot, int)
+_Record = TypeVar("_Record", Identity, Topology, RoutingSnapshot, Lineage, KnownMarks, int)
 
 
 class MembershipFile:
@@ -105,9 +110,9 @@ class MembershipFile:
             message = f'cannot remove the records in "{self._directory.path}": {error}'
             raise StorageError(message) from error
 
-    def raise_incarnation(self) -> int:
+    def raise_incarnation(self, at_least: int = 0) -> int:
         """Count this start, durably, and return its number: from 1, above all earlier ones."""
-        incarnation = (self._read(_INCARNATION, int) or 0) + 1
+        incarnation = max((self._read(_INCARNATION, int) or 0) + 1, at_least)
         self._replace(_INCARNATION, incarnation)
         return incarnation
 
@@ -118,6 +123,25 @@ class MembershipFile:
     def save_promise(self, promise_ms: int) -> None:
         """Keep the longest promise that may still be relied upon. Raises StorageError."""
         self._replace(_PROMISE, promise_ms)
+
+    def lineage(self) -> Lineage:
+        """Return the store's lineage; an empty one if no run has been recorded."""
+        return self._read(_LINEAGE, Lineage) or Lineage()
+
+    def save_lineage(self, lineage: Lineage) -> None:
+        """Replace the lineage. Raises StorageError."""
+        self._replace(_LINEAGE, lineage)
+
+    def known_marks(self) -> KnownMarks:
+        """Return the marks that were saved last; none if they are beyond repair."""
+        try:
+            return self._read(_MARKS, KnownMarks) or KnownMarks()
+        except StoreMismatch:
+            return KnownMarks()
+
+    def save_known_marks(self, marks: KnownMarks) -> None:
+        """Replace the marks. Raises StorageError."""
+        self._replace(_MARKS, marks)
 
     def _read(self, name: str, kind: type[_Record]) -> _Record | None:
         path = os.path.join(self._directory.path, name)
@@ -136,7 +160,7 @@ class MembershipFile:
         self._files.heal(name, data)
         return record
 
-    def _replace(self, name: str, record: Identity | Topology | RoutingSnapshot | int) -> None:
+    def _replace(self, name: str, record: msgspec.Struct | int) -> None:
         data = msgspec.json.format(msgspec.json.encode(record)) + b"\n"
         try:
             self._files.replace(name, data)

@@ -150,7 +150,13 @@ class Wal:
         self._segments = SegmentSet(directory, segment_bytes)
         self.files = directory.path, segment_bytes
         """Its folder, and the size of a segment."""
-        self._recover(is_read_only=is_read_only)
+        self.on_damage: Callable[[LogCorrupted], object] = str
+        """Hears of a batch that has changed on the disk, before the reader gets the error."""
+        try:
+            self._recover(is_read_only=is_read_only)
+        except LogCorrupted:
+            self._segments.close()
+            raise
         self._oldest_generation = (
             self._segments.live[0].header.generation if self._segments.live else 0
         )
@@ -307,6 +313,11 @@ class Wal:
             self._write_batch(self._oldest_generation)
 
     # Reading
+
+    @property
+    def sequence(self) -> int:
+        """The number of the last durable batch, 0 if there is none. No crash lowers it."""
+        return self._segments.next_sequence - 1
 
     def groups(self) -> list[int]:
         """Return the ids of all groups that have records, sorted."""
@@ -584,9 +595,11 @@ class Wal:
             or header.generation != segment.header.generation
             or not is_whole(header, memoryview(data), 0)
         ):
-            raise LogCorrupted(
+            damage = LogCorrupted(
                 segment.file.name, batch.offset, "batch changed after it was written"
             )
+            self.on_damage(damage)
+            raise damage
         return data[BATCH_HEADER_BYTES:]
 
     def _is_worth_recycling(self, oldest: Segment) -> bool:

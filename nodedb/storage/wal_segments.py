@@ -242,9 +242,9 @@ class SegmentSet:
             raise StorageError(message) from error
 
     def _recover(self, on_batch: OnBatch, *, is_read_only: bool) -> None:
-        found = self._open_files()
-        live, free = self._find_run(found)
-        self.live = live
+        self.free = self._open_files()  # So that ``close`` finds them if the log is damaged.
+        live, free = self._find_run(self.free)
+        self.live, self.free = live, free
         for position, segment in enumerate(live):
             if position and segment.header.first_sequence != self.next_sequence:
                 before = live[position - 1]
@@ -258,9 +258,8 @@ class SegmentSet:
                     self._settle_tail(segment, data, last_batch)
         if live:
             self._newest_generation = live[-1].header.generation
-        if is_read_only:
-            self.free = free
-        else:
+        if not is_read_only:
+            self.free = []
             self._reuse_or_remove(free)
 
     def _open_files(self) -> list[Segment]:

@@ -13,6 +13,7 @@ from typing import Final, NamedTuple
 from raft_checks import History, check_leases
 from raft_store import MemoryLogStore
 
+from cluster.raft.amnesia import NOTHING_FORGOTTEN, Bound
 from cluster.raft.config import RaftConfig
 from cluster.raft.core import RaftCore
 from cluster.raft.message import (
@@ -77,6 +78,8 @@ class Node:
     applied: list[Entry] = field(default_factory=list)
     engine: tuple[int, tuple[Entry, ...], Configuration] = (0, (), Configuration(()))
     """What the engine has committed: applied index, entries, configuration."""
+    bound: Bound | None = NOTHING_FORGOTTEN
+    """On the promises that its store has forgotten; None while it abstains."""
     is_down: bool = False
     is_stalled: bool = False
     """Its disk does not answer: inputs pile up, and the turn does not end."""
@@ -142,6 +145,7 @@ class RaftCluster:
             applied_index=applied_index,
             random=random.Random(f"{self.seed} {node.node_id} {self._starts}"),
             now=self.now,
+            bound=node.bound,
         )
         self.turn(node.node_id)
 

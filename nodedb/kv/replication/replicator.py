@@ -27,6 +27,7 @@ import msgspec
 from cluster.errors import NotLeader, TransferInProgress
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.multiraft.core import MultiRaft
+from cluster.raft.amnesia import NOTHING_FORGOTTEN, Bound
 from cluster.raft.config import RaftConfig
 from cluster.raft.core import RaftCore
 from cluster.raft.message import Configuration
@@ -94,6 +95,11 @@ def _no_time() -> float:
     return 0.0
 
 
+def _nothing_forgotten(_group_id: int) -> Bound | None:
+    """Say that a replica remembers all its promises."""
+    return NOTHING_FORGOTTEN
+
+
 class Replicator:
     """Orders, persists, replicates and applies the entries of all groups of a node."""
 
@@ -130,6 +136,8 @@ class Replicator:
         self._engine = engine
         self._timers = timers
         self._on_fatal = on_fatal
+        self.bound_of: Callable[[int], Bound | None] = _nothing_forgotten
+        """What a group's replica may have promised and forgotten; None makes it abstain."""
         self.raft = MultiRaft(node_id, self.config, now())
         self.replicas: dict[int, Replica] = {}
         self._pending: list[Proposal] = []
@@ -217,6 +225,7 @@ class Replicator:
             applied_index=applied_index,
             random=Random(self._seed),
             now=self.now(),
+            bound=self.bound_of(group_id),
             floor=floor,
             wants_snapshot=withdrawal is not None,
         )
@@ -462,6 +471,18 @@ class Replicator:
         """Wake the quiescent groups that a node leads which is said to be gone."""
         self.raft.on_node_lost(node_id, self.now())
         if self.raft.has_work:
+            self._run_cycle()
+
+    def wake_all(self) -> None:
+        """Wake every quiescent group."""
+        self.raft.wake_all(self.now())
+        if self.raft.has_work:
+            self._run_cycle()
+
+    def end_abstention(self, group_id: int, bound: Bound) -> None:
+        """Let a group's replica, if there is one, take part within a bound."""
+        if group_id in self.replicas and not self._stopped:
+            self.raft.touch(group_id).end_abstention(bound)
             self._run_cycle()
 
     def on_snapshot_result(self, group_id: int, node_id: int, index: int, *, ok: bool) -> None:
@@ -730,6 +751,11 @@ class Replicator:
     def engine_commits(self) -> EngineCommits:
         """Further statistics of the engine's commits."""
         return self.applier.commits
+
+    @property
+    def log_sequence(self) -> int:
+        """The number of the log's last durable batch."""
+        return self._wal.sequence
 
     @property
     def log_files(self) -> tuple[str, int]:

@@ -58,6 +58,7 @@ class Entrance:
         handshakes_max: int = 256,
         alone: Identity | None = None,
         wall_ms: Callable[[], int] = int,
+        incarnation_min: int = 0,
     ) -> None:
         """Read the node's files. Raises ValueError or CredentialsError if one is unusable.
 
@@ -72,7 +73,7 @@ class Entrance:
         self._wall_ms = wall_ms
         if alone is not None:
             self.file.forget()  # Discard what an interrupted attempt has left.
-        self.incarnation = self.file.raise_incarnation()
+        self.incarnation = self.file.raise_incarnation(incarnation_min)
         self.secret = _read_secret(config)
         # An existing cluster answers this node only if the node claims to belong to none.
         saved = None if alone is not None else self.file.load().identity

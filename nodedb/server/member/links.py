@@ -6,7 +6,7 @@ A message that cannot be sent is dropped. Raft retries, and is told which peers 
 from __future__ import annotations
 
 import logging
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Protocol
 
 from cluster.multiraft.message import BadBeat, Beat, decode_beat, encode_beat
 from cluster.raft.message import (
@@ -29,6 +29,13 @@ BATCH_BYTES: Final = 8 * 1024 * 1024
 """The most entry payload in a frame. A longer entry (``REPLICATED_ENTRY_BYTES_MAX``) goes alone."""
 
 
+class BatchGate(Protocol):
+    """Stands between the links and the transport, and passes batches in by ``deliver``."""
+
+    def send(self, node_id: int, address: str, batch: bytes) -> bool:
+        """Send a batch of Raft messages; False if it was dropped."""
+
+
 class RaftLinks:
     """Connects the replicator to its peers. Implements the replicator's ``Outside``."""
 
@@ -42,13 +49,14 @@ class RaftLinks:
         self.on_cycles: list[Callable[[], None]] = []
         self.start_snapshot: Callable[[int, int], None] = _refuse_snapshot
         """Called with the group and the node that needs a Raft snapshot of it."""
+        self.gate: BatchGate | None = None
         self.unsent_count = 0
         self.misdirected_count = 0
 
     def attach(self, replicator: Replicator) -> None:
         """Start passing the peers' messages to the replicator."""
         self._replicator = replicator
-        self._transport.on_message(RAFT, self._on_batch)
+        self._transport.on_message(RAFT, self.deliver)
         self._transport.on_message(NODE_BEAT, self._on_beat)
 
     # Out
@@ -57,8 +65,13 @@ class RaftLinks:
         """Send the messages of one replication cycle to a peer."""
         address = self._address_of(node_id)
         for batch in _batches(messages):
-            if address is None or not self._transport.send(address, RAFT, encode_messages(batch)):
+            if address is None or not self._send(node_id, address, encode_messages(batch)):
                 self.unsent_count += len(batch)
+
+    def _send(self, node_id: int, address: str, batch: bytes) -> bool:
+        if self.gate is None:
+            return self._transport.send(address, RAFT, batch)
+        return self.gate.send(node_id, address, batch)
 
     def send_beat(self, node_id: int, beat: Beat) -> None:
         """Send a peer the beat that stands in for the heartbeats of quiescent groups."""
@@ -81,7 +94,7 @@ class RaftLinks:
 
     # In
 
-    def _on_batch(self, peer: Peer, payload: bytes) -> None:
+    def deliver(self, peer: Peer, payload: bytes | memoryview) -> None:
         """Receive a batch. A message to or from another node used a stale address: drop it."""
         try:
             messages = decode_messages(payload)

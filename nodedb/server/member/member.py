@@ -46,8 +46,10 @@ from nodedb.server.member.fitness import FitnessWatch
 from nodedb.server.member.follower_reads import KEEP_UP_SECONDS, FollowerReads
 from nodedb.server.member.leadership import DataLeadership
 from nodedb.server.member.leadership_transfer import STEP_SECONDS, LeadershipTransfers
+from nodedb.server.member.meetings import Meetings
 from nodedb.server.member.newest_reads import NewestReads
 from nodedb.server.member.placing import PERIOD_SECONDS, ReplicaPlacer
+from nodedb.server.member.rejoining import Rejoining
 from nodedb.server.member.repairs import Repairs
 from nodedb.server.member.serving import Serving, make_liveness
 from nodedb.server.member.snapshots import SnapshotTransfers
@@ -71,6 +73,7 @@ if TYPE_CHECKING:
     from nodedb.runtime.timers import Timers
     from nodedb.server.member.joining import Addresses, Entrance
     from nodedb.server.member.links import RaftLinks
+    from nodedb.server.member.store_memory import StoreMemory
     from nodedb.storage.engine import Engine
     from nodedb.storage.snapshot_receive import SnapshotInbox
     from nodedb.storage.snapshot_source import SnapshotSources
@@ -123,6 +126,9 @@ class ClusterMember:
         reload_group: Callable[[int], None],
         on_foreign: Callable[[str], None],
         on_decommissioned: Callable[[], None],
+        memory: StoreMemory,
+        start_again: Callable[[], None],
+        refuse: Callable[[str], None],
         trouble: Callable[[], str] = str,
     ) -> None:
         """Wire the member. ``trouble`` describes a lack of processor time, or returns ""."""
@@ -235,6 +241,27 @@ class ClusterMember:
             place=self.placing.step,
             view=self.view,
         )
+        memory.begin_run(entrance.incarnation)
+        self.meetings = links.gate = Meetings(
+            memory=memory,
+            replicator=replicator,
+            transport=self.transport,
+            tasks=self.tasks,
+            own_address=entrance.identity.address,
+            topology=lambda: self._topology,
+            address_of=self.address_of,
+            deliver=links.deliver,
+            start_again=start_again,
+            refuse=refuse,
+        )
+        self.rejoining = Rejoining(
+            memory=memory,
+            meetings=self.meetings,
+            replicator=replicator,
+            metadata=metadata,
+            transport=self.transport,
+            is_member=self.directory.is_member,
+        )
         monitor = HealthMonitor(
             HealthSettings(),
             node_id=self.node_id,
@@ -315,6 +342,8 @@ class ClusterMember:
         watchers = self.leadership, self.liveness, self.follower_reads, self.newest_reads
         self._links.on_cycles += [each.on_cycle for each in watchers]
         self._links.attach(self._replicator)
+        self.meetings.attach()
+        self.rejoining.attach(self.tasks)
         self.snapshots.attach()
         self.follower_reads.attach()
         self.newest_reads.attach()
@@ -350,6 +379,7 @@ class ClusterMember:
         A node that restarts in a minority goes on without a leader after a while, and answers what
         it can by itself. A new node that hears nothing raises CannotConnectNow (57P03).
         """
+        await self.rejoining.finish()
         deadline = self._replicator.now() + CATALOG_SECONDS_MAX
         restart_deadline = self._replicator.now() + JOIN_SECONDS_MAX
         meta = self._replicator.replicas[METADATA_GROUP].core
@@ -489,7 +519,9 @@ class ClusterMember:
         """Return (name, is running, detail) for each subsystem."""
         failed = self.tasks.last_failure
         quorum = self.view.has_quorum()
+        rejoining = self.rejoining.trouble
         return [
+            *([("store", False, rejoining)] if rejoining else []),
             ("transport", True, f"listening on {self._entrance.identity.address}"),
             ("swim", True, f"{len(self.swim.members())} members"),
             ("raft", quorum, "" if quorum else "a group has no leader that a quorum follows"),
@@ -639,6 +671,7 @@ class ClusterMember:
             await driver.close()
         await self.reachability.close()
         await self.tasks.stop()
+        await self.meetings.save()
         await self.swim.close()
         await self.transport.close()
 

@@ -282,7 +282,8 @@ class NodeSupervisor:
         )
         delay = self._process_table.on_exit(number, status, self._loop.time())
         if delay is not None:
-            _LOGGER.error("process %d was killed by signal %d, and starts again", number, -status)
+            how = f"was killed by signal {-status}" if status < 0 else "repairs its store"
+            _LOGGER.error("process %d %s, and starts again", number, how)
             self._loop.call_later(delay + _TIMER_SLACK_SECONDS, self._changed.set)
         if self._process_table.is_stopping and has_drained and self._overdue is None:
             # Each waits for the clients of all, so the others have only leads left to hand over.

@@ -8,6 +8,7 @@ import socket
 from typing import TYPE_CHECKING, Final
 
 from nodedb.pgwire.driver import PgWireServer
+from nodedb.runtime.errors import StartAgain
 from nodedb.runtime.tasks import BackgroundTasks
 from nodedb.server.multiprocess import message as m
 from nodedb.server.multiprocess.admission import ProcessAdmitter
@@ -56,6 +57,8 @@ class SupervisedProcess(NodeServer):
         """Run; the supervisor prints the ready line."""
         try:
             return await self.run(self._on_ready)
+        except StartAgain:
+            return StartAgain.EXIT_STATUS
         finally:
             await self._tasks.stop()
 

@@ -3,7 +3,7 @@
 ::
 
     uninvited -> due -> starting -> serving -> ended
-                  ^________|___________|  killed by a signal
+                  ^________|___________|  killed by a signal, or repairing its store
 
 Members start at once, for each may need the others. A new store waits for the first process's
 invitation. A process that exits with an error has met what a restart does not heal (a failed write,
@@ -15,6 +15,7 @@ from __future__ import annotations
 import dataclasses
 from typing import Final, Literal
 
+from nodedb.runtime.errors import StartAgain
 from nodedb.server.multiprocess.layout import FIRST_PROCESS, StoreFacts
 from nodedb.server.multiprocess.message import AdmissionOrder, Invitation
 
@@ -67,7 +68,9 @@ class ProcessTable:
 
     def take_due(self, now: float) -> list[int]:
         """Return the processes to start now."""
-        due = [n for n, entry in self.entries.items() if entry.state == "due" and entry.due_at <= now]
+        due = [
+            n for n, entry in self.entries.items() if entry.state == "due" and entry.due_at <= now
+        ]
         for number in due:
             self.entries[number].state = "starting"
         return due
@@ -122,7 +125,7 @@ class ProcessTable:
         entry.state = "ended"
         if status == 0 or entry.is_retired:
             return None
-        if status > 0:
+        if status > 0 and status != StartAgain.EXIT_STATUS:
             self.stop(f"process {number} has failed")
         elif entry.failed_starts >= FAILED_STARTS_MAX:
             self.stop(f"process {number} was killed in {FAILED_STARTS_MAX} starts in a row")

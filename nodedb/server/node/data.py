@@ -36,6 +36,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from cluster.membership.core import Started
+    from cluster.raft.amnesia import Bound
     from nodedb.kv.fault_points import PassPlace
     from nodedb.kv.leader.group_leader import GroupLeader
     from nodedb.runtime.config import NodeConfig
@@ -62,6 +63,7 @@ class NodeData:
         started: Started | None,
         links: RaftLinks | None,
         promise_ms: int,
+        bound_of: Callable[[int], Bound | None],
         phases: StartPhases,
         on_fatal: Callable[[StorageError], None],
         pass_place: PassPlace,
@@ -90,6 +92,7 @@ class NodeData:
             seed=secrets.randbits(32),
             outside=links,
         )
+        self.replicator.bound_of = bound_of
         self.group = DataGroup(FIRST_DATA_GROUP, engine)
         self.groups: dict[int, DataGroup] = {FIRST_DATA_GROUP: self.group}
         initial = None if started is None else initial_configuration(started)

@@ -23,10 +23,12 @@ import logging
 import os
 import secrets
 import signal
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Literal
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.membership.core import StartFailed
+from cluster.membership.lineage import Amnesia
 from cluster.metadata.command import encode_command
 from cluster.transport.api import TransportError
 from cluster.transport.credentials.driver import CredentialsError
@@ -47,7 +49,13 @@ from nodedb.runtime.clock import (
     processor_seconds,
 )
 from nodedb.runtime.config.node_config import RELOADED_SETTINGS, Address, changed_settings
-from nodedb.runtime.errors import CertificateError, StorageError, StorageFull
+from nodedb.runtime.errors import (
+    CertificateError,
+    LogCorrupted,
+    StartAgain,
+    StorageError,
+    StorageFull,
+)
 from nodedb.runtime.file_descriptors import take_budget
 from nodedb.runtime.log import set_node
 from nodedb.runtime.memory import (
@@ -70,6 +78,7 @@ from nodedb.server.http.services import HttpServices, MoveRefused
 from nodedb.server.http.tokens import TokenIssuer
 from nodedb.server.member.links import RaftLinks
 from nodedb.server.member.processor import ProcessorWatch
+from nodedb.server.member.store_memory import StoreMemory
 from nodedb.server.member.temporary_schemas import TemporarySchemas
 from nodedb.server.member.timekeeping import Timekeeping
 from nodedb.server.metrics import MetricsRegistry
@@ -117,6 +126,7 @@ if TYPE_CHECKING:
     from nodedb.storage.log_file import LogDirectory
 
 _LOGGER: Final = logging.getLogger("nodedb")
+REPORT_SECONDS: Final = 0.25
 START_FAILURES: Final = (
     StorageError,
     ValueError,
@@ -156,6 +166,8 @@ class NodeServer:
         self._standalone: Identity | None = None
         self._home_sessions: HomeSessions | None = None
         self._exit_reason = ""
+        self._starts_again = False
+        self._sql_port = config.sql_addr.port
         self.node_id = config.node_id or 1
         self._descriptors = take_budget(config.max_connections)
         self._http = NodeHttp(config, self._make_services(), self._clock, self._descriptors.http)
@@ -163,7 +175,8 @@ class NodeServer:
     async def run(self, announce: Callable[[str], None]) -> int:
         """Start, announce readiness, serve until told to stop, drain.
 
-        Raises StorageError, OSError, StartFailed, CredentialsError on a failed start.
+        Raises StorageError, OSError, StartFailed, CredentialsError on a failed start, and
+        StartAgain if the store needs a repair that begins with a start.
         """
         loop = asyncio.get_running_loop()
         for signal_number in (signal.SIGTERM, signal.SIGINT):
@@ -185,11 +198,24 @@ class NodeServer:
             await self._leave()
             self._close()
             preemption.stop()
+        if self._starts_again:
+            raise StartAgain
         if self._fatal is not None:
             raise self._fatal
         if self._exit_reason:
             raise StorageError(self._exit_reason)
         return 0
+
+    def config_with_ports(self) -> NodeConfig:
+        """Return the settings for a start on the same ports, where the system has chosen them."""
+        config = self._config
+        rpc_port = 0 if self._entrance is None else self._entrance.rpc_port
+        return dataclasses.replace(
+            config,
+            sql_addr=config.sql_addr._replace(port=self._sql_port),
+            http_addr=config.http_addr._replace(port=self._http.port or config.http_addr.port),
+            rpc_addr=config.rpc_addr._replace(port=rpc_port or config.rpc_addr.port),
+        )
 
     def request_stop(self) -> None:
         """Begin to drain; harmless when repeated."""
@@ -217,7 +243,9 @@ class NodeServer:
             self._phases.enter("wal_recovery")
             pass_place = fault_points(os.environ) if config.fault_injection else None
             self._open_storage(timers, pass_place)
-            self._standalone = standalone_identity(config, self.store, self.engine, self.wal)
+            self._memory.check_engine(self.wal, self.engine)
+            if self._memory.amnesia is None:
+                self._standalone = standalone_identity(config, self.store, self.engine, self.wal)
             if self._standalone is not None:
                 self.node_id = self._standalone.node_id
             is_alone = not config.is_clustered and (
@@ -298,6 +326,10 @@ class NodeServer:
         )
         self._monitor = NodeMonitor(self.sessions, self._config.store, meter)
         self._monitor.run(has_joined=self._started is not None and self._started.kind == "join")
+        if (member := self._member) is not None:
+            report = partial(member.rejoining.report, self.sessions.alerts, self.sessions.events)
+            report()
+            member.tasks.repeat("stores", REPORT_SECONDS, report)
 
     def _answering_http(self) -> contextlib.AbstractContextManager[None]:
         return self._http.answering_early()
@@ -321,6 +353,7 @@ class NodeServer:
             on_phase=lambda label, detail: _LOGGER.info("%s: %s", label, detail),
             alone=self._standalone,
             wall_ms=lambda: self._clock.wall_us() // 1000,
+            incarnation_min=self._memory.incarnation_min(),
         )
         self._started = await entrance.find()
         self.node_id = self._started.identity.node_id
@@ -345,6 +378,7 @@ class NodeServer:
             started=started,
             links=self._links,
             promise_ms=0 if entrance is None else entrance.file.promise_ms(),
+            bound_of=self._memory.bound_of,
             phases=self._phases,
             on_fatal=self._on_fatal,
             pass_place=pass_place or pass_none,
@@ -355,7 +389,7 @@ class NodeServer:
         self.disk_space = DiskSpaceMonitor(
             self.engine, self.wal, self.replicator, timers, self._config
         )
-        if needs_bootstrap(self.metadata, started):
+        if self._memory.amnesia is None and needs_bootstrap(self.metadata, started):
             self._bootstrap()
         if not self.store.manifest.cluster_id:
             self.store.set_cluster_id(secrets.token_hex(8))
@@ -433,8 +467,12 @@ class NodeServer:
             reload_group=self.data.reload_group,
             on_foreign=self._on_foreign,
             on_decommissioned=self._on_decommissioned,
+            memory=self._memory,
+            start_again=self._start_again,
+            refuse=self._refuse,
             trouble=lambda: self._processor.trouble,
         )
+        self.wal.on_damage = self._on_log_damage
         member.leadership.on_begin.append(timekeeping.step)
         groups = DataGroups(
             member,
@@ -494,6 +532,18 @@ class NodeServer:
 
     def _on_foreign(self, sentence: str) -> None:
         """Stop: this store's cluster is not the one that the seeds are members of."""
+        self._refuse(sentence)
+
+    def _on_log_damage(self, damage: LogCorrupted) -> None:
+        if self._member is not None and self._memory.has_peers():
+            self._member.meetings.end_run(Amnesia(f"is damaged: its {damage}", "log"))
+
+    def _start_again(self) -> None:
+        self._starts_again = not self._drain.progress().is_draining
+        self._exit_reason = "its store needs a repair, which begins with the next start"
+        self._drain.stop_now()
+
+    def _refuse(self, sentence: str) -> None:
         _LOGGER.critical("%s", sentence)
         self._exit_reason = sentence
         self._drain.stop_now()
@@ -509,11 +559,14 @@ class NodeServer:
         faulty = None if pass_place is None else FaultDirectory(directory, pass_place)
         flusher = InlineFlusher() if pass_place is None else FaultFlusher(pass_place)
         self._flusher = TimedFlusher(flusher, self._clock.monotonic)
-        self.wal = Wal(
-            faulty or directory,
-            segment_bytes=config.wal_segment_bytes,
-            flusher=self._flusher,
-            compact_limit=lambda group_id: engine_applied[0].recyclable_applied(group_id),  # noqa: PLW0108  bound later
+        self._memory = StoreMemory(self.store, is_enclosed=config.is_enclosed)
+        self.wal = self._memory.open_log(
+            lambda: Wal(
+                faulty or directory,
+                segment_bytes=config.wal_segment_bytes,
+                flusher=self._flusher,
+                compact_limit=lambda group_id: engine_applied[0].recyclable_applied(group_id),  # noqa: PLW0108  bound later
+            )
         )
         if faulty is not None:
             faulty.is_recovering = False
@@ -558,6 +611,7 @@ class NodeServer:
 
     async def _start_sql(self) -> None:
         await self._open_sql()
+        self._sql_port = self.sql.port
         self._renew_defaults()
         self.sessions.front_end, self.sql.offers_tls = self.sql, self.sessions.offers_tls
         self.sessions.tls_facts = self.sql.tls_facts
@@ -691,13 +745,14 @@ class NodeServer:
         self.sessions.auto_analyze.stop()
         self._checks.stop()
         self._scheduler.stop()
-        if self._fatal is None:
+        is_orderly = self._fatal is None and not self._starts_again
+        if is_orderly:
             self.sessions.schema_changes.stop()
             await loop_result(self.sessions.sequences.stop())
         if self._home_sessions is not None:
             self._home_sessions.close()
         await self.sql.close()
-        if self._member is not None and self._fatal is None:
+        if self._member is not None and is_orderly:
             await loop_result(self._member.liveness.resign())
 
     async def _leave(self) -> None:
