@@ -1,4 +1,4 @@
-"""Has the replicas of a group read one stretch at one log index.
+"""Has the replicas of a group read one stretch at one log index (PROTOCOL rule 123).
 
 The leader names the last index of its log, which no replica can have passed yet. Each replica reads
 the stretch when it has applied exactly that entry, before it applies the next. Nothing is written

@@ -32,7 +32,7 @@ class Difference(NamedTuple):
 def difference_in(
     stretch: Stretch, digests: dict[int, StretchDigest], voters: list[int], catalog: CatalogSnapshot
 ) -> Difference | None:
-    """Compare the digests of undamaged replicas.
+    """Compare the digests of undamaged replicas (PROTOCOL rule 124).
 
     A majority is more than half of the voters, and at least two. Learners have no say, because they
     are copies of a leader. Dropped tables and indexes are passed over: a write that arrives after
