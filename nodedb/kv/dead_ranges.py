@@ -17,7 +17,9 @@ from itertools import takewhile
 from operator import attrgetter
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from nodedb.kv.intact_rows import IntactRows
 from nodedb.kv.keys import HEADER, HEADER_BYTES, PREFIX, TIMESTAMP_MAX, prefix_range
+from nodedb.runtime.errors import DamagedValue
 
 if TYPE_CHECKING:
     from nodedb.storage.engine import KeyValue, Space
@@ -60,7 +62,10 @@ class DeadRanges:
         passed: list[DeadRange] = []
         origin, step, is_over = end if reverse else start, _STEP_ROWS_FIRST, False
         for _ in range(STEPS_MAX):
-            items = self._rows.scan(start, end, step, reverse) if start < end else []
+            try:
+                items = self._rows.scan(start, end, step, reverse) if start < end else []
+            except DamagedValue:
+                break  # It is for the scan to meet, if it goes that far.
             is_over = not items
             if is_over:
                 break
@@ -83,7 +88,7 @@ class DeadRanges:
     def note_deleted(self, first: bytes) -> None:
         """Look for a run of tombstones where many keys were just deleted, from ``first`` on."""
         start, end = prefix_range(first[: PREFIX.size])
-        before = self._rows.scan(start, first, 1, reverse=True)
+        before = IntactRows(self._rows).scan(start, first, 1, reverse=True)
         if before and len(before[0][1]) == HEADER_BYTES:
             first = before[0][0]  # Its range, if it has one, is joined.
         self.pass_over(first, end, TIMESTAMP_MAX)

@@ -23,7 +23,7 @@ take space, but no descriptor leads to them.
 """
 
 import struct
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import filterfalse
 from operator import itemgetter
 from typing import TYPE_CHECKING, Final, cast
@@ -82,6 +82,7 @@ from nodedb.kv.row_cache import RowCache
 from nodedb.kv.saved_group import SavedGroup
 from nodedb.kv.staged_rows import StagedRows
 from nodedb.kv.transaction_chunks import TransactionChunks
+from nodedb.runtime.errors import DamagedValue
 from nodedb.storage.engine import Engine, Space
 from sql.errors import SnapshotTooOld
 
@@ -140,8 +141,12 @@ class DataGroup:
     slice_rows = APPLY_SLICE_ROWS
     """The slice size for transactions that may span groups. Simulations use a smaller one."""
 
-    def __init__(self, group_id: int, engine: Engine) -> None:
+    def __init__(
+        self, group_id: int, engine: Engine, is_only_copy: Callable[[], bool] = bool
+    ) -> None:
+        """``is_only_copy`` tells whether no peer could replace this replica if it is damaged."""
         self.group_id = group_id
+        self.is_only_copy = is_only_copy
         self.rows = engine.space(f"group{group_id}.rows")
         self.history = engine.space(f"group{group_id}.history")
         self._meta: Space = engine.space(f"group{group_id}.meta")
@@ -170,7 +175,7 @@ class DataGroup:
         self.vshard_bytes = [0] * VSHARD_LIMIT
         self.row_cache = RowCache()
         self.changes = ChangeLogs()
-        self.journal = Journal(self._meta, self.rows)
+        self.journal = Journal(self._meta, self.rows, is_only_copy)
         self.dead = DeadRanges(self.rows)
         self.notes: CopyNotes | None = None
         """The keys written in vshards being copied. Only the leader that began the copy has it."""
@@ -178,7 +183,9 @@ class DataGroup:
 
     def _load(self) -> None:
         self._load_state()
-        self._spaces = VersionSpaces(self.rows, self.history, self.vshard_keys, self.vshard_bytes)
+        self._spaces = VersionSpaces(
+            self.rows, self.history, self.vshard_keys, self.vshard_bytes, self.is_only_copy
+        )
         self.completions.reset(self.last_timestamp)
         self.records.load(self.last_timestamp)
         self.journal.load()
@@ -523,7 +530,14 @@ class DataGroup:
         if len(self._emptied) > EMPTIED_MAX:
             del self._emptied[next(iter(self._emptied))]
         start, end = prefix_range(prefix)
-        items = self.rows.scan(start, end, limit)
+        try:
+            items = self.rows.scan(start, end, limit)
+        except DamagedValue:
+            if limit > 1:
+                return self._clear_some(prefix, limit // 2)
+            if self.rows.delete_range(start, end, 1):
+                return 1  # Its vshard is unknown, so it stays in the counts.
+            items = []  # The damaged key lies beside the range.
         if self.journal.is_on:
             self.journal.note_cleared(self.last_timestamp, items)
         for key, value in items:
@@ -565,7 +579,7 @@ class DataGroup:
 
     def has_keys(self, first: bytes, last: bytes) -> bool:
         """Tell whether any key of [first, last] is there, deleted ones included."""
-        return self.rows.seek_first(first, last + b"\0") is not None
+        return bool(self.rows.scan_keys(first, last + b"\0", 1))
 
     def newest_version(self, key: bytes) -> tuple[int, bytes | None]:
         """Return (commit timestamp, payload); (0, None) for a key never written."""
@@ -625,11 +639,17 @@ class DataGroup:
         """Return up to ``limit`` visible (key, payload) pairs, and the bound to continue from.
 
         The bound is the next call's ``start`` (its ``end`` when ``reverse``); None at the end. A
-        batch may be empty although the scan is not over: everything in it was invisible.
+        batch may be empty although the scan is not over: everything in it was invisible. It ends
+        before a damaged row, so that only a caller that goes on gets DamagedValue.
         """
         self.check_readable(timestamp)
         self._check_present(start)
-        items = self.rows.scan(start, end, limit, reverse)
+        try:
+            items = self.rows.scan(start, end, limit, reverse)
+        except DamagedValue:
+            if limit == 1:
+                raise
+            return self.scan(start, end, timestamp, limit // 2, reverse=reverse)
         found: Iterable[Item] = items
         values = [value for _, value in items]
         if values and not _is_none_newer(values, timestamp):
@@ -691,7 +711,12 @@ class DataGroup:
         """
         self.check_readable(timestamp)
         self._check_present(start)
-        values, bound = self.rows.scan_values(start, end, limit, bytes_max)
+        try:
+            values, bound = self.rows.scan_values(start, end, limit, bytes_max)
+        except DamagedValue:
+            if limit == 1:
+                raise
+            return self.scan_values(start, end, timestamp, limit // 2, bytes_max)
         if not values or _are_visible(values, timestamp):
             return values, bound
         if not _is_none_newer(values, timestamp):

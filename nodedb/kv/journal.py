@@ -32,11 +32,12 @@ from nodedb.kv.keys import (
     storage_prefix,
 )
 from nodedb.kv.new_versions import RUN_ROWS_MIN
+from nodedb.runtime.errors import DamagedValue
 from nodedb.storage.long_values import CHUNKS_INDEX_ID
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Callable, Iterable
 
     from nodedb.kv.journal_requests import ReadJournal
     from nodedb.kv.log_commands import KeepChanges, Write
@@ -105,9 +106,10 @@ def split_rows(value: bytes) -> tuple[bytes, bytes]:
 class Journal:
     """One group's journal. ``version`` is the last ``slots_version`` that it has applied."""
 
-    __slots__ = ("_meta", "_rows", "byte_count", "floor", "is_on", "version")
+    __slots__ = ("_is_only_copy", "_meta", "_rows", "byte_count", "floor", "is_on", "version")
 
-    def __init__(self, meta: Space, rows: Space) -> None:
+    def __init__(self, meta: Space, rows: Space, is_only_copy: Callable[[], bool] = bool) -> None:
+        self._is_only_copy = is_only_copy
         self._meta = meta
         self._rows = rows
         self.is_on = False
@@ -137,7 +139,18 @@ class Journal:
         self.is_on = command.above is not None
 
     def note(self, timestamp: int, writes: list[Write]) -> None:
-        """Note the writes of a commit, before they are applied."""
+        """Note the writes of a commit, before they are applied.
+
+        If an old row is damaged and has no other copy, the journal begins anew behind the commit.
+        """
+        try:
+            self._note(timestamp, writes)
+        except DamagedValue:
+            if not self._is_only_copy():
+                raise
+            self.floor = max(self.floor, timestamp)
+
+    def _note(self, timestamp: int, writes: list[Write]) -> None:
         start, get = _ENTRIES + first_key(timestamp), self._rows.get
         if len(writes) >= RUN_ROWS_MIN:
             writes = self._note_new_rows(start, writes)
@@ -171,7 +184,7 @@ class Journal:
         keys = [key for _, key, _ in rows]
         if not keys or (first := min(keys)) < FIRST_TABLE_STORAGE_ID:
             return writes
-        if self._rows.seek_first(first, max(keys) + b"\0") is not None:
+        if self._rows.scan_keys(first, max(keys) + b"\0", 1):
             return writes
         head, no_row = start + INSERTED, joined_rows(b"", b"")
         entries = [(head + key, no_row + payload) for _, key, payload in rows if payload]
@@ -239,9 +252,18 @@ class Journal:
     def collect(self) -> int:
         """Remove a page of what is at or below the floor; returns its bytes."""
         before, end = self.byte_count, _ENTRIES + first_key(self.floor + 1)
+        try:
+            self._collect(end)
+        except DamagedValue as damage:
+            self.byte_count = before
+            is_unneeded = _ENTRIES <= damage.key < end or damage.key.startswith(_CHUNKS)
+            return int(is_unneeded and self._meta.delete_damaged(damage.key, _ENTRIES))
+        return before - self.byte_count
+
+    def _collect(self, end: bytes) -> None:
         values, _ = self._meta.scan_values(_ENTRIES, end, PAGE_ENTRIES, PAGE_BYTES)
         if not values:
-            return 0
+            return
         keys = self._meta.scan_keys(_ENTRIES, end, len(values))
         self.byte_count -= sum(map(len, keys)) + sum(map(len, values))
         section = len(_ENTRIES) + _SECTION.start
@@ -251,7 +273,6 @@ class Journal:
                 self.byte_count -= len(chunk_key) + len(self._meta.get(chunk_key) or b"")
                 self._meta.delete(chunk_key)
         self._meta.delete_range(_ENTRIES, end, len(keys))
-        return before - self.byte_count
 
     def is_alike(self, key: bytes) -> bool:
         """Tell whether all replicas have a key under ``JOURNAL_PREFIX``, with the same value."""

@@ -3,16 +3,29 @@
 The replaced versions move to ``history``, and the key and byte counts of each vshard are updated. A
 key whose version is at least as new as the write is left alone, and so are its counts: the write
 was already applied before a crash.
+
+A damaged version stops the write, unless no peer could replace the replica. Then it is replaced
+like any other, and a damaged stand-in in ``history`` keeps older snapshots from reading past it.
 """
 
 from __future__ import annotations
 
+import contextlib
 import struct
 from bisect import bisect_left
+from collections.abc import Callable  # noqa: TC003  compiled, a NamedTuple needs it
 from operator import itemgetter, lt
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from nodedb.kv.keys import HEADER_BYTES, PREFIX, VSHARD_HEADERS, prefix_range
+from nodedb.kv.keys import (
+    HEADER_BYTES,
+    PREFIX,
+    VSHARD_HEADERS,
+    history_key,
+    history_timestamp,
+    prefix_range,
+)
+from nodedb.runtime.errors import DamagedValue
 from nodedb.storage.engine import KeyValue, Space  # noqa: TC001  compiled, a NamedTuple needs it
 from nodedb.storage.key_parts import INVERTED
 
@@ -40,6 +53,8 @@ class VersionSpaces(NamedTuple):
     history: Space
     vshard_keys: list[int]
     vshard_bytes: list[int]
+    is_only_copy: Callable[[], bool] = bool
+    """Tells whether no peer could replace the replica; by default one could."""
 
 
 class _AscendingRun:
@@ -82,10 +97,13 @@ def put_each(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> int:
 def put_run(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> int:
     """Do the same for different keys in ascending order, by a few calls for each space."""
     rows, start, end = spaces.rows, writes[0][1], writes[-1][1] + b"\0"
-    if rows.seek_first(start, end) is None:
-        return _put_fresh(spaces, timestamp, writes)
-    keys, present = [write[1] for write in writes], rows.scan_keys(start, end, len(writes) + 1)
-    run = _AscendingRun(_scan_olds(rows, keys, present))
+    try:
+        if rows.seek_first(start, end) is None:
+            return _put_fresh(spaces, timestamp, writes)
+        keys, present = [write[1] for write in writes], rows.scan_keys(start, end, len(writes) + 1)
+        run = _AscendingRun(_scan_olds(rows, keys, present))
+    except DamagedValue:  # Perhaps of a key that lies between the writes.
+        return _put(spaces, timestamp, writes, None)
     total = _put(spaces, timestamp, writes, run)
     if present == run.shrunk:
         rows.delete_range(start, None, len(present))
@@ -134,13 +152,24 @@ def _put_fresh(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> in
 def _put(
     spaces: VersionSpaces, timestamp: int, writes: list[Write], run: _AscendingRun | None
 ) -> int:
-    rows, history, keys, sizes = spaces
+    rows, history, keys, sizes, is_only_copy = spaces
     stamp, olds = _TIMESTAMP.pack(timestamp), None if run is None else run.olds
     total = 0
     for number, (vshard, key, payload) in enumerate(writes):
         size = len(key) + len(payload)
         total += size
-        old = rows.get(key) if olds is None else olds[number]
+        try:
+            old = rows.get(key) if olds is None else olds[number]
+        except DamagedValue as damage:
+            if not is_only_copy():
+                raise
+            _give_up(spaces, vshard, key, damage.key)
+            # Also a tombstone is stored: history needs a newest version.
+            rows.put(key, stamp + VSHARD_HEADERS[vshard] + payload)
+            if payload:
+                keys[vshard] += 1
+                sizes[vshard] += size
+            continue
         if old is not None:
             if old >= stamp:
                 continue
@@ -171,3 +200,17 @@ def _put(
         else:
             run.newest.append((key, value))
     return total
+
+
+def _give_up(spaces: VersionSpaces, vshard: int, key: bytes, damaged_key: bytes) -> None:
+    """Put a stand-in for a key's unreadable version into ``history``, above all that it has there.
+
+    The version's length is lost with it, so its vshard's bytes stay too high.
+    """
+    history, timestamp = spaces.history, 0
+    with contextlib.suppress(DamagedValue):
+        for older in history.scan_keys(key + b"\0" * 8, key + b"\xff" * 9, 1):
+            timestamp = history_timestamp(older)
+    history.put_lost(history_key(key, timestamp + 1))
+    if damaged_key == key and spaces.vshard_keys[vshard]:
+        spaces.vshard_keys[vshard] -= 1

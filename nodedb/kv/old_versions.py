@@ -1,5 +1,6 @@
 """Finds, restores and collects the replaced versions in the spaces of ``nodedb.kv.group``."""
 
+import contextlib
 from collections import deque
 from collections.abc import Callable, Iterable
 from itertools import compress, islice
@@ -8,6 +9,7 @@ from typing import Final
 from nodedb.kv.keys import HEADER, HEADER_BYTES, history_key, history_timestamp
 from nodedb.kv.log_commands import Write
 from nodedb.kv.new_versions import VersionSpaces
+from nodedb.runtime.errors import DamagedValue
 from nodedb.storage.engine import KeyValue, Space
 
 _END: Final = b"\xff" * 16
@@ -34,15 +36,24 @@ def take_back(
     spaces: VersionSpaces, timestamp: int, writes: list[Write], watermark: int
 ) -> tuple[list[bytes], int]:
     """Undo the writes of a timestamp, restoring the versions before; returns keys and bytes."""
-    rows, history, key_counts, sizes = spaces
+    rows, history, key_counts, sizes, is_only_copy = spaces
     keys: list[bytes] = []
     byte_count = 0
     for _, key, _ in writes:
-        value = rows.get(key)
-        if value is None or HEADER.unpack_from(value)[0] != timestamp:
+        value = None
+        try:
+            value = rows.get(key)
+            if value is None or HEADER.unpack_from(value)[0] != timestamp:
+                continue
+            old = replaced_version(history, key, timestamp) or b""
+        except DamagedValue:
+            if not is_only_copy():
+                raise
+            if value is not None:  # The version to restore is lost.
+                rows.put_lost(key)
+                keys.append(key)
             continue
         vshard = HEADER.unpack_from(value)[1]
-        old = replaced_version(history, key, timestamp) or b""
         if old:
             history.delete(history_key(key, HEADER.unpack_from(old)[0]))
             rows.put(key, old)
@@ -66,15 +77,37 @@ def collect_replaced(
     removed = byte_count = 0
     while limit > 0 and byte_count < COLLECTED_BYTES_MAX:
         step = min(limit, STEP_ROWS)
-        items = history.scan(position, _END, step)
-        if items:
-            removed += _collect(rows, history, watermark, items)
+        try:
+            items = history.scan(position, _END, step)
+            if items:
+                removed += _collect(rows, history, watermark, items)
+        except DamagedValue:
+            following, count = _collect_singly(rows, history, watermark, position, step)
+            return following, removed + count
         if len(items) < step:
             return None, removed
         position = items[-1][0] + b"\0"
         limit -= step
         byte_count += sum([len(value) for _, value in items])
     return position, removed
+
+
+def _collect_singly(
+    rows: Space, history: Space, watermark: int, position: bytes, limit: int
+) -> tuple[bytes | None, int]:
+    """Do the same near damage. A version stays if it is not known when it was replaced."""
+    try:
+        stored_keys = history.scan_keys(position, _END, limit)
+    except DamagedValue:
+        return history.find_damaged(position, limit)[1], 0
+    removed = 0
+    for stored_key in stored_keys:
+        key = stored_key[:-8]
+        with contextlib.suppress(DamagedValue):
+            if _version_above(rows, history, key, history_timestamp(stored_key)) <= watermark:
+                removed += history.delete(stored_key)
+                _drop_tombstone(rows, history, watermark, key)
+    return stored_keys[-1] + b"\0" if len(stored_keys) == limit else None, removed
 
 
 def _collect(rows: Space, history: Space, watermark: int, items: list[KeyValue]) -> int:
@@ -124,7 +157,7 @@ def _drop_tombstone(rows: Space, history: Space, watermark: int, key: bytes) -> 
     value = rows.get(key)
     if value is None or len(value) > HEADER_BYTES or HEADER.unpack_from(value)[0] > watermark:
         return
-    if not history.scan(key + b"\0" * 8, key + b"\xff" * 9, 1):
+    if not history.scan_keys(key + b"\0" * 8, key + b"\xff" * 9, 1):
         rows.delete(key)
 
 

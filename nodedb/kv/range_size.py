@@ -5,6 +5,7 @@ from __future__ import annotations
 from random import Random
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from nodedb.kv.intact_rows import IntactRows
 from nodedb.kv.keys import HEADER_BYTES, prefix_range
 from nodedb.kv.sampling import BLOCK_BYTES, Reservoir, sample_range
 
@@ -47,11 +48,11 @@ async def range_size(
 ) -> RangeSize:
     """Measure the keys that begin with a prefix. The same keys give the same answer."""
     start, end = prefix_range(prefix)
-    first = [len(key) for key, _ in space.scan(start, end, _MEASURED_KEYS)]
+    first = [len(key) for key, _ in IntactRows(space).scan(start, end, _MEASURED_KEYS)]
     if not first:
         return RangeSize(0, 0)
     key_bytes = sum(first) / len(first) + _NODE_BYTES
-    values, rest = space.scan_values(start, end, _WHOLE_KEYS, BLOCK_BYTES)
+    values, rest = IntactRows(space).scan_values(start, end, _WHOLE_KEYS, BLOCK_BYTES)
     if rest is None:
         lengths = [length for length in map(len, values) if length > HEADER_BYTES]
         return RangeSize(len(lengths), round(len(lengths) * key_bytes + sum(lengths)))
@@ -72,7 +73,7 @@ async def range_size(
 
 def first_key_bytes(space: Space, prefix: bytes) -> float:
     """Return what the first few keys under a prefix take each, with their values; 0 for none."""
-    pairs = space.scan(*prefix_range(prefix), _GLANCED_KEYS)
+    pairs = IntactRows(space).scan(*prefix_range(prefix), _GLANCED_KEYS)
     if not pairs:
         return 0.0
     return sum([len(key) + len(value) for key, value in pairs]) / len(pairs) + _NODE_BYTES

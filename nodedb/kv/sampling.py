@@ -22,6 +22,7 @@ import math
 from heapq import heappop, heappush, heapreplace
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from nodedb.kv.intact_rows import IntactRows
 from nodedb.kv.keys import HEADER_BYTES
 
 if TYPE_CHECKING:
@@ -87,7 +88,7 @@ class _Stretch(NamedTuple):
 
 
 def sample_range(
-    space: Space,
+    stored: Space,
     start: bytes,
     end: bytes,
     reservoir: Reservoir,
@@ -99,7 +100,8 @@ def sample_range(
 
     ``is_row`` tells of a stored value that is not deleted whether it counts. Yields between steps.
     """
-    first, last = space.seek_first(start, end), space.scan(start, end, 1, True)  # noqa: FBT003
+    space = IntactRows(stored)
+    first, last = space.seek_first(start, end), space.scan(start, end, 1, reverse=True)
     if first is None or not last:
         return 0.0
     count = 0.0
@@ -140,14 +142,14 @@ def _chosen(values: list[bytes], is_row: Callable[[bytes], bool]) -> list[bytes]
     return [value for value in values if len(value) > HEADER_BYTES and is_row(value)]
 
 
-def _read(space: Space, stretch: _Stretch) -> list[bytes] | None:
+def _read(space: IntactRows, stretch: _Stretch) -> list[bytes] | None:
     """Return all values of a stretch, None if there are too many."""
     values, bound = space.scan_values(stretch.first, stretch.last + b"\0", BLOCK_ROWS, BLOCK_BYTES)
     return values if bound is None or bound > stretch.last else None
 
 
 def _descend(
-    space: Space, stretch: _Stretch, random_source: random.Random
+    space: IntactRows, stretch: _Stretch, random_source: random.Random
 ) -> tuple[bytes, float, list[bytes]]:
     """Toss a coin at each halving: returns where it ended, its weight, and what is there."""
     weight = 1.0
@@ -160,13 +162,13 @@ def _descend(
     return stretch.first, weight, rows
 
 
-def _halves(space: Space, stretch: _Stretch) -> list[_Stretch]:
+def _halves(space: IntactRows, stretch: _Stretch) -> list[_Stretch]:
     """Cut a stretch in the middle of its numbers; keys may have gone meanwhile."""
     first, last = stretch
     common = _common(first, last)
     low, high = _number(first, common), _number(last, common)
     middle = first[:common] + ((low + high + 1) // 2).to_bytes(_WINDOW_BYTES, "big").rstrip(b"\0")
-    left, right = space.scan(first, middle, 1, True), space.seek_first(middle, last + b"\0")  # noqa: FBT003
+    left, right = space.scan(first, middle, 1, reverse=True), space.seek_first(middle, last + b"\0")
     halves = []
     if left:
         halves.append(_Stretch(first, left[0][0]))
@@ -175,7 +177,7 @@ def _halves(space: Space, stretch: _Stretch) -> list[_Stretch]:
     return halves
 
 
-def _guess(space: Space, stretch: _Stretch) -> float:
+def _guess(space: IntactRows, stretch: _Stretch) -> float:
     """Guess the rows of a long stretch from how dense those are that follow its first ones."""
     first, last = stretch
     values, bound = space.scan_values(first, last + b"\0", BLOCK_ROWS, BLOCK_BYTES)

@@ -2,9 +2,9 @@
 
 A ``SqlError`` is the client's: it keeps its own SQLSTATE, and the connection goes on.
 ``FatalError`` wraps a ``SqlError`` after which it must close. A ``StorageError`` that reaches us
-is the node's disk failing (58030, XX001, 53100); the node is about to stop. A ``MemoryError`` is
-that statement's alone (53200). Every other exception is ours: the client sees a bare XX000, the log
-sees the traceback.
+is the node's disk failing (58030, XX001, 53100); the node is about to stop, unless it is a
+``DamagedValue``. A ``MemoryError`` is that statement's alone (53200). Every other exception is
+ours: the client sees a bare XX000, the log sees the traceback.
 
 Source: PostgreSQL docs, "Error and Notice Message Fields".
 """
@@ -14,6 +14,7 @@ from typing import Final
 
 from nodedb.pgwire import sqlstate
 from nodedb.runtime.errors import (
+    DamagedValue,
     LogCorrupted,
     MapFull,
     StorageError,
@@ -64,7 +65,7 @@ def storage_failure(error: StorageError) -> SqlError:
     """Return what a client is told of a failed disk: no paths, those are in the log."""
     if isinstance(error, StorageFull | MapFull):
         return sql_errors.DiskFull("could not extend the store: no space left")
-    if isinstance(error, StoreCorrupted | LogCorrupted):
+    if isinstance(error, StoreCorrupted | LogCorrupted | DamagedValue):
         return sql_errors.DataCorrupted("the node's store is corrupt")
     return sql_errors.IoError("the node's store has failed")
 

@@ -41,7 +41,9 @@ from nodedb.session.simple import SimpleQueries
 from nodedb.session.statements.ddl.temporary import drop_temporary, try_to_drop_temporary
 from nodedb.session.statements.transaction_control.committing import commit
 from nodedb.session.statements.utility import columns_of
+from nodedb.txn.damage import damage_error
 from sql.ast.utility import Begin, CommitStatement, Rollback
+from sql.catalog.row_security import is_restricted
 from sql.catalog.row_types import fields_of
 from sql.errors import (
     DuplicateCursor,
@@ -52,12 +54,14 @@ from sql.errors import (
     UniqueViolation,
 )
 from sql.executor.violations import hide_key
+from sql.functions.column_rights import may_read_key
 from sql.functions.long_calls import self_contained
 from sql.functions.reg import RegResolver
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
+    from nodedb.runtime.errors import DamagedValue
     from nodedb.session.context.context import SessionContext
     from nodedb.session.context.database_statistics import SessionEnding
     from nodedb.session.context.forwarding import Forwarding
@@ -525,6 +529,15 @@ class Session:
         return statement_sites.site_of_simple(self.context, statements)
 
     # The end
+
+    def explain_damage(self, damage: DamagedValue) -> SqlError:
+        """Return what the client is told of a damaged value (XX001)."""
+        catalog = self.context.catalog()
+
+        def may_read(table: Table, positions: Sequence[int]) -> bool:
+            return may_read_key(catalog, table, positions) and not is_restricted(catalog, table)
+
+        return damage_error(damage, self.context.node.metadata.catalog, may_read)
 
     async def on_error(self, error: Exception) -> None:
         """Fail the block after an error, or roll the implicit transaction back."""

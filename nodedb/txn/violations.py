@@ -32,10 +32,11 @@ def primary_violation(codec: TableCodec, clustering: Values) -> UniqueViolation:
 
 def entry_violation(codec: TableCodec, index: IndexCodec, values: Values) -> UniqueViolation:
     """Return the error for a unique index's key that a row has already."""
-    return _unique_violation(codec.table, index.index.name, _key_names(codec, index), values, index)
+    return _unique_violation(codec.table, index.index.name, key_names(codec, index), values, index)
 
 
-def _key_names(codec: TableCodec, index: IndexCodec) -> list[str]:
+def key_names(codec: TableCodec, index: IndexCodec) -> list[str]:
+    """Return the keys of an index as errors name them."""
     return [
         codec.table.columns[key.position].name
         if key.expression is None

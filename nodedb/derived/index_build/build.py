@@ -45,8 +45,9 @@ from nodedb.derived.index_build.records import (
 from nodedb.derived.index_build.steps import BuildStep, Observed, next_step
 from nodedb.kv.locks.table import SHARE_UPDATE_EXCLUSIVE
 from nodedb.kv.metadata.claims import object_resource
-from nodedb.runtime.errors import LeaderChanged, SurelyNotCommitted
+from nodedb.runtime.errors import DamagedValue, LeaderChanged, SurelyNotCommitted
 from nodedb.runtime.waiter import Interrupts, Waiter
+from nodedb.txn.damage import damage_error
 from nodedb.txn.table_codec import codec_of
 from nodedb.txn.table_locks import Taken
 from nodedb.txn.transaction import Transaction
@@ -210,6 +211,10 @@ class IndexBuild:
                 )
                 if not is_disturbed:
                     self._on_failure(error)
+            except DamagedValue as damage:
+                self._check_epoch()
+                catalog = self._services.metadata.catalog
+                self._on_failure(damage_error(damage, catalog, lambda _table, _positions: True))
         if self.failure is not None:
             raise self.failure
 

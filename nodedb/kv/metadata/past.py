@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from nodedb.kv.intact_rows import IntactRows
 from sql.catalog.changes import CatalogChange
 from sql.catalog.descriptor import AnyDescriptor
 
@@ -55,10 +56,12 @@ class PastChanges:
 
     def __init__(self, space: Space) -> None:
         self._space = space
+        self._intact = IntactRows(space)
+        """Only ``behind`` needs every change. A damaged one is removed with the next."""
         self.byte_count = 0
         start: bytes | None = _PREFIX
         while start is not None:
-            values, start = space.scan_values(start, _END, PAGE_CHANGES, PAGE_BYTES)
+            values, start = self._intact.scan_values(start, _END, PAGE_CHANGES, PAGE_BYTES)
             self.byte_count += sum(map(len, values))
 
     def note(
@@ -88,17 +91,17 @@ class PastChanges:
 
     def has_any_up_to(self, timestamp: int) -> bool:
         """Tell whether ``forget`` has something to do."""
-        first = self._space.seek_first(_PREFIX, _END)
+        first = self._intact.seek_first(_PREFIX, _END)
         return first is not None and _decode_head(first[1]).timestamp <= timestamp
 
     def forget(self, timestamp: int) -> None:
         """Remove a page of those at or below a timestamp."""
         if self.has_any_up_to(timestamp):
-            for value in self._space.scan_values(_PREFIX, _END, PAGE_CHANGES, PAGE_BYTES)[0]:
+            for value in self._intact.scan_values(_PREFIX, _END, PAGE_CHANGES, PAGE_BYTES)[0]:
                 head = _decode_head(value)
                 if head.timestamp > timestamp:
                     return
-                self._space.delete(_key(head.number))
+                self._space.delete_range(_PREFIX, _key(head.number + 1), PAGE_CHANGES)
                 self.byte_count -= len(value)
 
 

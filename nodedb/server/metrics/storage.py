@@ -12,6 +12,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from nodedb.storage.free_space import FreeSpace
+    from nodedb.storage.lmdb_engine import LmdbEngine
     from nodedb.storage.wal import Wal
     from nodedb.txn.manager import TransactionManager
 
@@ -41,6 +42,25 @@ def collect_storage(transactions: TransactionManager) -> Iterator[Metric]:
             for group in groups
             for transaction_id, progress in group.records.applying.items()
         ),
+    )
+
+
+def collect_checksums(engine: LmdbEngine) -> Iterator[Metric]:
+    """Yield the metric families of the engine's checksums."""
+    yield GaugeMetricFamily(
+        "nodedb_values_without_checksum",
+        "Values from an earlier release that have yet to gain a checksum",
+        value=engine.unchecked_count(),
+    )
+    yield CounterMetricFamily(
+        "nodedb_damaged_reads",
+        "Reads of the engine that have met a wrong checksum",
+        value=engine.damage.read_count,
+    )
+    yield CounterMetricFamily(
+        "nodedb_restored_keys",
+        "Stored keys in which a flipped bit was corrected",
+        value=engine.damage.restored_count,
     )
 
 

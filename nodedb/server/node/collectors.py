@@ -15,7 +15,7 @@ from nodedb.server.metrics.processor import collect_processor
 from nodedb.server.metrics.repairs import collect_repairs
 from nodedb.server.metrics.schedules import collect_schedules
 from nodedb.server.metrics.sql import collect_sql
-from nodedb.server.metrics.storage import collect_storage, collect_wal
+from nodedb.server.metrics.storage import collect_checksums, collect_storage, collect_wal
 from nodedb.server.metrics.vectors import collect_vectors
 
 if TYPE_CHECKING:
@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from nodedb.server.metrics import MetricsRegistry
     from nodedb.server.metrics.certificates import CertificateFiles
     from nodedb.session.manager import SessionManager
+    from nodedb.storage.lmdb_engine import LmdbEngine
     from nodedb.storage.wal import Wal
 
 
@@ -39,6 +40,7 @@ def add_collectors(
     workers: tuple[ColumnWorkers, VectorGraphs],
     scheduler: Scheduler,
     wal: Wal,
+    engine: LmdbEngine,
     disk_space: DiskSpaceMonitor,
     processor: ProcessorWatch,
     sql: PgWireServer,
@@ -56,6 +58,7 @@ def add_collectors(
     metrics.add("checks", lambda: collect_checks(sessions.checker))
     metrics.add("sql", lambda: collect_sql(sessions))
     metrics.add("storage", lambda: collect_storage(sessions.transactions))
+    metrics.add("checksums", lambda: collect_checksums(engine))
     metrics.add("wal", lambda: collect_wal(wal, disk_space))
     metrics.add("memory", lambda: collect_memory(sessions.transactions))
     metrics.add("processor", lambda: collect_processor(processor))

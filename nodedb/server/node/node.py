@@ -66,6 +66,7 @@ from nodedb.runtime.memory import (
 )
 from nodedb.runtime.tasks import LoopTimers, loop_result
 from nodedb.runtime.tracing import Tracer
+from nodedb.server.checksum_backfill import ChecksumBackfill
 from nodedb.server.cron.checks import BackgroundChecks
 from nodedb.server.cron.outgrown_tables import OutgrownTables
 from nodedb.server.cron.scheduler import Scheduler
@@ -278,6 +279,7 @@ class NodeServer:
             self._member.serve(self._entrance.addresses(self.sql.port, self._http.port))
         self.data.collections[0].schedule_rounds()
         self.disk_space.run(self.data.collections, self._member)
+        ChecksumBackfill(self.engine, self.replicator, timers).run()
         self.sessions.load.run()
         self._scheduler.backups.run()
         self.sessions.auto_analyze.run()
@@ -305,6 +307,7 @@ class NodeServer:
             workers=self._workers,
             scheduler=self._scheduler,
             wal=self.wal,
+            engine=self.engine,
             disk_space=self.disk_space,
             processor=self._processor,
             sql=self.sql,

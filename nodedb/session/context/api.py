@@ -11,6 +11,7 @@ Source: PostgreSQL docs, "Message Flow".
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, Literal, NamedTuple, Protocol
 
+from nodedb.runtime.errors import DamagedValue
 from nodedb.runtime.waiter import Waiter
 from nodedb.session.context.database_statistics import SessionEnding
 from sql.catalog.descriptor import Table
@@ -341,6 +342,9 @@ class FrontEndSession(Protocol):
 
         Also called after simple queries.
         """
+
+    def explain_damage(self, damage: DamagedValue) -> SqlError:
+        """Return what the client is told of a damaged value (XX001)."""
 
     async def on_error(self, error: Exception) -> None:
         """Fail the block or roll the implicit transaction back."""

@@ -10,6 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.locks.table import ROW_SHARE
+from nodedb.runtime.errors import DamagedValue
 from nodedb.session.execution import admission
 from nodedb.session.execution.older_storages import older_storages
 from nodedb.session.execution.tentative import TentativeWrite
@@ -91,7 +92,7 @@ def attempt(
             if session.block.has_waiting_checks():
                 raise GivesUp
             session.block.validate()  # Operators start a statement again that has lost.
-    except (SqlError, NotLocal):
+    except (SqlError, NotLocal, DamagedValue):
         rows = None
         transaction.counts = counts
         del session.notices[notice_count:]

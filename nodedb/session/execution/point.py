@@ -13,12 +13,14 @@ from typing import TYPE_CHECKING, Any
 
 from nodedb.kv import request as r
 from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_NO_KEY_UPDATE, ROW_UPDATE
+from nodedb.runtime.errors import DamagedValue
 from nodedb.runtime.waiter import Waiter
 from nodedb.session.context.api import Result
 from nodedb.session.execution import admission
 from nodedb.session.execution.older_storages import older_storages
 from nodedb.txn.counts import FOUND_KEYS, SCANS
 from nodedb.txn.local_groups import NotLocal
+from nodedb.txn.rows.damaged_rows import delete_damaged
 from nodedb.txn.table_codec import TableCodec, codec_of
 from sql.errors import SqlError
 from sql.executor.scan_counts import by_index
@@ -226,6 +228,11 @@ async def _write(
             row = None if key is None else await _change(store, point, key, context)
         except NotLocal:
             return None
+        except DamagedValue as damage:
+            is_blind = kind == "delete" and point.condition is None and not plan.bound.has_returning
+            if not is_blind or not _is_lost(store, point, key, damage):
+                raise
+            return await _delete_lost(session, store, point, key, result)
         if row is None:
             result.tag = f"{kind.upper()} 0"
             return result
@@ -236,6 +243,23 @@ async def _write(
             transaction.undo_to(transaction.mark()._replace(undo=undo))  # It is written again.
             raise
     manager.end_statement(transaction)
+    return result
+
+
+def _is_lost(store: StatementStore, point: Any, key: Row, damage: DamagedValue) -> bool:
+    """Tell whether the damage is in a row of which there is no other copy."""
+    is_of_row = damage.key == codec_of(point.table).rows.key(key)
+    return is_of_row and store.routed is None and store.group.is_only_copy()
+
+
+async def _delete_lost(
+    session: Session, store: StatementStore, point: Any, key: Row, result: Result
+) -> Result | None:
+    """Delete a damaged row, which is how an operator gets rid of it."""
+    if not await delete_damaged(store, codec_of(point.table), key):
+        return None
+    session.notice("WARNING", "XX001", f'deleting a damaged row of table "{point.table.name}"')
+    session.node.transactions.end_statement(store.transaction)
     return result
 
 

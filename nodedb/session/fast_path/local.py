@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE
+from nodedb.runtime.errors import DamagedValue
 from nodedb.session.execution.point import lock_row, purpose_of
 from nodedb.session.fast_path.base import NO_ROWS, FastStatement
 from nodedb.txn.counts import WRITE_KINDS, write_key
@@ -238,7 +239,7 @@ class FastWrite(FastStatement):
                 self.manager.validate(transaction)
             if row and self.columns is not None:
                 self.rows = (self.point.project(row, context),)
-        except (SqlError, NotLocal) as error:
+        except (SqlError, NotLocal, DamagedValue) as error:
             if isinstance(error, SerializationFailure) and self.session.block.state == "open":
                 raise  # The block has failed; outside one the statement may be run again.
             if len(transaction.undo) != before:

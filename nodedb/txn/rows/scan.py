@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final, cast
 
 from nodedb.kv.keys import HEADER_BYTES
 from nodedb.kv.row_cache import CachedBatch
+from nodedb.runtime.errors import DamagedValue
 from nodedb.storage.long_values import MARK, HasLongValues
 from nodedb.txn.large_buffer import PAYLOAD
 
@@ -515,7 +516,7 @@ LocalCursor = RowScan | IndexOnlyScan
 class IndexScan(_DecodingScan):
     """A cursor that reads a secondary index and fetches the rows of its entries."""
 
-    __slots__ = ("_read", "_read_run", "_source")
+    __slots__ = ("_left", "_read", "_read_run", "_source")
 
     def __init__(
         self,
@@ -534,18 +535,32 @@ class IndexScan(_DecodingScan):
         self._source = source
         self._read = read
         self._read_run = read_run if codec.has_numbers else None
+        self._left: list[Values] = []
+        """The rest of a batch that has ended before a damaged row."""
 
     async def next_batch(self) -> list[Row]:
         """Return the next rows, [] at the end."""
         if self._long:
             return await self._long.next_batch()
-        codec, skipped = self._codec, HEADER_BYTES
-        pointers = self._source.next_values()
-        if pointers is None:
-            pointers, skipped = [pointer for _, pointer in await self._source.next_batch()], 0
-        if not pointers:
-            return []
-        clusterings = codec.decode_clusterings(pointers, skipped)
+        if self._left:
+            clusterings, self._left = self._left, []
+        else:
+            pointers, skipped = self._source.next_values(), HEADER_BYTES
+            if pointers is None:
+                pointers, skipped = [pointer for _, pointer in await self._source.next_batch()], 0
+            if not pointers:
+                return []
+            clusterings = self._codec.decode_clusterings(pointers, skipped)
+        while True:
+            try:
+                return await self._rows_of(clusterings)
+            except DamagedValue:  # The statement may not need that row.
+                half = len(clusterings) // 2
+                if not half:
+                    raise
+                clusterings, self._left = clusterings[:half], clusterings[half:] + self._left
+
+    async def _rows_of(self, clusterings: list[Values]) -> list[Row]:
         values, skipped = None, HEADER_BYTES
         if self._read_run is not None and len(clusterings) >= _RUN_ROWS_MIN:
             values = self._neighbours(list(map(itemgetter(0), clusterings)))

@@ -1,0 +1,52 @@
+"""Gives checksums to the values of a store that an earlier release has written, while it serves."""
+
+from __future__ import annotations
+
+import logging
+from typing import TYPE_CHECKING, Final
+
+from nodedb.runtime.errors import MapFull, StorageError, StorageFull
+
+if TYPE_CHECKING:
+    from nodedb.kv.replication.replicator import Replicator
+    from nodedb.runtime.timers import Timers
+    from nodedb.storage.lmdb_engine import LmdbEngine
+
+_LOGGER: Final = logging.getLogger("nodedb.storage")
+STEP_KEYS: Final = 512
+"""About two milliseconds."""
+PAUSE_SECONDS: Final = 0.01
+FULL_PAUSE_SECONDS: Final = 5.0
+SPARED_BYTES: Final = 16 << 20
+"""It waits while less is left for statements: freed pages are of no use for two commits."""
+
+
+class ChecksumBackfill:
+    """One store's. A start goes on where the last commit had got to."""
+
+    def __init__(self, engine: LmdbEngine, replicator: Replicator, timers: Timers) -> None:
+        self._engine = engine
+        self._replicator = replicator
+        self._timers = timers
+
+    def run(self) -> None:
+        """Begin, if anything is to be done."""
+        if count := self._engine.unchecked_count():
+            _LOGGER.info("%d stored values gain checksums in the background", count)
+            self._timers.later(PAUSE_SECONDS, self._step)
+
+    def _step(self) -> None:
+        try:
+            try:
+                self._engine.ensure_free_space(SPARED_BYTES)
+            except (MapFull, StorageFull):
+                self._timers.later(FULL_PAUSE_SECONDS, self._step)
+                return
+            byte_count = self._engine.add_checksums(STEP_KEYS)
+        except StorageError:
+            return  # The engine is closed, or has failed: the node stops.
+        self._replicator.note_local_change(byte_count)
+        if byte_count:
+            self._timers.later(PAUSE_SECONDS, self._step)
+        else:
+            _LOGGER.info("every stored value has a checksum now")
