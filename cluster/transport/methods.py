@@ -37,6 +37,7 @@ CHANGED_KEYS: Final = 23
 CHANGED_KEYS_HERE: Final = 24
 NOTIFY_LAST: Final = 25
 NOTIFY_LAST_HERE: Final = 26
+VALUE_COPIES: Final = 27
 CHECK: Final = 30
 FIND_DETOUR: Final = 37
 MARKS: Final = 34
@@ -80,6 +81,7 @@ METHOD_NAMES: Final = {
     FIND_DETOUR: "find detour",
     MARKS: "marks",
     STANDINGS: "standings",
+    VALUE_COPIES: "value copies",
     QUESTION: "question",
 }
 STREAM_NAMES: Final = {

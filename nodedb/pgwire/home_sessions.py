@@ -20,7 +20,7 @@ from cluster.transport.api import RemoteError
 from nodedb.pgwire.errors import ConnectionLost
 from nodedb.pgwire.forwarded_session import RECORDED_BYTES_MAX, ForwardedSession
 from nodedb.pgwire.gateway_log import GatewayLog
-from nodedb.runtime.errors import LeaderChanged, SurelyNotCommitted
+from nodedb.runtime.errors import LeaderChanged, StoreCorrupted, SurelyNotCommitted
 from nodedb.session import state
 from nodedb.session.peers import message as f
 from nodedb.session.peers.retry import PAUSE_SECONDS_MIN
@@ -233,7 +233,9 @@ class HomeSession(ForwardedSession):
             or (isinstance(error, LeaderChanged) and may_have_committed)
         )
         is_harmless = isinstance(error, LeaderChanged) or (
-            isinstance(error, SurelyNotCommitted) and block.may_repeat and not may_have_committed
+            isinstance(error, SurelyNotCommitted | StoreCorrupted)
+            and block.may_repeat
+            and not may_have_committed
         )
         if self.is_in_batch and (
             is_open or (is_harmless and self._may_refuse and not self._has_sent)

@@ -84,10 +84,21 @@ class DamagedValue(StorageError):
     ``key`` is as it was found, so it may be the damaged part.
     """
 
+    is_in_key = False
+    """Whether a snapshot has found that the key is the damaged part."""
+
     def __init__(self, space: str, key: bytes) -> None:
         super().__init__(f'wrong checksum in space "{space}" at key {key[:64].hex()}')
         self.space = space
         self.key = key
+
+
+class ReplicaWithdrawn(DamagedValue, LeaderChanged):
+    """40001: a read has met damage, and its replica has withdrawn. Another replica can answer."""
+
+    def __init__(self, damage: DamagedValue) -> None:
+        LeaderChanged.__init__(self)
+        self.args, self.space, self.key = damage.args, damage.space, damage.key
 
 
 class TooManySnapshots(StorageError):

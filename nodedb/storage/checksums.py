@@ -90,6 +90,15 @@ def verify_all(pairs: list[KeyValue]) -> None:
         raise next(mismatch(*pair) for pair in pairs if not is_intact(*pair))
 
 
+def was_made_of(key: bytes, entry: bytes, value: bytes) -> bool:
+    """Tell whether a damaged entry was stored for a value: all but its CRC or only that is hit."""
+    good = make_entry(key, value)
+    if len(good) != len(entry):
+        return False
+    difference = int.from_bytes(good[-4:], "big") ^ int.from_bytes(entry[-4:], "big")
+    return not difference or (good[:-4] == entry[:-4] and difference.bit_count() == 1)
+
+
 def original_key(key: bytes, entry: bytes) -> bytes | None:
     """Return the key that an entry was stored under, if ``key`` differs from it in one bit."""
     number = int.from_bytes(key, "big")

@@ -22,6 +22,8 @@ class DamageRecord:
         """How many keys with a flipped bit were put back."""
         self.listeners: list[Callable[[DamagedValue], None]] = []
         """Called amid the read, also where its caller goes on. They must not use the engine."""
+        self.judge: Callable[[DamagedValue], DamagedValue] = lambda error: error
+        """Called like a listener, and returns what the read raises. A cluster's member sets it."""
         self._logged: dict[tuple[str, bytes], None] = {}
 
     def found(self, space: str, key: bytes) -> DamagedValue:
@@ -35,7 +37,7 @@ class DamageRecord:
             _LOGGER.error("the store is damaged: %s", error)
         for listener in self.listeners:
             listener(error)
-        return error
+        return self.judge(error)
 
     def restored(self, space: str, key: bytes) -> None:
         """Note that a key was put back, which was found as ``key``."""

@@ -28,6 +28,7 @@ _READER_BYTES: Final = 64
 _READERS_MIN: Final = 62
 """So many fit into a page."""
 _PAGE_HEADER_BYTES: Final = 16
+_PAGE_BYTES_MAX: Final = 1 << 16
 _META: Final = struct.Struct("<16xI20xI100xQ")
 """Of one of LMDB's meta pages: magic, size of a page, number of the commit."""
 _CONFIRMATION: Final = struct.Struct("<8sQ16s")
@@ -55,7 +56,8 @@ def _read_head(file: LogFile) -> _Head | None:
     if len(first) < _META.size:
         return None
     magic, page_bytes, commit = _META.unpack(first)
-    pages = file.read(0, 2 * page_bytes) if magic == _MAGIC else b""
+    is_meta = magic == _MAGIC and _CONFIRMATION_AT < page_bytes <= _PAGE_BYTES_MAX
+    pages = file.read(0, 2 * page_bytes) if is_meta else b""
     if len(pages) < 2 * max(page_bytes, _CONFIRMATION_AT):
         return None
     return _Head(pages, (commit, _META.unpack_from(pages, page_bytes)[2]))
@@ -78,17 +80,23 @@ def settle_meta(file: LogFile) -> None:
     an fsync of the next process would succeed, and the disk would still have the state before.
     What changes lies in one sector, so a crash amid of this leaves it done or undone.
     """
+    if pages := settled_meta(file):
+        file.pwrite(pages, 0)
+        file.fdatasync()
+
+
+def settled_meta(file: LogFile) -> bytes:
+    """Return both meta pages as ``settle_meta`` leaves them, or nothing if there are none."""
     head = _read_head(file)
     if head is None:
-        return
+        return b""
     pages = bytearray(head.pages)
     if head.unconfirmed() is not None:
         starts = (_PAGE_HEADER_BYTES, _META.unpack_from(pages)[1] + _PAGE_HEADER_BYTES)
         older, newer = starts if head.commits[0] < head.commits[1] else starts[::-1]
         length = _META.size - _PAGE_HEADER_BYTES
         pages[newer : newer + length] = pages[older : older + length]
-    file.pwrite(bytes(pages), 0)
-    file.fdatasync()
+    return bytes(pages)
 
 
 def is_torn(directory: str) -> bool:
@@ -149,6 +157,10 @@ class DataFile:
         confirmation = _CONFIRMATION.pack(_CONFIRMATION_TAG, commit, _boot())
         os.pwrite(self._fd, confirmation, _CONFIRMATION_AT)
         os.fdatasync(self._fd)
+
+    def reader(self) -> LogFile:
+        """Return the file for reading. It is closed with this object."""
+        return RealLogFile(FILE_NAME, self._fd)
 
     def size(self) -> int:
         """Return where the file ends."""

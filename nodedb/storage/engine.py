@@ -113,6 +113,9 @@ class Space(Protocol):
         Unlike ``delete``, this finds a key that is itself damaged.
         """
 
+    def mend(self, key: bytes, candidates: Iterable[bytes]) -> bool:
+        """Replace a damaged value by the candidate that its checksums prove; False if none is."""
+
 
 class Snapshot(Protocol):
     """A committed state that stands still; close it soon, it keeps dead pages alive."""

@@ -85,6 +85,8 @@ class LmdbEngine:
         self.path = path
         self.jobs = DiskJobs()
         self.damage = DamageRecord()
+        self.on_corrupted: Callable[[StoreCorrupted], None] = lambda _error: None
+        """Called when damaged pages make the engine unusable, whoever has met them."""
         self._fsynced_index = fsynced_index
         self._failure: StorageError | None = None
         self._spaces: dict[str, LmdbSpace] = {}
@@ -106,7 +108,7 @@ class LmdbEngine:
             page_bytes=self._env.page_bytes,
         )
         try:
-            self._txn = self._env.lmdb.begin(write=True)
+            self._txn = self._env.begin_write()
             self._databases = LmdbDatabases(self._env.lmdb, self._txn)
             parts = part_names(self._txn)
             self._meta = LmdbSpace(self, META, META)
@@ -335,11 +337,11 @@ class LmdbEngine:
             if self._applied_changed:
                 self._store_applied(beyond_log)
             self._store_names()
-            self._txn.commit()
-            self._txn = self._databases.txn = self._env.lmdb.begin(write=True)
+            self._env.commit(self._txn)
+            self._txn = self._databases.txn = self._env.begin_write()
             info = self._env.lmdb.info()
             self._rebind()
-        except lmdb.Error as error:
+        except (lmdb.Error, OSError, StoreCorrupted) as error:
             raise self.fail(error) from error
         transaction_id = info["last_txnid"]
         has_written = transaction_id != self._transaction_id
@@ -499,7 +501,7 @@ class LmdbEngine:
             self._env.close()
             rewrite.take_place()
             self._env, self._rewrite = target, None
-            self._txn = target.lmdb.begin(write=True)
+            self._txn = target.begin_write()
             self._databases = LmdbDatabases(target.lmdb, self._txn)
             for space in (self._meta, *self._spaces.values(), *self._staged.values()):
                 space.attach(self._txn, self._databases)
@@ -542,13 +544,15 @@ class LmdbEngine:
                 self._rewrite.give_up()
             self._env.close()
 
-    def fail(self, error: lmdb.Error | OSError) -> StorageError:
+    def fail(self, error: lmdb.Error | OSError | StoreCorrupted) -> StorageError:
         """Make the engine unusable after an error of LMDB; return the first failure."""
         if self._failure is None:
             message = f'the engine in "{self.path}" failed: {error}'
             self._failure = translated(error, message)
             with contextlib.suppress(lmdb.Error):  # It may be over.
                 self._txn.abort()
+            if isinstance(self._failure, StoreCorrupted):
+                self.on_corrupted(self._failure)
         return self._failure
 
     def _store_applied(self, beyond_log: int | None) -> None:

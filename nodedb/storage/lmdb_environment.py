@@ -16,11 +16,23 @@ from nodedb.runtime.errors import (
 )
 from nodedb.storage.data_file import DataFile, allocate_lock_file, settle_file
 from nodedb.storage.log_file import sync_directory
+from nodedb.storage.page_check import Seal
 from nodedb.storage.short_file import require_uncut
 
 SPACES_MAX: Final = 4096
 READS_MAX: Final = 1024
 """Snapshots of different states; those of one state share a read transaction."""
+_CORRUPTIONS: Final = (
+    StoreCorrupted,
+    lmdb.CorruptedError,
+    lmdb.PageNotFoundError,
+    lmdb.InvalidError,
+    lmdb.BadDbiError,
+    lmdb.CursorFullError,
+    lmdb.IncompatibleError,
+    lmdb.PageFullError,
+    lmdb.VersionMismatchError,
+)
 
 
 class LmdbEnvironment:
@@ -56,9 +68,26 @@ class LmdbEnvironment:
             message = f'cannot open the engine in "{path}": {error}'
             raise translated(error, message) from error
         self.page_bytes: int = self.lmdb.stat()["psize"]
+        self._path = path
+        self._seal: Seal | None = None
         self._reads: dict[lmdb.Transaction, int] = {}
         """Open read transactions, and how many snapshots share each."""
         self._newest: tuple[tuple[int, int], lmdb.Transaction] | None = None
+
+    def begin_write(self) -> lmdb.Transaction:
+        """Seal the last commit, and begin the next. Raises StoreCorrupted, lmdb.Error, OSError."""
+        txn, commit = self.lmdb.begin(write=True), self.lmdb.info()["last_txnid"]
+        if txn.id() != commit + 1:
+            txn.abort()
+            raise StoreCorrupted(f'the lock file in "{self._path}" names a wrong commit')
+        self._seal = Seal(self.file.reader(), self._path, self.page_bytes, commit)
+        return txn
+
+    def commit(self, txn: lmdb.Transaction) -> None:
+        """Commit what ``begin_write`` has begun, unless its basis is damaged. Raises the same."""
+        assert self._seal is not None
+        self._seal.verify()
+        txn.commit()
 
     def confirm(self) -> None:
         """Make the newest commit durable; no other may be made before. Raises OSError."""
@@ -102,11 +131,11 @@ class LmdbEnvironment:
         self.file.close()
 
 
-def translated(error: lmdb.Error | OSError, message: str) -> StorageError:
+def translated(error: lmdb.Error | OSError | StoreCorrupted, message: str) -> StorageError:
     """Return our error for one of LMDB or the system."""
     if isinstance(error, lmdb.MapFullError):
         return MapFull(message)
-    if isinstance(error, lmdb.CorruptedError | lmdb.PageNotFoundError | lmdb.InvalidError):
+    if isinstance(error, _CORRUPTIONS):
         return StoreCorrupted(message)
     if "No space left" in str(error):
         return StorageFull(message)

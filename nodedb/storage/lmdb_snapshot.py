@@ -143,7 +143,9 @@ class LmdbSnapshot:
 
     def _failure(self, space_name: str, error: lmdb.Error) -> StorageError:
         if isinstance(error, Mismatch):
-            return self._engine.damage.found(space_name, error.key)
+            damage = self._engine.damage.found(space_name, error.key)
+            damage.is_in_key = error.is_in_key
+            return damage
         return self._engine.fail(error)
 
     def _reader(self, space: SpaceHandle) -> Any:

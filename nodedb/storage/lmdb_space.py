@@ -27,6 +27,7 @@ from nodedb.storage.checksums import (
     mismatch,
     spoil,
     verify_key,
+    was_made_of,
 )
 from nodedb.storage.damage_record import DamageRecord
 from nodedb.storage.engine import KeyValue
@@ -43,7 +44,7 @@ from nodedb.storage.long_keys import (
     stored_key,
     stored_value,
 )
-from nodedb.storage.value_chunks import ValueChunks
+from nodedb.storage.value_chunks import ValueChunks, is_stub_of
 
 
 class SpaceOwner(Protocol):
@@ -395,6 +396,23 @@ class LmdbSpace:
         except lmdb.Error as error:
             raise self._engine.fail(error) from error
         return self.delete(key)
+
+    def mend(self, key: bytes, candidates: Iterable[bytes]) -> bool:
+        """Replace a damaged value by the candidate that its checksums prove; False if none is."""
+        is_long = len(key) > KEY_BYTES_MAX
+        stored = stored_key(key) if is_long else key
+        try:
+            if not key or not self._is_value_damaged(key):
+                return False
+            entry = self._txn.get(stored, None, self._db)
+        except lmdb.Error as error:
+            raise self._engine.fail(error) from error
+        for candidate in candidates:
+            value = stored_value(key, candidate) if is_long else candidate
+            if was_made_of(stored, entry, value) or is_stub_of(entry[VALUE], value):
+                self.put(key, candidate)
+                return True
+        return False
 
     def add_checksums(self, limit: int) -> int:
         """Give checksums to some keys that have none; return about their bytes, 0 for no key."""

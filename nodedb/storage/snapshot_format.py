@@ -145,6 +145,8 @@ def configuration_space(group_id: int) -> str:
 
 
 CONFIGURATION_KEY: Final = b"raft-configuration"
+LOST_VALUE: Final = bytes.fromhex("7be1c40f52d94a86b3307e6d19fa8c25")
+"""From cluster version 12 on, this stands for a value that is damaged on every replica."""
 
 
 # Offers

@@ -29,6 +29,7 @@ from nodedb.storage.engine import Engine, Space
 from nodedb.storage.snapshot_format import (
     CONFIGURATION_KEY,
     HEADER,
+    LOST_VALUE,
     RECORD_HEADER_BYTES,
     RUN,
     TRAILER,
@@ -178,7 +179,10 @@ class SnapshotLoad:
             if number >= len(header.spaces):
                 raise SnapshotCorrupted("a run of rows is of no space")
             self._engine.ensure_free_space(len(payload))
-            spaces[header.spaces[number]].put_many(pairs)
+            if len(pairs) == 1 and pairs[0][1] == LOST_VALUE:
+                spaces[header.spaces[number]].put_lost(pairs[0][0])
+            else:
+                spaces[header.spaces[number]].put_many(pairs)
             rows += len(pairs)
             yield len(payload)
         if kind != TRAILER or decode_trailer(payload) != (rows, crc_before):

@@ -20,11 +20,13 @@ from collections.abc import Callable
 from typing import Final, NamedTuple
 from zlib import crc32
 
-from nodedb.storage.engine import SNAPSHOT_CHUNK_BYTES, Engine, Snapshot
+from nodedb.runtime.errors import DamagedValue
+from nodedb.storage.engine import SNAPSHOT_CHUNK_BYTES, Engine, KeyValue, Snapshot
 from nodedb.storage.snapshot_format import (
     CHUNK_BYTES_DEFAULT,
     CHUNK_BYTES_MIN,
     CONFIGURATION_KEY,
+    LOST_VALUE,
     RUN_BYTES,
     RUN_ROWS,
     SNAPSHOT_FORMAT_VERSION,
@@ -114,6 +116,8 @@ class SnapshotReader:
         self._crcs: list[int] = [0]
         self._last_record: tuple[_Place, _Record] | None = None
         self._chunk_count: int | None = None
+        self.is_lost: Callable[[DamagedValue], bool] = lambda _damage: False
+        """Tells whether to send a damaged value's key as lost, in place of failing."""
 
     @property
     def chunk_count(self) -> int | None:
@@ -208,13 +212,23 @@ class SnapshotReader:
         if number == _HEADER_PLACE:
             return _Record(encode_header(self.header), _Place(0, _FIRST_KEY, 0, 0, 0))
         while number < len(self._spaces):
-            pairs = self._snapshot.take(self._spaces[number], start, RUN_ROWS, RUN_BYTES)
+            pairs = self._take(self._snapshot, self._spaces[number], start)
             if pairs:
                 following = _Place(number, pairs[-1][0] + b"\0", rows + len(pairs), 0, 0)
                 return _Record(encode_run(number, pairs), following)
             number += 1
             start = _FIRST_KEY
         return _Record(encode_trailer(rows, crc), None)
+
+    def _take(self, snapshot: Snapshot, space: str, start: bytes) -> list[KeyValue]:
+        """Return the next run of pairs. A lost value is a run of its own."""
+        try:
+            return snapshot.take(space, start, RUN_ROWS, RUN_BYTES)
+        except DamagedValue as damage:
+            if damage.is_in_key or damage.key < start or not self.is_lost(damage):
+                raise
+            before = snapshot.scan(space, start, damage.key, RUN_ROWS)
+            return before or [(damage.key, LOST_VALUE)]
 
 
 class SnapshotSources:

@@ -45,6 +45,11 @@ def is_stub(value: bytes) -> bool:
     return len(value) in _STUB_SIZES and value.startswith(_MARK)
 
 
+def is_stub_of(stored: bytes, value: bytes) -> bool:
+    """Tell whether a stored value is a stub with the checksum of a value."""
+    return is_stub(stored) and stored[_STUB.size :] == _CRC.pack(crc32(value))
+
+
 class ValueChunkReader:
     """Puts values together again, in one transaction."""
 

@@ -13,6 +13,7 @@ from nodedb.kv import request as r
 from nodedb.kv.range_reader import ANSWER_BYTES, STEP_ROWS, scan_closed
 from nodedb.kv.range_requests import AggregateRanges, ScanRanges
 from nodedb.kv.row_xmins import answer_read
+from nodedb.runtime.errors import ReplicaWithdrawn
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable
@@ -88,6 +89,12 @@ class LocalGroups:
 
     def answer(self, group_id: int, request: r.Request) -> r.Answer | None:
         """Answer a request to read, if that takes no waiting. Raises SnapshotTooOld (72000)."""
+        try:
+            return self._answer(group_id, request)
+        except ReplicaWithdrawn:
+            return None
+
+    def _answer(self, group_id: int, request: r.Request) -> r.Answer | None:
         leader = self.leaders.get(group_id)
         if leader is None or self._is_ahead(leader):
             return None

@@ -136,6 +136,11 @@ class MemorySpace:
         """Pass over ``limit`` keys, of which none is damaged."""
         return [], cut_values(self.scan(start, None, limit), limit, 1 << 62)[1]
 
+    def mend(self, key: bytes, candidates: Iterable[bytes]) -> bool:
+        """Change nothing: no value is ever damaged here."""
+        del key, candidates
+        return False
+
     def delete_damaged(self, key: bytes, near: bytes) -> bool:
         """Remove a key."""
         del near

@@ -17,7 +17,7 @@ FOLDERS = {
         *("oracle", "isolation", "serializability", "simulation", "smoke"),
     ),
     "e2e": ("e2e", "clients", "manual", "doctor", "moving", "deploy"),
-    "cluster": ("cluster", "fault", "histories"),
+    "cluster": ("cluster", "damage", "fault", "histories"),
     "installed": ("installed",),
     "upgrade": ("upgrade",),
     "long": ("fuzz", "browser"),

@@ -25,6 +25,7 @@ from nodedb.kv.leader.state import (
     Refusal,
 )
 from nodedb.kv.leader.validation import Validator
+from nodedb.runtime.errors import ReplicaWithdrawn
 from sql.errors import (
     SnapshotTooOld,
 )
@@ -92,6 +93,10 @@ class GroupLeader:
             if isinstance(request, r.Commit | r.Prepare):
                 return self._validator.refuse(request.transaction_id, refusal)
             return refusal.answer
+        except ReplicaWithdrawn as damage:
+            if isinstance(request, r.Commit | r.Prepare | r.Decide):
+                raise r.Unanswered(str(damage)) from damage  # It may have taken effect.
+            return r.Refused(r.NOT_SERVED, detail="its leader's replica is damaged")
         except SnapshotTooOld:
             return r.Refused(r.TOO_OLD)
 

@@ -15,6 +15,7 @@ from cluster.transport.api import PeerUnavailable
 from nodedb.kv import request as r
 from nodedb.kv.leader.exchange import Exchange, note_failure
 from nodedb.kv.replication.batching import Batcher
+from nodedb.runtime.errors import DamagedValue
 from nodedb.runtime.waiter import Runner, Waiter
 
 if TYPE_CHECKING:
@@ -210,8 +211,12 @@ class GroupRequests:
             _hand_on(handler(request, epoch), reply)
             return
         is_behind = last_cutover < leader.fences.last_cutover
-        if at_once is None or is_behind or not at_once(request, epoch, reply):
-            _hand_on(begin_answer(_answer_later(leader, request, epoch, last_cutover)), reply)
+        try:
+            if at_once is not None and not is_behind and at_once(request, epoch, reply):
+                return
+        except DamagedValue:
+            pass  # The coroutine refuses the request.
+        _hand_on(begin_answer(_answer_later(leader, request, epoch, last_cutover)), reply)
 
 
 async def _answer_later(

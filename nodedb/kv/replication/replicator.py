@@ -160,6 +160,7 @@ class Replicator:
         self._read_number = 0
         self.can_replace: Callable[[int], bool] = _never
         """Tells whether peers can replace a group's replica. If not, a torn one stops the node."""
+        self.on_torn: Callable[[int, str], None] = lambda _group_id, _reason: None
         self.retention = LogRetention(wal, engine)
         self.applier = Applier(
             wal,
@@ -270,7 +271,7 @@ class Replicator:
     def withdraw(self, group_id: int, withdrawal: Withdrawal | None = None) -> None:
         """Stop serving from a replica; with a ``withdrawal``, until a snapshot has replaced it.
 
-        It calls nobody back, so it is safe amid a read or an entry.
+        It calls nobody back. Without a ``withdrawal`` it leaves the engine alone, as a read needs.
         """
         replica = self.replicas[group_id]
         if withdrawal is not None and (replica.withdrawal is None or replica.withdrawal.is_usable):
@@ -303,7 +304,9 @@ class Replicator:
         replica = self.replicas[group_id]
         replica.is_torn = True
         replica.core.on_applied(replica.applied_index)
-        self.withdraw(group_id, Withdrawal(f"an entry met a {damage}"))
+        reason = f"an entry met a {damage}"
+        self.withdraw(group_id, Withdrawal(reason))
+        self.on_torn(group_id, reason)
         return True
 
     def reconfigure(self, config: RaftConfig) -> None:

@@ -27,7 +27,7 @@ The other modules, by subject:
 * Reads without the leader: ``follower_reads``, ``replica_reads`` and ``newest_reads``.
 * Maintenance: ``left_storage``, ``temporary_schemas``, ``written_counts``, ``timekeeping`` and
   ``key_change`` (of the certificate).
-* Damage: ``repairs``. See docs/design/repair.md.
+* Damage: ``repairs``, ``value_calls`` and ``repair_reports``. See docs/design/repair.md.
 * Monitoring: ``view``, ``activity`` and ``processor``.
 
 Invariants:

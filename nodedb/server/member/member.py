@@ -190,7 +190,16 @@ class ClusterMember:
             address_of=self.address_of,
             reload=reload_group,
         )
-        self.repairs = Repairs(replicator, metadata, self.snapshots, self.liveness)
+        self.repairs = Repairs(
+            replicator=replicator,
+            metadata=metadata,
+            engine=engine,
+            snapshots=self.snapshots,
+            liveness=self.liveness,
+            transport=self.transport,
+            tasks=self.tasks,
+            address_of=self.address_of,
+        )
         self.swim = SwimDriver(
             SwimSettings(),
             SwimMember(NodeId(self.node_id), entrance.identity.address, boot=entrance.incarnation),

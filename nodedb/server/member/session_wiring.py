@@ -35,7 +35,7 @@ def join_sessions(
     sessions.liveness = liveness
     liveness.on_call(MAINTENANCE, MaintenanceServer(sessions).answer)
     sessions.cluster = member.view
-    member.repairs.report_to(sessions.alerts, sessions.events)
+    member.repairs.reports.show_in(sessions.alerts, sessions.events)
     sessions.propose_metadata = member.propose_metadata
     sessions.checker.calls.attach(member.transport, member.address_of)
     sessions.checker.repairs = member.repairs

@@ -86,6 +86,8 @@ class SnapshotTransfers:
         self._clock = clock
         self._address_of = address_of
         self._reload = reload
+        self.is_lost: Callable[[DamagedValue], bool] = lambda _damage: False
+        """Tells whether a snapshot may name a damaged value as lost, because no replica has it."""
         self.receiving: Counter[int] = Counter()
         """How many snapshots of each group are arriving or being installed."""
         self.sent_count = 0
@@ -107,7 +109,7 @@ class SnapshotTransfers:
             self._tasks.start("free old rows", self._trim())
 
     def forget(self, group_id: int) -> None:
-        """Free the disk space of a replica that was removed."""
+        """Close a group's open snapshot, and free the disk space of a removed replica."""
         self._sources.forget(group_id)
         self._tasks.start("free old rows", self._trim())
 
@@ -139,7 +141,7 @@ class SnapshotTransfers:
                 index_min=max(replica.log.first_index() - 1, requested),
                 now=self._clock.monotonic(),
             )
-            index = reader.header.index
+            index, reader.is_lost = reader.header.index, self.is_lost
             self._replicator.retention.hold(group_id, index)
             try:
                 await self._transfer(replica, reader, node_id)

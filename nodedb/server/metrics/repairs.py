@@ -22,6 +22,6 @@ def collect_repairs(repairs: Repairs) -> Iterator[Metric]:
     ended = CounterMetricFamily(
         "nodedb_replica_repairs", "Repairs of replicas here that have ended", labels=["outcome"]
     )
-    for outcome, count in repairs.outcome_counts.items():
+    for outcome, count in repairs.reports.outcome_counts.items():
         ended.add_metric([outcome], count)
     yield ended

@@ -36,6 +36,7 @@ from cluster.rebalance.spread import GroupGoal, spread
 from nodedb.kv.keys import counting_order
 from nodedb.kv.metadata.state import stored_cluster
 from nodedb.kv.replication.replica import CONF_CHANGE, stored_configuration
+from nodedb.kv.replication.withdrawal import stored_withdrawal
 from nodedb.pgwire.auth import make_scram_secret
 from nodedb.server.member.first_groups import first_groups
 from nodedb.server.member.tuning import agreed_config, raft_config
@@ -68,7 +69,7 @@ def standalone_identity(
     saved = MembershipFile(store).load().identity
     if not last or (saved is not None and not saved.is_bootstrap_node):
         return None
-    if stored_cluster(engine).cluster_id:
+    if stored_cluster(engine).cluster_id or stored_withdrawal(engine, METADATA_GROUP):
         return None
     first = max(engine.applied(METADATA_GROUP)[0] + 1, wal.first_index(METADATA_GROUP))
     for _, _, payload in wal.entries(METADATA_GROUP, first, last + 1):

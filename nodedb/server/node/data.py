@@ -147,9 +147,14 @@ class NodeData:
         cluster = self.metadata.cluster
         if cluster.places_replicas:
             return set(filter(self.has_log, cluster.groups))
-        if cluster.groups or not started.identity.is_bootstrap_node:
+        if cluster.groups or not started.identity.is_bootstrap_node or self.is_being_rebuilt:
             return set(cluster.groups)
         return {group.group_id for group in started.routing.groups}
+
+    @property
+    def is_being_rebuilt(self) -> bool:
+        """Tell whether the metadata group's state here is lost, and has to come from a peer."""
+        return self.replicator.replicas[METADATA_GROUP].is_torn
 
     def has_log(self, group_id: int) -> bool:
         """Tell whether anything of a group is here, open or not."""

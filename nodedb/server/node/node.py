@@ -51,10 +51,12 @@ from nodedb.runtime.clock import (
 from nodedb.runtime.config.node_config import RELOADED_SETTINGS, Address, changed_settings
 from nodedb.runtime.errors import (
     CertificateError,
+    DamagedValue,
     LogCorrupted,
     StartAgain,
     StorageError,
     StorageFull,
+    StoreCorrupted,
 )
 from nodedb.runtime.file_descriptors import take_budget
 from nodedb.runtime.log import set_node
@@ -88,6 +90,11 @@ from nodedb.server.monitoring.monitor import NodeMonitor
 from nodedb.server.node.bootstrap import first_command, needs_bootstrap, standalone_identity
 from nodedb.server.node.client_port import listen_to_clients, port_settings
 from nodedb.server.node.data import NodeData
+from nodedb.server.node.data_file_checks import (
+    DataFileWatch,
+    open_checked_engine,
+    remove_damaged_file,
+)
 from nodedb.server.node.faults import NodeFaults
 from nodedb.server.node.http_port import NodeHttp
 from nodedb.server.node.workers import attach_workers
@@ -95,6 +102,7 @@ from nodedb.server.reload import Reloads, file_stamps
 from nodedb.session.manager import SessionManager
 from nodedb.session.statements.admin.leaving import go_or_stay
 from nodedb.session.variables.node_defaults import session_defaults
+from nodedb.storage.crash_report import CrashReport
 from nodedb.storage.disk_jobs import DiskThread
 from nodedb.storage.free_space import DirectoryBeside
 from nodedb.storage.lmdb_engine import MAP_RESERVE_BYTES_DEFAULT, LmdbEngine
@@ -137,6 +145,14 @@ START_FAILURES: Final = (
     SqlError,
 )
 """What ends a start, or a node, with a sentence for the operator."""
+_NOT_OF_THE_DATA_FILE: Final = (
+    OSError,
+    StorageFull,
+    StartAgain,
+    StartFailed,
+    CertificateError,
+    CredentialsError,
+)
 
 
 class NodeServer:
@@ -166,6 +182,7 @@ class NodeServer:
         self._started: Started | None = None
         self._standalone: Identity | None = None
         self._home_sessions: HomeSessions | None = None
+        self._crash_report: CrashReport | None = None
         self._exit_reason = ""
         self._starts_again = False
         self._sql_port = config.sql_addr.port
@@ -194,6 +211,7 @@ class NodeServer:
                 await self._stop()
         except BaseException as error:
             self._phases.fail(str(error))
+            self._report_crash(error)
             raise
         finally:
             await self._leave()
@@ -392,7 +410,8 @@ class NodeServer:
         self.disk_space = DiskSpaceMonitor(
             self.engine, self.wal, self.replicator, timers, self._config
         )
-        if self._memory.amnesia is None and needs_bootstrap(self.metadata, started):
+        is_whole = self._memory.amnesia is None and not self.data.is_being_rebuilt
+        if is_whole and needs_bootstrap(self.metadata, started):
             self._bootstrap()
         if not self.store.manifest.cluster_id:
             self.store.set_cluster_id(secrets.token_hex(8))
@@ -477,6 +496,9 @@ class NodeServer:
         )
         self.wal.on_damage = self._on_log_damage
         member.leadership.on_begin.append(timekeeping.step)
+        watch = DataFileWatch(self.store, self.engine, member.tasks, self._on_fatal)
+        member.repairs.on_suspicion = watch.begin_check
+        member.repairs.on_all_repaired = partial(remove_damaged_file, self.store)
         groups = DataGroups(
             member,
             self.data,
@@ -576,15 +598,20 @@ class NodeServer:
             if self._faults is not None:
                 self._faults.directory = faulty
         self._closers.append(self.wal.close)
-        self.engine = LmdbEngine(
+        report = self._crash_report = CrashReport(self.store.path)
+        self._closers.append(report.close)
+        make_engine = partial(
+            LmdbEngine,
             self.store.engine_path,
             map_bytes=fitting_map_bytes(config.map_bytes),
             map_reserve_bytes=fitting_map_bytes(MAP_RESERVE_BYTES_DEFAULT, parts=16),
             disk_reserve_bytes=config.disk_reserve_bytes,
             fsynced_index=self.wal.durable_index,
         )
+        self.engine = open_checked_engine(self.store, self.wal, report, make_engine)
         engine_applied.append(self.engine)
         self._closers.append(self.engine.close)
+        self.engine.on_corrupted = lambda error: timers.soon(partial(self._on_fatal, error))
         self.wal.jobs.errands, self.engine.jobs.errands = threads
 
     def _bootstrap(self) -> None:
@@ -738,9 +765,19 @@ class NodeServer:
 
     def _on_fatal(self, error: StorageError) -> None:
         """Stop without another acknowledgement: the log or the engine failed."""
+        if self._fatal is not None:
+            return
         _LOGGER.critical("fatal storage error, stopping: %s", error)
         self._fatal = error
+        self._report_crash(error)
+        if self._member is not None and isinstance(error, StoreCorrupted | DamagedValue):
+            self._start_again()  # The start checks the data file, and has it rebuilt.
         self._drain.stop_now()
+
+    def _report_crash(self, error: BaseException) -> None:
+        """Have the next start check the data file, unless the failure has a known other cause."""
+        if self._crash_report is not None and not isinstance(error, _NOT_OF_THE_DATA_FILE):
+            self._crash_report.write(error)
 
     async def _stop(self) -> None:
         """Everything that still has to be said, after the drain."""

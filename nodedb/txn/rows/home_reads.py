@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from nodedb.kv.leader.pending import Pending
     from nodedb.kv.recent_writes import Range, ReadSet
     from nodedb.kv.row_cache import CachedBatch
+    from nodedb.runtime.errors import ReplicaWithdrawn
     from nodedb.runtime.waiter import Interrupts
     from nodedb.txn.transaction import Transaction
     from sql.types.base import Row
@@ -171,6 +172,10 @@ class HomeScan(BufferedScan):
     def is_done(self) -> bool:
         """Tell whether nothing is left to read."""
         return not self._ranges if self._asked is None else self._asked.is_done
+
+    def _leave_unread(self, start: bytes, end: bytes, damage: ReplicaWithdrawn) -> None:
+        del damage
+        self._ranges.append((start, end))
 
     def _is_local(self) -> bool:
         return self._asked is None and (not self._ranges or self._home.shows_ranges(self._ranges))

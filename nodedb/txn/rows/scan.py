@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final, cast
 
 from nodedb.kv.keys import HEADER_BYTES
 from nodedb.kv.row_cache import CachedBatch
-from nodedb.runtime.errors import DamagedValue
+from nodedb.runtime.errors import DamagedValue, ReplicaWithdrawn
 from nodedb.storage.long_values import MARK, HasLongValues
 from nodedb.txn.large_buffer import PAYLOAD
 
@@ -126,12 +126,16 @@ class BufferedScan:
             if start >= end:
                 continue
             room = limit - len(found)
-            if self._transaction.writes:
-                items, bound = self._read_merged(start, end, room)
-            else:
-                items, bound = self._group.scan(
-                    start, end, self._timestamp, room, reverse=self._reverse
-                )
+            try:
+                if self._transaction.writes:
+                    items, bound = self._read_merged(start, end, room)
+                else:
+                    items, bound = self._group.scan(
+                        start, end, self._timestamp, room, reverse=self._reverse
+                    )
+            except ReplicaWithdrawn as damage:
+                self._leave_unread(start, end, damage)
+                return found
             if self._reads is not None:
                 self._take_down(start, end, bound)
             if bound is not None:
@@ -146,6 +150,11 @@ class BufferedScan:
         fitting = BATCH_BYTES * len(found) // byte_count if byte_count > BATCH_BYTES else BATCH_ROWS
         self._limit = max(1, min(limit * 4, fitting, BATCH_ROWS))
         return found
+
+    def _leave_unread(self, start: bytes, end: bytes, damage: ReplicaWithdrawn) -> None:
+        """Fail for a damaged range. A scan that can ask another replica puts the range back."""
+        del start, end
+        raise damage
 
     def _read_merged(self, start: bytes, end: bytes, limit: int) -> tuple[list[Item], bytes | None]:
         """Read as ``DataGroup.scan`` does, with the transaction's earlier writes.
@@ -216,9 +225,13 @@ class BufferedScan:
             self._ranges.pop()
             if start >= end:
                 continue
-            values, bound = self._group.scan_values(
-                start, end, self._timestamp, limit - len(found), BATCH_BYTES
-            )
+            try:
+                values, bound = self._group.scan_values(
+                    start, end, self._timestamp, limit - len(found), BATCH_BYTES
+                )
+            except ReplicaWithdrawn as damage:
+                self._leave_unread(start, end, damage)
+                return found or None
             if self._reads is not None:
                 self._take_down(start, end, bound)
             if bound is not None:

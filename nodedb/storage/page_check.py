@@ -1,0 +1,309 @@
+"""Checks the structure of LMDB's own pages, which have no checksums.
+
+LMDB trusts its file. A wrong page number may lead it to an old copy of a page, whose values have
+good checksums, and a wrong free list makes it overwrite pages that are in use. This module reads
+the file without LMDB, so nothing in it can crash the process. It requires that every page belongs
+to exactly one tree or to the free list, that keys are in order, and that the counts agree.
+
+The *quick* check reads no leaf of a space, and so about a hundredth of the file. The *thorough* one
+reads all pages but those of long values. A *seal* holds the checksums of the pages that the next
+commit builds on. The layout is that of LMDB 0.9 with 64-bit words.
+"""
+
+from __future__ import annotations
+
+import os
+import struct
+from collections import deque
+from dataclasses import dataclass
+from operator import lt
+from typing import TYPE_CHECKING, Final, NamedTuple
+from zlib import crc32
+
+from nodedb.runtime.errors import StoreCorrupted
+from nodedb.storage.data_file import FILE_NAME, settled_meta
+from nodedb.storage.log_file import RealLogFile
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from nodedb.storage.log_file import LogFile
+
+_PAGE: Final = struct.Struct("<Q2xHHH")
+"""Number, kind, end of the node offsets, start of the nodes."""
+_OVERFLOW_PAGE: Final = struct.Struct("<Q2xHI")
+"""Number, kind, length in pages."""
+_NODE: Final = struct.Struct("<IHH")
+"""Size of the value, flags, size of the key. In a branch the first two are a page number."""
+_TREE: Final = struct.Struct("<IHHQQQQQ")
+_META: Final = struct.Struct(f"<10xH4xII16x{_TREE.size}s{_TREE.size}sQQ")
+"""Kind, magic, version, the free list's tree, the main tree, last page, number of the commit."""
+_WORD: Final = struct.Struct("<Q")
+_BRANCH: Final = 1
+_LEAF: Final = 2
+_OVERFLOW: Final = 4
+_META_IDENTITY: Final = 8, 0xBEEFC0DE, 1
+_IN_OVERFLOW: Final = 1
+_IS_TREE: Final = 2
+_INTEGER_KEYS: Final = 8
+_NO_PAGE: Final = (1 << 64) - 1
+_DEPTH_MAX: Final = 32
+_UNWRITTEN_PAGES_MAX: Final = 1 << 26
+"""Free pages may lie behind the file's end, but no sound file lacks so many."""
+
+
+class _Tree(NamedTuple):
+    """LMDB's record of a B-tree. ``page_bytes`` is set only for the free list."""
+
+    page_bytes: int
+    flags: int
+    depth: int
+    branch_count: int
+    leaf_count: int
+    overflow_count: int
+    entry_count: int
+    root: int
+
+
+class _Node(NamedTuple):
+    """A key of a page; ``size`` is that of its value, which begins at ``start``."""
+
+    key: bytes
+    size: int
+    flags: int
+    start: int
+
+
+@dataclass(slots=True)
+class _Walk:
+    """One tree, and what has been found of it. Its values are read if ``records`` is a list."""
+
+    tree: _Tree
+    reads_leaves: bool
+    records: list[tuple[bytes, bytes]] | None = None
+    branch_count: int = 0
+    leaf_count: int = 0
+    overflow_count: int = 0
+    entry_count: int = 0
+
+
+def check_pages(directory: str, *, is_thorough: bool) -> Iterator[None]:
+    """Check an engine's newest commit, one page a step. Raises StoreCorrupted, OSError.
+
+    For an open engine, take the first step right after ``read_snapshot``, and keep that snapshot
+    open until the last.
+    """
+    descriptor = os.open(os.path.join(directory, FILE_NAME), os.O_RDONLY | os.O_CLOEXEC)
+    file = RealLogFile(FILE_NAME, descriptor)
+    try:
+        if file.size():
+            yield from _PageCheck(file, directory).run(is_thorough=is_thorough)
+    finally:
+        file.close()
+
+
+class Seal:
+    """The checksums of a commit's meta page, free list and main tree, as they were written.
+
+    LMDB reads these pages again for the next commit. If a bit of them has flipped meanwhile, that
+    commit may overwrite pages that are in use, and must not be made.
+    """
+
+    def __init__(self, file: LogFile, directory: str, page_bytes: int, commit: int) -> None:
+        """Read the pages of the commit that was just made. Raises StoreCorrupted, OSError."""
+        self._file = file
+        self._directory = directory
+        check = _PageCheck(file, directory)
+        self._checksums = check.seal(page_bytes, commit)
+
+    def verify(self) -> None:
+        """Raise StoreCorrupted if the pages have changed."""
+        for offset, length, checksum in self._checksums:
+            if crc32(self._file.read(offset, length)) != checksum:
+                raise _damage(self._directory, f"the page at byte {offset} has changed by itself")
+
+
+def _damage(directory: str, trouble: str) -> StoreCorrupted:
+    return StoreCorrupted(f'the data file in "{directory}" is damaged: {trouble}')
+
+
+class _PageCheck:
+    """One pass over a file."""
+
+    def __init__(self, file: LogFile, directory: str) -> None:
+        self._file = file
+        self._directory = directory
+        self._page_bytes = 0
+        self._is_claimed = bytearray()
+        self._unread_count = 0
+        """Pages of long values that only their tree's record tells of."""
+        self._checksums: list[tuple[int, int, int]] | None = None
+        """For a seal, the offset, length and checksum of the bytes in use."""
+
+    def seal(self, page_bytes: int, commit: int) -> list[tuple[int, int, int]]:
+        """Walk the free list and the main tree of a commit, and return what was read."""
+        self._page_bytes, self._checksums = page_bytes, []
+        meta_page = self._read(commit % 2, _META.size)
+        self._note(commit % 2, meta_page)
+        for tree in self._trees_of(meta_page):
+            deque(self._walk(_Walk(tree, reads_leaves=True, records=[])), maxlen=0)
+        return self._checksums
+
+    def run(self, *, is_thorough: bool) -> Iterator[None]:
+        """Walk the free list, the main tree and the trees that it names."""
+        free_tree, main_tree = self._read_meta()
+        free: list[tuple[bytes, bytes]] = []
+        named: list[tuple[bytes, bytes]] = []
+        yield from self._walk(_Walk(free_tree, reads_leaves=True, records=free))
+        yield from self._walk(_Walk(main_tree, reads_leaves=True, records=named))
+        for _, value in free:
+            self._claim_free(value)
+            yield
+        for name, value in named:
+            self._require(len(value) == _TREE.size, f"the record of {name!r} has a wrong size")
+            tree = _Tree(*_TREE.unpack(value))
+            self._require(tree[:2] == (0, 0), f"the record of {name!r} has wrong flags")
+            yield from self._walk(_Walk(tree, reads_leaves=is_thorough))
+        lost = self._is_claimed.count(0) - self._unread_count
+        self._require(not lost, f"the count of its pages is off by {lost}")
+
+    def _read_meta(self) -> tuple[_Tree, _Tree]:
+        pages = settled_meta(self._file)
+        self._require(len(pages) > 2 * _META.size, "it has no meta pages")
+        page_bytes = self._page_bytes = len(pages) // 2
+        metas = _META.unpack_from(pages), _META.unpack_from(pages, page_bytes)
+        for meta in metas:
+            is_meta = meta[:3] == _META_IDENTITY and _TREE.unpack(meta[3])[0] == page_bytes
+            self._require(is_meta, "a meta page is damaged")
+        return self._trees_of(pages[max(metas[0][-1], metas[1][-1]) % 2 * page_bytes :])
+
+    def _trees_of(self, meta_page: bytes) -> tuple[_Tree, _Tree]:
+        *_, free, main, last_page, _ = _META.unpack_from(meta_page)
+        trees = _Tree(*_TREE.unpack(free)), _Tree(*_TREE.unpack(main))
+        last_max = self._file.size() // self._page_bytes + _UNWRITTEN_PAGES_MAX
+        is_sound = trees[0].flags == _INTEGER_KEYS and trees[1][:2] == (0, 0)
+        self._require(is_sound and 0 < last_page < last_max, "a meta page is damaged")
+        self._is_claimed = bytearray(last_page + 1)
+        self._is_claimed[:2] = b"\1\1"
+        return trees
+
+    # Trees
+
+    def _walk(self, walk: _Walk) -> Iterator[None]:
+        tree = walk.tree
+        is_empty = tree.root == _NO_PAGE
+        self._require(is_empty != (0 < tree.depth <= _DEPTH_MAX), "a tree has a wrong depth")
+        if not is_empty:
+            yield from self._descend(walk, tree.root, tree.depth, b"", None)
+        if not walk.reads_leaves:
+            walk.overflow_count, walk.entry_count = tree.overflow_count, tree.entry_count
+            self._unread_count += tree.overflow_count
+        found = walk.branch_count, walk.leaf_count, walk.overflow_count, walk.entry_count
+        self._require(found == tree[3:7], f"the tree at page {tree.root} has wrong counts")
+
+    def _descend(
+        self, walk: _Walk, number: int, depth: int, low: bytes, high: bytes | None
+    ) -> Iterator[None]:
+        """Check the subtree at a page, whose keys must lie in [low, high)."""
+        self._claim(number)
+        is_leaf = depth == 1
+        walk.leaf_count += is_leaf
+        walk.branch_count += not is_leaf
+        if is_leaf and not walk.reads_leaves:
+            return
+        page = self._read(number, self._page_bytes)
+        nodes = self._nodes(number, page, _LEAF if is_leaf else _BRANCH)
+        step = -1 if walk.tree.flags == _INTEGER_KEYS else 1  # These are little-endian.
+        keys = [node.key[::step] for node in nodes]
+        if not is_leaf:
+            keys[0] = low  # LMDB ignores the first key of a branch.
+        is_inside = low <= keys[0] and (high is None or keys[-1] < high)
+        self._require(
+            is_inside and all(map(lt, keys, keys[1:])), f"page {number} has keys out of order"
+        )
+        yield
+        if is_leaf:
+            self._take_values(walk, page, nodes)
+            return
+        for node, start, end in zip(nodes, keys, [*keys[1:], high], strict=True):
+            yield from self._descend(walk, node.size | node.flags << 32, depth - 1, start, end)
+
+    def _nodes(self, number: int, page: bytes, kind: int) -> list[_Node]:
+        """Return a page's nodes in key order. They must fill its end without gap or overlap."""
+        trouble = f"page {number} is damaged"
+        *identity, lower, upper = _PAGE.unpack_from(page)
+        self._require(identity == [number, kind], trouble)
+        self._require(_PAGE.size < lower <= upper < len(page) and not lower % 2, trouble)
+        offsets = struct.unpack_from(f"<{(lower - _PAGE.size) // 2}H", page, _PAGE.size)
+        self._require(max(offsets) + _NODE.size <= len(page), trouble)
+        nodes, ends = [], []
+        for offset in offsets:
+            size, flags, key_bytes = _NODE.unpack_from(page, offset)
+            start = end = offset + _NODE.size + key_bytes
+            if kind == _LEAF:
+                end += _WORD.size if flags == _IN_OVERFLOW else size
+            nodes.append(_Node(page[offset + _NODE.size : start], size, flags, start))
+            ends.append(end + end % 2)
+        self._require([*sorted(offsets), len(page)] == [upper, *sorted(ends)], trouble)
+        self._note(number, page, end=lower)
+        self._note(number, page, start=upper)
+        return nodes
+
+    def _take_values(self, walk: _Walk, page: bytes, nodes: list[_Node]) -> None:
+        walk.entry_count += len(nodes)
+        is_main = walk.records is not None and not walk.tree.flags
+        plain = _IS_TREE if is_main else 0
+        for key, size, flags, start in nodes:
+            if flags != plain:
+                self._require(flags == _IN_OVERFLOW, f"key {key[:32].hex()} has wrong flags")
+                (first,) = _WORD.unpack_from(page, start)
+                walk.overflow_count += self._claim_overflow(first, size)
+                if walk.records is not None:
+                    data = self._read(first, _PAGE.size + size)
+                    self._note(first, data)
+                    walk.records.append((key, data[_PAGE.size :]))
+            elif walk.records is not None:
+                walk.records.append((key, page[start : start + size]))
+
+    # Pages
+
+    def _claim_overflow(self, first: int, size: int) -> int:
+        """Claim the pages of a long value, and return how many there are."""
+        self._claim(first)
+        number, kind, count = _OVERFLOW_PAGE.unpack(self._read(first, _OVERFLOW_PAGE.size))
+        fits = _PAGE.size + size <= count * self._page_bytes
+        self._require((number, kind) == (first, _OVERFLOW) and fits, f"page {first} is damaged")
+        for following in range(first + 1, first + count):
+            self._claim(following)
+        return int(count)
+
+    def _claim_free(self, value: bytes) -> None:
+        """Claim the pages in a record of the free list: a count, and numbers that descend."""
+        words = struct.unpack_from(f"<{len(value) // _WORD.size}Q", value)
+        self._require(bool(words) and words[0] < len(words), "its free list is damaged")
+        numbers = words[1 : words[0] + 1]
+        self._require(all(map(lt, numbers[1:], numbers)), "its free list is out of order")
+        for number in numbers:
+            self._claim(number)
+
+    def _claim(self, number: int) -> None:
+        if number >= len(self._is_claimed) or self._is_claimed[number]:
+            raise _damage(self._directory, f"page {number} is used twice, or lies behind the last")
+        self._is_claimed[number] = 1
+
+    def _read(self, number: int, byte_count: int) -> bytes:
+        data = self._file.read(number * self._page_bytes, byte_count)
+        if len(data) < byte_count:
+            needed = len(self._is_claimed) * self._page_bytes
+            raise _damage(self._directory, f"it has {self._file.size()} bytes of {needed}")
+        return data
+
+    def _note(self, number: int, data: bytes, start: int = 0, end: int | None = None) -> None:
+        """Add a part of a page to the seal, if one is being made."""
+        if self._checksums is not None:
+            part = data[start:end]
+            self._checksums.append((number * self._page_bytes + start, len(part), crc32(part)))
+
+    def _require(self, is_true: bool, trouble: str) -> None:  # noqa: FBT001  as an assertion
+        if not is_true:
+            raise _damage(self._directory, trouble)

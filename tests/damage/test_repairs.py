@@ -1,0 +1,196 @@
+"""What a cluster does about damage at chosen places."""
+
+from __future__ import annotations
+
+import os
+import signal
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+import psycopg
+import pytest
+
+from tests.lib.cluster_process import ClusterProcess, query, running_cluster, wait_for
+from tests.lib.damaged_files import PAGE_BYTES, data_file, make_lead, takes_lead
+from tests.lib.flipped_bits import flip_in_store
+from tests.lib.node_process import NodeFailed, NodeProcess, running
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from pathlib import Path
+
+SECONDS = 60.0
+ROWS = 300
+SHAPES = {"distributed": (), "single-group": ("--num-groups", "1")}
+STATEMENTS = (
+    "SELECT note FROM {table} WHERE id = {key}",
+    "SELECT max(note) FROM {table} WHERE id BETWEEN {key} AND {key} + 0",
+    "SELECT note FROM (SELECT * FROM {table} ORDER BY note OFFSET {key} LIMIT 1) s",
+    "UPDATE {table} SET n = n + 1 WHERE id = {key} RETURNING note",
+)
+
+
+@pytest.fixture(scope="module", params=SHAPES)
+def cluster(request: Any, tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterProcess]:
+    with running_cluster(
+        tmp_path_factory.mktemp("repairs"), 3, "--fault-injection", *SHAPES[request.param]
+    ) as cluster:
+        make_lead(cluster, cluster.nodes[0])
+        yield cluster
+
+
+def note(table: str, key: int) -> str:
+    return f"<{table} {key:04}>"
+
+
+def fill(nodes: list[NodeProcess], *tables: str, options: str = "") -> None:
+    """Make tables, and wait until they are in the data file of each node."""
+    for table in tables:
+        query(nodes[0], f"CREATE TABLE {table} (id int PRIMARY KEY, note text, n int) {options}")
+        rows = ", ".join(f"({key}, '{note(table, key)}', 0)" for key in range(ROWS))
+        query(nodes[0], f"INSERT INTO {table} VALUES {rows}")
+
+    def is_stored(node: NodeProcess) -> bool:
+        data = data_file(node.store).read_bytes()
+        return all(note(tables[-1], key).encode() in data for key in range(ROWS))
+
+    for node in nodes:
+        wait_for(partial(is_stored, node), SECONDS, "commit of the engine")
+
+
+def damage(node: NodeProcess, table: str, key: int) -> None:
+    flip_in_store(node.store, note(table, key).encode(), offset=1)
+
+
+def repair_count(node: NodeProcess, *outcomes: str) -> float:
+    return sum(node.metric(f'nodedb_replica_repairs_total{{outcome="{o}"}}') for o in outcomes)
+
+
+def settle(cluster: ClusterProcess) -> None:
+    def is_settled() -> bool:
+        is_whole = not any(node.metric("nodedb_replicas_withdrawn") for node in cluster.nodes)
+        return is_whole and takes_lead(cluster, cluster.nodes[0])
+
+    wait_for(is_settled, SECONDS, "end of the repairs")
+
+
+def assert_whole(node: NodeProcess, table: str) -> None:
+    found = query(node, f"SELECT note FROM {table} ORDER BY id")
+    assert found == [(note(table, key),) for key in range(ROWS)]
+
+
+@pytest.mark.parametrize(
+    ("table", "options"),
+    [("homed", ""), ("hashed", "WITH (distribution = 'hash')")],
+    ids=["homed", "hashed"],
+)
+def test_a_damaged_leader_is_mended_and_no_client_notices(
+    cluster: ClusterProcess, table: str, options: str
+) -> None:
+    leader = cluster.nodes[0]
+    fill([leader], *(f"{table}_{n}" for n in range(2 * len(STATEMENTS))), options=options)
+    for number, text in enumerate(STATEMENTS):
+        for place, node in enumerate(cluster.nodes[:2]):
+            name = f"{table}_{2 * number + place}"
+            with node.connect() as connection:
+                for _ in range(3 * (number != 2)):  # Until it has a fast path, but no cached rows.
+                    connection.execute(text.format(table=name, key=ROWS + 1))
+                settle(cluster)
+                before = repair_count(leader, "mended", "replaced")
+                damage(leader, name, 7)
+                found = connection.execute(text.format(table=name, key=7)).fetchall()
+            assert found == [(note(name, 7),)]
+            settle(cluster)
+            assert_whole(leader, name)
+            wait_for(
+                lambda n=before: repair_count(leader, "mended", "replaced") > n, SECONDS, "repair"
+            )
+    kinds = {kind for (kind,) in query(leader, "SELECT kind FROM nodedb_internal.events")}
+    assert {"replica damaged", "replica repaired"} <= kinds
+
+
+def test_replicas_that_are_damaged_in_different_rows_heal_each_other(
+    cluster: ClusterProcess,
+) -> None:
+    fill(cluster.nodes, "each")
+    for place, node in enumerate(cluster.nodes):
+        damage(node, "each", place)
+    assert_whole(cluster.nodes[1], "each")
+    query(cluster.nodes[0], "UPDATE each SET n = 1")
+    settle(cluster)
+    assert_whole(cluster.nodes[2], "each")
+    assert {row[3] for row in query(cluster.nodes[0], "CHECK CLUSTER REPLICAS WAIT")} <= {
+        "ok",
+        "repaired",
+    }
+
+
+def test_a_row_that_is_damaged_everywhere_fails_alone(cluster: ClusterProcess) -> None:
+    fill(cluster.nodes, "lost", options="WITH (distribution = 'hash')")
+    for node in cluster.nodes:
+        damage(node, "lost", 5)
+
+    def read_at_all_nodes() -> None:
+        for node in cluster.nodes:
+            with pytest.raises(psycopg.errors.DataCorrupted) as caught:
+                query(node, "SELECT note FROM lost WHERE id = 5")
+            assert "backup" in caught.value.diag.message_hint
+            assert query(node, "UPDATE lost SET n = 1 WHERE id = 6 RETURNING n") == [(1,)]
+
+    read_at_all_nodes()
+    settle(cluster)
+    counts = [repair_count(node, "failed", "replaced") for node in cluster.nodes]
+    read_at_all_nodes()
+    assert [repair_count(node, "failed", "replaced") for node in cluster.nodes] == counts
+
+    # A replica can still be rebuilt, and the row does not vanish from it.
+    rebuilt = cluster.nodes[0]
+    rebuilt.kill()
+    data_file(rebuilt.store).unlink()
+    rebuilt.start()
+    settle(cluster)
+    read_at_all_nodes()
+    query(rebuilt, "DROP TABLE lost")
+
+
+def zero_page_with(store: Path, text: str) -> None:
+    data, at = data_file(store).read_bytes(), -1
+    with data_file(store).open("r+b") as file:
+        while (at := data.find(text.encode(), at + 1)) >= 0:
+            os.pwrite(file.fileno(), bytes(PAGE_BYTES), at - at % PAGE_BYTES)
+
+
+def test_a_member_rebuilds_a_damaged_data_file(cluster: ClusterProcess) -> None:
+    node = cluster.nodes[0]
+    fill([node], "paged")
+    fill([node], "paged_later")  # A start may take the newest commit back.
+    settle(cluster)
+    before = node.log_path.read_text()
+    zero_page_with(node.store, note("paged", 100))
+    assert_whole(cluster.nodes[1], "paged")
+
+    def has_rebuilt() -> bool:
+        if node.has_ended:  # LMDB either reports the page or aborts.
+            node.wait()
+            node.start()
+        text = node.log_path.read_text()
+        return "ready: node" in text[len(before) :].partition("rebuilds its replicas")[2]
+
+    wait_for(has_rebuilt, SECONDS, "new data file")
+    settle(cluster)
+    assert_whole(node, "paged")
+    wait_for(lambda: not (node.store / "data.damaged").exists(), SECONDS, "removal of the old file")
+
+
+def test_a_standalone_node_refuses_a_damaged_data_file(tmp_path: Path) -> None:
+    with running(tmp_path / "store") as node:
+        fill([node], "alone")
+        fill([node], "alone_later")  # A start may take the newest commit back.
+        node.signal(signal.SIGABRT)
+        node.wait()
+        assert "Aborted" in (node.store / "crash").read_text()
+        zero_page_with(node.store, note("alone", 100))
+        before = data_file(node.store).read_bytes()
+        with pytest.raises(NodeFailed, match=r"is damaged: page \d+ is damaged.* restore a backup"):
+            node.start()
+        assert data_file(node.store).read_bytes() == before
