@@ -23,7 +23,7 @@ take space, but no descriptor leads to them.
 """
 
 import struct
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import filterfalse
 from operator import itemgetter
 from typing import TYPE_CHECKING, Final, cast
@@ -141,12 +141,8 @@ class DataGroup:
     slice_rows = APPLY_SLICE_ROWS
     """The slice size for transactions that may span groups. Simulations use a smaller one."""
 
-    def __init__(
-        self, group_id: int, engine: Engine, is_only_copy: Callable[[], bool] = bool
-    ) -> None:
-        """``is_only_copy`` tells whether no peer could replace this replica if it is damaged."""
+    def __init__(self, group_id: int, engine: Engine) -> None:
         self.group_id = group_id
-        self.is_only_copy = is_only_copy
         self.rows = engine.space(f"group{group_id}.rows")
         self.history = engine.space(f"group{group_id}.history")
         self._meta: Space = engine.space(f"group{group_id}.meta")
@@ -175,7 +171,7 @@ class DataGroup:
         self.vshard_bytes = [0] * VSHARD_LIMIT
         self.row_cache = RowCache()
         self.changes = ChangeLogs()
-        self.journal = Journal(self._meta, self.rows, is_only_copy)
+        self.journal = Journal(self._meta, self.rows)
         self.dead = DeadRanges(self.rows)
         self.notes: CopyNotes | None = None
         """The keys written in vshards being copied. Only the leader that began the copy has it."""
@@ -183,9 +179,7 @@ class DataGroup:
 
     def _load(self) -> None:
         self._load_state()
-        self._spaces = VersionSpaces(
-            self.rows, self.history, self.vshard_keys, self.vshard_bytes, self.is_only_copy
-        )
+        self._spaces = VersionSpaces(self.rows, self.history, self.vshard_keys, self.vshard_bytes)
         self.completions.reset(self.last_timestamp)
         self.records.load(self.last_timestamp)
         self.journal.load()

@@ -32,12 +32,12 @@ from nodedb.kv.keys import (
     storage_prefix,
 )
 from nodedb.kv.new_versions import RUN_ROWS_MIN
-from nodedb.runtime.errors import DamagedValue
+from nodedb.runtime.errors import DamagedValue, ReplicaWithdrawn
 from nodedb.storage.long_values import CHUNKS_INDEX_ID
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Iterable
 
     from nodedb.kv.journal_requests import ReadJournal
     from nodedb.kv.log_commands import KeepChanges, Write
@@ -106,10 +106,9 @@ def split_rows(value: bytes) -> tuple[bytes, bytes]:
 class Journal:
     """One group's journal. ``version`` is the last ``slots_version`` that it has applied."""
 
-    __slots__ = ("_is_only_copy", "_meta", "_rows", "byte_count", "floor", "is_on", "version")
+    __slots__ = ("_meta", "_rows", "byte_count", "floor", "is_on", "version")
 
-    def __init__(self, meta: Space, rows: Space, is_only_copy: Callable[[], bool] = bool) -> None:
-        self._is_only_copy = is_only_copy
+    def __init__(self, meta: Space, rows: Space) -> None:
         self._meta = meta
         self._rows = rows
         self.is_on = False
@@ -145,9 +144,9 @@ class Journal:
         """
         try:
             self._note(timestamp, writes)
+        except ReplicaWithdrawn:
+            raise
         except DamagedValue:
-            if not self._is_only_copy():
-                raise
             self.floor = max(self.floor, timestamp)
 
     def _note(self, timestamp: int, writes: list[Write]) -> None:

@@ -4,8 +4,8 @@ The replaced versions move to ``history``, and the key and byte counts of each v
 key whose version is at least as new as the write is left alone, and so are its counts: the write
 was already applied before a crash.
 
-A damaged version stops the write, unless no peer could replace the replica. Then it is replaced
-like any other, and a damaged stand-in in ``history`` keeps older snapshots from reading past it.
+A damaged version is replaced like any other, because it may be damaged on every replica. A damaged
+stand-in in ``history`` keeps older snapshots from reading past it.
 """
 
 from __future__ import annotations
@@ -13,7 +13,6 @@ from __future__ import annotations
 import contextlib
 import struct
 from bisect import bisect_left
-from collections.abc import Callable  # noqa: TC003  compiled, a NamedTuple needs it
 from operator import itemgetter, lt
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -53,8 +52,6 @@ class VersionSpaces(NamedTuple):
     history: Space
     vshard_keys: list[int]
     vshard_bytes: list[int]
-    is_only_copy: Callable[[], bool] = bool
-    """Tells whether no peer could replace the replica; by default one could."""
 
 
 class _AscendingRun:
@@ -152,7 +149,7 @@ def _put_fresh(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> in
 def _put(
     spaces: VersionSpaces, timestamp: int, writes: list[Write], run: _AscendingRun | None
 ) -> int:
-    rows, history, keys, sizes, is_only_copy = spaces
+    rows, history, keys, sizes = spaces
     stamp, olds = _TIMESTAMP.pack(timestamp), None if run is None else run.olds
     total = 0
     for number, (vshard, key, payload) in enumerate(writes):
@@ -161,8 +158,6 @@ def _put(
         try:
             old = rows.get(key) if olds is None else olds[number]
         except DamagedValue as damage:
-            if not is_only_copy():
-                raise
             _give_up(spaces, vshard, key, damage.key)
             # Also a tombstone is stored: history needs a newest version.
             rows.put(key, stamp + VSHARD_HEADERS[vshard] + payload)

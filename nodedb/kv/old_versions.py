@@ -9,7 +9,7 @@ from typing import Final
 from nodedb.kv.keys import HEADER, HEADER_BYTES, history_key, history_timestamp
 from nodedb.kv.log_commands import Write
 from nodedb.kv.new_versions import VersionSpaces
-from nodedb.runtime.errors import DamagedValue
+from nodedb.runtime.errors import DamagedValue, ReplicaWithdrawn
 from nodedb.storage.engine import KeyValue, Space
 
 _END: Final = b"\xff" * 16
@@ -36,7 +36,7 @@ def take_back(
     spaces: VersionSpaces, timestamp: int, writes: list[Write], watermark: int
 ) -> tuple[list[bytes], int]:
     """Undo the writes of a timestamp, restoring the versions before; returns keys and bytes."""
-    rows, history, key_counts, sizes, is_only_copy = spaces
+    rows, history, key_counts, sizes = spaces
     keys: list[bytes] = []
     byte_count = 0
     for _, key, _ in writes:
@@ -46,9 +46,9 @@ def take_back(
             if value is None or HEADER.unpack_from(value)[0] != timestamp:
                 continue
             old = replaced_version(history, key, timestamp) or b""
+        except ReplicaWithdrawn:
+            raise
         except DamagedValue:
-            if not is_only_copy():
-                raise
             if value is not None:  # The version to restore is lost.
                 rows.put_lost(key)
                 keys.append(key)

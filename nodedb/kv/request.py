@@ -472,6 +472,8 @@ ABORTED: Final = "aborted"
 DISK_FULL: Final = "disk full"
 NOT_PUSHED_DOWN: Final = "not sifted"
 """The pushdown fails on a row, or is of another release."""
+DAMAGED: Final = "damaged"
+"""No replica has a value that it needs. The detail is the space, a blank, and the key in hex."""
 TOO_LONG: Final = "too long"
 """It does not fit into one entry of the log."""
 

@@ -65,7 +65,7 @@ from nodedb.pgwire.templates import (
     query_text,
     recognise,
 )
-from nodedb.runtime.errors import DamagedValue, SurelyNotCommitted
+from nodedb.runtime.errors import DamagedValue, LeaderChanged, ReplicaWithdrawn, SurelyNotCommitted
 from nodedb.runtime.waiter import Waiter
 from nodedb.session.context.api import (
     AnswerAtOnce,
@@ -603,7 +603,9 @@ class Connection:
         """Report the error, and skip what belongs to the failed message."""
         if self._gate is not None and await self._gate.recover(error):
             return
-        if isinstance(error, DamagedValue):
+        if isinstance(error, ReplicaWithdrawn):
+            error = LeaderChanged()
+        elif isinstance(error, DamagedValue):
             error = session.explain_damage(error)
         phase = phase_after(self.decoder.last_tag)
         log_unless_expected(error)

@@ -7,7 +7,7 @@ They never leave ``state_machine.apply`` as an answer: the code that meets one s
 Which SQLSTATE a client sees (58030, XX001, 53100) is decided where errors are turned into messages.
 """
 
-from sql.errors import SerializationFailure
+from sql.errors import DataCorrupted, SerializationFailure
 
 
 class SurelyNotCommitted(SerializationFailure):
@@ -99,6 +99,14 @@ class ReplicaWithdrawn(DamagedValue, LeaderChanged):
     def __init__(self, damage: DamagedValue) -> None:
         LeaderChanged.__init__(self)
         self.args, self.space, self.key = damage.args, damage.space, damage.key
+
+
+class LostValue(DamagedValue, DataCorrupted):
+    """XX001: a group's leader has met a damaged value of which no replica has a copy."""
+
+    def __init__(self, space: str, key: bytes) -> None:
+        DataCorrupted.__init__(self, "stored data is damaged")
+        self.space, self.key = space, key
 
 
 class TooManySnapshots(StorageError):

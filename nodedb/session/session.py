@@ -537,7 +537,9 @@ class Session:
         def may_read(table: Table, positions: Sequence[int]) -> bool:
             return may_read_key(catalog, table, positions) and not is_restricted(catalog, table)
 
-        return damage_error(damage, self.context.node.metadata.catalog, may_read)
+        node = self.context.node
+        can_delete = node.transactions.router is None
+        return damage_error(damage, node.metadata.catalog, may_read, can_delete=can_delete)
 
     async def on_error(self, error: Exception) -> None:
         """Fail the block after an error, or roll the implicit transaction back."""

@@ -31,8 +31,13 @@ def damage_error(
     damage: DamagedValue,
     catalog: CatalogSnapshot,
     may_read: Callable[[Table, Sequence[int]], bool],
+    *,
+    can_delete: bool = False,
 ) -> DataCorrupted:
-    """Return XX001, naming the table or index, and the key if its columns may be read."""
+    """Return XX001, naming the table or index, and the key if its columns may be read.
+
+    ``can_delete``: DELETE can remove a damaged row, which takes a single data group.
+    """
     key, kind = damage.key, damage.space.rpartition(".")[2]
     if kind == "history":
         key = key[:-_TIMESTAMP_BYTES]
@@ -57,7 +62,11 @@ def damage_error(
             subject = _key_text(key, names, index.own_columns)
     elif index_id == PRIMARY_INDEX_ID:
         message = f'a row of table "{table.name}" is damaged'
-        hint = _RESTORE.format("row") + " A DELETE by its key alone removes it."
+        hint = (
+            _RESTORE.format("row") + " A DELETE by its key alone removes it."
+            if can_delete
+            else hint
+        )
         if may_read(table, table.clustering_key):
             columns = [table.columns[position] for position in table.clustering_key]
             types = [KeyColumn(stored_type(each.type), nullable=False) for each in columns]

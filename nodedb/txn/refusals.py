@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cluster.ids import METADATA_GROUP
 from nodedb.kv import request as r
-from nodedb.runtime.errors import LeaderChanged, SurelyNotCommitted
+from nodedb.runtime.errors import LeaderChanged, LostValue, SurelyNotCommitted
 from sql.errors import (
     CannotConnectNow,
     ConfigurationLimitExceeded,
@@ -29,6 +29,9 @@ def refusal_error(refusal: r.Refused) -> SqlError:
             return LockNotAvailable("canceling statement due to lock timeout")
         case r.TOO_OLD:
             return SnapshotTooOld("snapshot too old")
+        case r.DAMAGED:
+            space, _, key = refusal.detail.partition(" ")
+            return LostValue(space, bytes.fromhex(key))
         case r.DISK_FULL:
             return DiskFull(
                 "could not extend the write-ahead log: no space left on device",

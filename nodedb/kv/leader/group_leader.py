@@ -25,7 +25,7 @@ from nodedb.kv.leader.state import (
     Refusal,
 )
 from nodedb.kv.leader.validation import Validator
-from nodedb.runtime.errors import ReplicaWithdrawn
+from nodedb.runtime.errors import DamagedValue, ReplicaWithdrawn
 from sql.errors import (
     SnapshotTooOld,
 )
@@ -97,6 +97,11 @@ class GroupLeader:
             if isinstance(request, r.Commit | r.Prepare | r.Decide):
                 raise r.Unanswered(str(damage)) from damage  # It may have taken effect.
             return r.Refused(r.NOT_SERVED, detail="its leader's replica is damaged")
+        except DamagedValue as damage:
+            lost = Refusal(r.DAMAGED, detail=f"{damage.space} {damage.key.hex()}")
+            if isinstance(request, r.Commit | r.Prepare):  # Only validation reads rows.
+                return self._validator.refuse(request.transaction_id, lost)
+            return lost.answer
         except SnapshotTooOld:
             return r.Refused(r.TOO_OLD)
 

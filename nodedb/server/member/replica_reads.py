@@ -16,6 +16,7 @@ from cluster.transport.api import TransportError
 from cluster.transport.methods import REPLICA_READ
 from nodedb.kv import request as r
 from nodedb.kv.range_requests import AggregateRanges, ScanRanges
+from nodedb.runtime.errors import DamagedValue
 from sql.errors import SnapshotTooOld
 
 if TYPE_CHECKING:
@@ -80,4 +81,6 @@ class ReplicaReads:
             answer = router.local.answer(pair.group_id, r.decode_request(request))
         except SnapshotTooOld:
             answer = r.Refused(r.TOO_OLD)
+        except DamagedValue:
+            answer = None
         return b"" if answer is None else r.encode(answer)

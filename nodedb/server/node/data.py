@@ -93,7 +93,7 @@ class NodeData:
             outside=links,
         )
         self.replicator.bound_of = bound_of
-        self.group = self._new_group(FIRST_DATA_GROUP)
+        self.group = DataGroup(FIRST_DATA_GROUP, engine)
         self.groups: dict[int, DataGroup] = {FIRST_DATA_GROUP: self.group}
         initial = None if started is None else initial_configuration(started)
         self.replicator.start_group(METADATA_GROUP, self.metadata, initial)
@@ -139,9 +139,6 @@ class NodeData:
             )
         ]
 
-    def _new_group(self, group_id: int) -> DataGroup:
-        return DataGroup(group_id, self._engine, lambda: not self.replicator.can_replace(group_id))
-
     def _groups_at_start(self, started: Started) -> set[int]:
         """Return the groups that this node had; others are opened when it hears of them."""
         cluster = self.metadata.cluster
@@ -171,7 +168,7 @@ class NodeData:
             # All who are to vote begin alike; others hear from the log who is in the group.
             is_voter = self.replicator.node_id in record.initial_voters
             configuration = Configuration(record.initial_voters if is_voter else (), ())
-        machine = self.groups[group_id] = self._new_group(group_id)
+        machine = self.groups[group_id] = DataGroup(group_id, self._engine)
         self.replicator.start_group(group_id, machine, configuration)
         return machine
 

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from nodedb.kv import request as r
 from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_NO_KEY_UPDATE, ROW_UPDATE
-from nodedb.runtime.errors import DamagedValue
+from nodedb.runtime.errors import DamagedValue, ReplicaWithdrawn
 from nodedb.runtime.waiter import Waiter
 from nodedb.session.context.api import Result
 from nodedb.session.execution import admission
@@ -249,7 +249,7 @@ async def _write(
 def _is_lost(store: StatementStore, point: Any, key: Row, damage: DamagedValue) -> bool:
     """Tell whether the damage is in a row of which there is no other copy."""
     is_of_row = damage.key == codec_of(point.table).rows.key(key)
-    return is_of_row and store.routed is None and store.group.is_only_copy()
+    return is_of_row and store.routed is None and not isinstance(damage, ReplicaWithdrawn)
 
 
 async def _delete_lost(

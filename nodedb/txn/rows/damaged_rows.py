@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from nodedb.kv.keys import HEADER
 from nodedb.kv.locks.table import ROW_UPDATE
-from nodedb.runtime.errors import DamagedValue
+from nodedb.runtime.errors import DamagedValue, ReplicaWithdrawn
 
 if TYPE_CHECKING:
     from nodedb.txn.rows.row_view import RowView
@@ -25,7 +25,7 @@ async def delete_damaged(store: RowView, codec: TableCodec, clustering: Row) -> 
     try:
         store.group.newest(key)
     except DamagedValue as damage:
-        if damage.key != key:
+        if damage.key != key or isinstance(damage, ReplicaWithdrawn):
             raise
     else:
         return False

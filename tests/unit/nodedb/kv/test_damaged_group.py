@@ -36,9 +36,9 @@ def write(group: DataGroup, timestamp: int, keys: list[bytes], *, is_delete: boo
     )
 
 
-def damaged_group(engine: LmdbEngine, text: bytes, *, is_only_copy: bool = True) -> DataGroup:
+def damaged_group(engine: LmdbEngine, text: bytes) -> DataGroup:
     """Return a group whose keys have versions at 10, 20 and 30, one of which is damaged."""
-    group = DataGroup(1, engine, lambda: is_only_copy)
+    group = DataGroup(1, engine)
     for timestamp in (10, 20, 30):
         write(group, timestamp, KEYS)
     engine.commit()
@@ -59,7 +59,7 @@ def collect(group: DataGroup, watermark: int) -> None:
 
 @pytest.mark.parametrize("is_delete", [False, True])
 @pytest.mark.parametrize("keys", [KEYS[150:151], KEYS], ids=["one", "many"])
-def test_the_only_copy_takes_a_write_over_damage(engine, keys, is_delete) -> None:
+def test_a_replica_takes_a_write_over_damage(engine, keys, is_delete) -> None:
     group = damaged_group(engine, b"<150 at 30>")
     write(group, 40, keys, is_delete=is_delete)
     assert group.read(KEYS[150], 40) == (None if is_delete else b"<150 at 40>")
@@ -72,11 +72,14 @@ def test_the_only_copy_takes_a_write_over_damage(engine, keys, is_delete) -> Non
     assert group.rows.count() == group.vshard_keys[7]
 
 
-def test_a_replica_that_peers_can_replace_refuses_only_a_write_over_damage(engine) -> None:
-    group = damaged_group(engine, b"<150 at 30>", is_only_copy=False)
-    write(group, 40, KEYS[:150] + KEYS[151:])
-    with pytest.raises(DamagedValue):
-        write(group, 50, KEYS)
+def test_only_a_version_that_the_checksum_proves_mends_a_row(engine) -> None:
+    group = damaged_group(engine, b"<150 at 30>")
+    older = group.history.scan_values(KEYS[150], KEYS[151], 2, 1 << 20)[0][0]
+    newest = (30).to_bytes(8, "big") + older[8:].replace(b"at 20", b"at 30")
+    assert not group.rows.mend(KEYS[150], [older, newest.replace(b"<", b"=")])
+    assert group.rows.mend(KEYS[150], [older, newest])
+    assert group.read(KEYS[150], 30) == b"<150 at 30>"
+    assert not group.rows.mend(KEYS[150], [newest])
 
 
 @pytest.mark.parametrize(("text", "left"), [(b"<150 at 20>", 0), (b"<150 at 30>", 1)])
