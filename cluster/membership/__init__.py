@@ -4,6 +4,7 @@
   ``driver.MembershipDriver`` carries that out. ``greeting`` and ``seeds`` find the cluster.
 * ``admission`` is the metadata leader's side of a join, and ``tokens`` has the join tokens.
 * ``catalog`` is what a node stores of its membership.
+* ``lineage`` and ``marks`` find out that a store has gone back in time.
 * ``health`` and ``gossiped_status`` keep members informed of each other.
 * ``placement`` and ``spreading`` choose the replicas and leaders of groups.
 

@@ -5,6 +5,8 @@ against its lineage and confirms it in its next message. Only then does the firs
 it remembers, so the evidence against a store is never overwritten by that store's own claim. Two
 calls complete a meeting after a restart, and one does otherwise.
 
+A peer that has missed a store's later runs may still know of them from the metadata.
+
 Pure: the driver carries the messages, and acts on a ``StoreFault``.
 """
 
@@ -35,6 +37,9 @@ class MarkMessage(msgspec.Struct, frozen=True, array_like=True):
     """The address of the remembered run, if the sender is still connected to it."""
     trouble: str = ""
     """Why the sender abstains."""
+    registered: int = 0
+    leased: int = 0
+    """The recipient's incarnations in the metadata: that of its node record, and of its epoch."""
 
 
 class StoreFault(NamedTuple):
@@ -55,6 +60,8 @@ class MarkBook:
         self._sequences = {peer: mark.sequence for peer, mark in self._marks.items()}
         self.met: dict[int, tuple[int, str]] = {}
         """The run id and the address of each peer whose Raft messages count."""
+        self.may_have_epoch = False
+        """This run may have met a leader, so an epoch of its incarnation may be its own."""
         self._confirmed: dict[int, StoreMark] = {}
         self._forks: dict[int, dict[int, EntryId]] = {}
 
@@ -92,7 +99,9 @@ class MarkBook:
         last_entries: dict[int, EntryId],
     ) -> StoreFault | None:
         """Take a peer's message. ``last_entries`` are this node's when it last lost that peer."""
-        fault = self._check_own(peer, message, lineage)
+        fault = self._check_own(peer, message, lineage) or self._check_recorded(
+            peer, message, lineage
+        )
         if fault is not None:
             return fault
         for group_id, fork in sorted(message.forks.items()):
@@ -128,6 +137,19 @@ class MarkBook:
                 return StoreFault("went back", reason, mark.incarnation, tuple(sorted(forks)))
         self._confirmed[peer] = mark
         return None
+
+    def _check_recorded(
+        self, peer: int, message: MarkMessage, lineage: Lineage
+    ) -> StoreFault | None:
+        own, seen = lineage.mark().incarnation, max(message.registered, message.leased)
+        if seen <= own and (message.leased < own or self.may_have_epoch):
+            return None
+        self._confirmed.pop(peer, None)
+        reason = (
+            f"has gone back in time: it starts as incarnation {own}, and the metadata of "
+            f"node {peer} has incarnation {seen} already"
+        )
+        return StoreFault("went back", reason, seen)
 
     def _mark_of(self, peer: int) -> StoreMark | None:
         mark = self._marks.get(peer)

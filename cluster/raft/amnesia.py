@@ -42,6 +42,8 @@ class Bound(NamedTuple):
 
 
 NOTHING_FORGOTTEN: Final = Bound(0, NO_ENTRY)
+LOST_TERMS: Final = 1000
+"""Skipped when a loss is accepted, so that no term of an absent replica's log is used again."""
 
 
 class Standing(msgspec.Struct, frozen=True, array_like=True):
@@ -71,12 +73,14 @@ def bound_from(node_id: int, answers: Mapping[int, Standing]) -> Bound | None:
 def bound_with_loss(answers: Mapping[int, Standing]) -> Bound | None:
     """Return the best that is left when too many replicas have forgotten: what any of them has.
 
-    Every voter must have answered. The asking replica's own standing belongs among the answers.
+    A quorum must have answered. The asking replica's own standing belongs among the answers.
     """
     if not answers:
         return None
     bound, voters = _furthest(answers)
-    return bound if voters and answers.keys() >= set(voters) else None
+    if len(answers.keys() & voters) < quorum_size(len(voters)):
+        return None
+    return Bound(bound.term + LOST_TERMS, bound.floor)
 
 
 def _furthest(answers: Mapping[int, Standing]) -> tuple[Bound, tuple[int, ...]]:

@@ -205,6 +205,7 @@ def test_a_node_that_returns_too_late_sets_its_commits_aside(cluster: ClusterPro
     wait_for(lambda: "NodedbCommitsLost" not in alerts(other), SECONDS, "end of the alert")
 
 
+@pytest.mark.slow
 def test_all_stores_go_back_together_and_then_most_of_them(cluster: ClusterProcess) -> None:
     for node in cluster.nodes:
         node.kill()

@@ -105,7 +105,8 @@ class Replica:
     @property
     def is_readable(self) -> bool:
         """Tell whether its applied state may answer reads."""
-        return not (self.is_installing or self.core.is_withdrawn)
+        core = self.core
+        return not (self.is_installing or core.is_withdrawn or core.is_abstaining)
 
     @property
     def may_apply(self) -> bool:

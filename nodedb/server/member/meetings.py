@@ -16,7 +16,9 @@ from collections import deque
 from typing import TYPE_CHECKING, Final
 
 import msgspec
+from msgspec.structs import replace
 
+from cluster.ids import METADATA_GROUP
 from cluster.membership.lineage import Amnesia
 from cluster.membership.marks import MarkBook, MarkMessage, StoreFault
 from cluster.membership.message import STATE_CODES
@@ -32,6 +34,7 @@ if TYPE_CHECKING:
 
     from cluster.membership.catalog import Topology
     from cluster.transport.api import Peer, Transport
+    from nodedb.kv.metadata.state import MetadataState
     from nodedb.kv.replication.replicator import Replicator
     from nodedb.runtime.tasks import BackgroundTasks
     from nodedb.server.member.store_memory import StoreMemory
@@ -59,6 +62,7 @@ class Meetings:
         *,
         memory: StoreMemory,
         replicator: Replicator,
+        metadata: MetadataState,
         transport: Transport,
         tasks: BackgroundTasks,
         own_address: str,
@@ -71,6 +75,7 @@ class Meetings:
         self._memory = memory
         self._replicator = replicator
         self._topology = topology
+        self._metadata = metadata
         self._transport = transport
         self._tasks = tasks
         self._address_of = address_of
@@ -78,6 +83,7 @@ class Meetings:
         self._start_again = start_again
         self._refuse = refuse
         self._book = MarkBook(memory.known, own_address)
+        self._book.may_have_epoch = replicator.replicas[METADATA_GROUP].core.is_leader
         self._run_id = memory.lineage().runs[-1].run_id
         self._is_over = False
         self._held: dict[int, deque[tuple[Peer, bytes]]] = {}
@@ -147,6 +153,7 @@ class Meetings:
         if self._is_over:
             return
         if peer.wire_version < REPAIR_VERSION:
+            self._book.may_have_epoch = True
             self._deliver(peer, payload)
         else:
             self._hold(peer, payload)
@@ -214,7 +221,14 @@ class Meetings:
         return self._message_for(peer.node_id)
 
     def _message_for(self, node_id: int) -> bytes:
-        return msgspec.msgpack.encode(self._book.message_for(node_id, self._memory.lineage()))
+        cluster = self._metadata.cluster
+        record, epoch = cluster.nodes.get(node_id), cluster.epochs.get(node_id)
+        message = replace(
+            self._book.message_for(node_id, self._memory.lineage()),
+            registered=0 if record is None else record.incarnation,
+            leased=0 if epoch is None else epoch.incarnation,
+        )
+        return msgspec.msgpack.encode(message)
 
     def _take(self, node_id: int, message: MarkMessage) -> bool:
         """Take a peer's message, and tell whether this run goes on."""
@@ -227,6 +241,7 @@ class Meetings:
             self._act_on(fault)
             return False
         if self._book.met.get(node_id) == (message.mark.run_id, message.address):
+            self._book.may_have_epoch = True
             self.troubles[node_id] = message.trouble
             for peer, batch in self._held.pop(node_id, ()):
                 if (peer.incarnation, peer.address) == (message.mark.incarnation, message.address):

@@ -254,6 +254,7 @@ class ClusterMember:
         self.meetings = links.gate = Meetings(
             memory=memory,
             replicator=replicator,
+            metadata=metadata,
             transport=self.transport,
             tasks=self.tasks,
             own_address=entrance.identity.address,

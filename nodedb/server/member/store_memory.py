@@ -4,7 +4,7 @@
 
     STORE/log.damaged/        a damaged write-ahead log, until the node has rejoined
     STORE/diverged-N/         a log and data that the cluster has gone on without; never removed
-    STORE/accept-loss.signal  made by an operator: rejoin although too few stores are whole
+    STORE/accept-loss.signal  made by an operator while the node waits: rejoin with what is left
 
 A process that finds its store at fault records why, and starts again. So every repair begins from
 files at rest and under a new incarnation, and a crash at any point only repeats it.
@@ -57,6 +57,7 @@ class StoreMemory:
         self._lineage = self._file.lineage().following(self.known.own)
         self._wal: Wal | None = None
         self._saving: asyncio.Future[None] | None = None
+        (self.path / ACCEPT_LOSS).unlink(missing_ok=True)  # It was meant for an earlier wait.
 
     @property
     def amnesia(self) -> Amnesia | None:

@@ -138,6 +138,20 @@ def test_a_peer_that_comes_too_late_learns_of_the_fork(
     )
 
 
+@pytest.mark.parametrize(
+    ("registered", "leased", "may_have_epoch", "has_gone_back"),
+    [(1, 0, False, False), (2, 0, True, True), (1, 1, False, True), (1, 1, True, False)],
+)
+def test_the_metadata_knows_of_starts_that_a_peer_has_missed(
+    registered: int, leased: int, *, may_have_epoch: bool, has_gone_back: bool
+) -> None:
+    store, peer = Store(1), Store(2)
+    store.book.may_have_epoch = may_have_epoch
+    message = peer.book.message_for(1, peer.lineage)
+    message = msgspec.structs.replace(message, registered=registered, leased=leased)
+    assert (store.book.take(2, message, store.lineage, {}) is not None) == has_gone_back
+
+
 def test_a_copy_that_runs_beside_its_original_is_told_so() -> None:
     store, peer = gone_back()
     store.address = "elsewhere"

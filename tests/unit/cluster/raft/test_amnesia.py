@@ -39,8 +39,8 @@ def test_only_an_accepted_loss_counts_replicas_that_have_forgotten() -> None:
     answers = {2: forgetful, 3: standing(THREE)}
     assert bound_from(1, answers) is None
     assert bound_from(1, {2: standing((1,))}) is None
-    assert bound_with_loss(answers) is None
-    assert bound_with_loss(answers | {1: forgetful}) == Bound(2, EntryId(2, 7))
+    assert bound_with_loss({1: forgetful}) is None
+    assert bound_with_loss({1: forgetful, 3: answers[3]}) == Bound(1002, EntryId(2, 7))
 
 
 def test_a_vote_that_comes_after_the_timeout_does_not_count() -> None:
