@@ -28,6 +28,8 @@ The other modules, by subject:
 * Maintenance: ``left_storage``, ``temporary_schemas``, ``written_counts``, ``timekeeping`` and
   ``key_change`` (of the certificate).
 * Damage: ``repairs``, ``value_calls`` and ``repair_reports``. See docs/design/repair.md.
+* Old stores and damaged logs: ``store_memory``, ``meetings`` and ``rejoining``. See
+  docs/design/old_stores.md.
 * Monitoring: ``view``, ``activity`` and ``processor``.
 
 Invariants:
