@@ -31,6 +31,8 @@ FAULT_KINDS = (
     "membership",
     "suspicion",
 )
+PARTIAL_KINDS = ("link cut", "deaf node", "mute node", "slow disk")
+"""Only in worlds that ask for them, since tests name the schedules of the others."""
 KINDS_MIN, KINDS_MAX = 4, 8
 STRIKES_MIN, STRIKES_MAX = 6, 14
 QUOTA_BYTES = 1 << 30
@@ -49,7 +51,8 @@ class Faults:
     def plan(self, seconds: float) -> None:
         """Spread strikes of several kinds over a time."""
         chance = self._chance
-        kinds = chance.sample(FAULT_KINDS, chance.randint(KINDS_MIN, KINDS_MAX))
+        known = FAULT_KINDS + (PARTIAL_KINDS if self._world.has_partial_faults else ())
+        kinds = chance.sample(known, chance.randint(KINDS_MIN, KINDS_MAX))
         count = chance.randint(STRIKES_MIN, STRIKES_MAX)
         chosen = kinds[:3] + [chance.choice(kinds) for _ in range(count - 3)]
         for kind in chosen:
@@ -71,7 +74,10 @@ class Faults:
             node.freeze(chance.uniform(0.1, 6))
         elif kind == "slow fsync":
             node.freeze(chance.uniform(0.05, 0.9))
-        elif kind in ("partition", "one-way cut", "isolate leader", "swizzle clog"):
+        elif kind == "slow disk":
+            node.sync_seconds = chance.choice((0.05, 0.2, 0.5, 3.0))
+            time.later(chance.uniform(2, 15), lambda: setattr(node, "sync_seconds", 0.0))
+        elif kind in ("partition", "one-way cut", "isolate leader", "swizzle clog", *PARTIAL_KINDS):
             self._cut(kind, node)
         elif kind == "loss":
             network.loss = chance.choice((0.02, 0.1, 0.3))
@@ -134,6 +140,13 @@ class Faults:
             pairs = {(node.node_id, n) for n in ids} | {(n, node.node_id) for n in ids}
         elif kind == "one-way cut":
             pairs = {(node.node_id, chance.choice(ids))}
+        elif kind == "link cut":
+            other = chance.choice([n for n in ids if n != node.node_id] or ids)
+            pairs = {(node.node_id, other), (other, node.node_id)}
+        elif kind == "deaf node":
+            pairs = {(n, node.node_id) for n in ids}
+        elif kind == "mute node":
+            pairs = {(node.node_id, n) for n in ids}
         else:
             side = {n for n in ids if chance.random() < 0.5}
             pairs = {(a, b) for a in ids for b in ids if (a in side) != (b in side)}

@@ -3,11 +3,12 @@
 What is simulated are the two seams: the log's files (``tests.fault.simulated_disk``) and the engine
 (the one in memory, which falls back to its last commit or the one before). A node's clock has an
 offset and a drift of its own. It can crash, with or without power loss, be frozen as by SIGSTOP or
-a slow fsync, and have a full disk.
+a slow fsync, and have a full disk or one that stays slow.
 """
 
 from __future__ import annotations
 
+from collections import deque
 from random import Random
 from typing import TYPE_CHECKING, Any
 from zlib import crc32
@@ -18,7 +19,7 @@ from cluster.multiraft.message import decode_beat, encode_beat
 from cluster.raft.message import decode_messages, encode_messages
 from nodedb.kv.replication.replicator import Replicator
 from nodedb.storage.disk_jobs import DiskJobs
-from nodedb.storage.wal import Wal
+from nodedb.storage.wal import InlineFlusher, Wal
 from tests.fault.simulated_disk import SimulatedDisk
 from tests.lib.memory_engine import MemoryEngine
 from tests.simulation.calls import Calls
@@ -30,6 +31,7 @@ if TYPE_CHECKING:
     from cluster.raft.message import Message
     from nodedb.runtime.errors import StorageError
     from nodedb.storage.engine import Engine
+    from nodedb.storage.log_file import LogFile
     from tests.simulation.virtual_time import Call
     from tests.simulation.world import World
 
@@ -78,6 +80,28 @@ class Machine:
         return self._rows.get(value) is not None
 
 
+class SimulatedFlusher(InlineFlusher):
+    """Stands in for ``TimedFlusher``. A slow flush that is no job freezes its node."""
+
+    def __init__(self, node: SimulatedMember) -> None:
+        self._node = node
+        self._seconds = deque([0.0] * 3, maxlen=3)
+
+    def write_and_sync(self, file: LogFile, data: bytes, offset: int) -> None:
+        node = self._node
+        seconds, errand_count = node.sync_seconds, node.errand_count
+        super().write_and_sync(file, data, offset)
+        if seconds and node.errand_count == errand_count:
+            node.freeze(seconds)
+        self._seconds.append(seconds)
+
+    def last_seconds(self) -> float:
+        return self._seconds[-1]
+
+    def last_few(self, count: int) -> list[float]:
+        return list(self._seconds)[-count:]
+
+
 class SimulatedMember:
     """A node of the world; implements ``Outside``, ``Timers`` and ``Errands``."""
 
@@ -92,6 +116,10 @@ class SimulatedMember:
         self.is_running = False
         self.incarnation = 0
         self.frozen_until = 0.0
+        self.sync_seconds = 0.0
+        """What a sync takes beyond its usual time."""
+        self.errand_count = 0
+        self.flusher = SimulatedFlusher(self)
         self._frozen: list[Callable[[], None]] = []
         self.fatal: StorageError | None = None
         world.network.receivers[node_id] = self._on_message
@@ -111,7 +139,8 @@ class SimulatedMember:
         self.engine.jobs = DiskJobs()
         self.engine._fsynced_index = self.wal.durable_index
         self.replicator = self.world.make_replicator(self)
-        if self.world.seed >= SLOW_DISKS_FROM:
+        if self.world.seed >= SLOW_DISKS_FROM or self.world.has_partial_faults:
+            self.replicator.flush_seconds = self.flusher.last_seconds
             self.engine.jobs.errands = self.wal.jobs.errands = self
         self.machines = {}
         for group_id in self.world.groups:
@@ -188,7 +217,8 @@ class SimulatedMember:
             if calls:
                 calls.pop()()
 
-        seconds = self.random.expovariate(1 / DISK_SECONDS)
+        self.errand_count += 1
+        seconds = self.random.expovariate(1 / DISK_SECONDS) + self.sync_seconds
         self.later(seconds / 2, make)
         self.later(seconds, on_done)
         return make
@@ -234,7 +264,12 @@ class SimulatedMember:
 
 def make_wal(node: SimulatedMember) -> Wal:
     """Open a node's log as the product does."""
-    return Wal(node.disk, segment_bytes=SEGMENT_BYTES, compact_limit=node.engine.recyclable_applied)
+    return Wal(
+        node.disk,
+        segment_bytes=SEGMENT_BYTES,
+        compact_limit=node.engine.recyclable_applied,
+        flusher=node.flusher,
+    )
 
 
 def make_replicator(node: SimulatedMember, kind: type[Replicator] = Replicator) -> Replicator:

@@ -34,6 +34,7 @@ from tests.simulation.read_modify_write import EditingWorld, HastyEditingWorld
 from tests.simulation.spreading import SpreadingWorld
 from tests.simulation.staged_commits import HastyStagedWorld, StagedWorld
 from tests.simulation.transactions import HastyWorld, TransactionWorld
+from tests.simulation.unfit import UnfitWorld
 from tests.simulation.world import World
 
 LOG_LINES = 200
@@ -55,6 +56,7 @@ WORLDS: Final[dict[str, type[World]]] = {
     "restless": RestlessWorld,
     "moving-homes": MovingHomesWorld,
     "spreading": SpreadingWorld,
+    "unfit": UnfitWorld,
     "moves": MovingWorld,
     "lone": StandaloneWorld,
 }

@@ -17,7 +17,7 @@ def check(seed: int) -> World:
 
 
 @pytest.mark.sample(1)
-@pytest.mark.parametrize("seed", [*range(1, 16), 5000, 5001, 5002])
+@pytest.mark.parametrize("seed", [*range(1, 16), 5000, 5001, 5002, 6000, 6001, 6002])
 def test_no_checker_fires(seed: int) -> None:
     check(seed)
 

@@ -35,6 +35,8 @@ if TYPE_CHECKING:
     from nodedb.runtime.waiter import Waiter
     from nodedb.storage.wal import Wal
 
+PARTIAL_FAULTS_FROM = 6000
+"""From this seed on, every world has slow disks and broken links."""
 START_SECONDS = 4.0
 SAFETY_SECONDS = 60.0
 USUAL = RaftConfig(tick_ms=50)
@@ -63,9 +65,12 @@ class World:
     safety_seconds = SAFETY_SECONDS
     name = ""
     """How ``make sim`` is told of this kind of world."""
+    has_partial_faults = False
+    """Whether slow disks and broken links strike, and disk jobs take time."""
 
     def __init__(self, seed: int, size: int = 0) -> None:
         self.seed = seed
+        self.has_partial_faults |= seed >= PARTIAL_FAULTS_FROM
         self.random = Random(seed)
         self.time = VirtualTime()
         self.began_at = self.time.now
@@ -294,7 +299,7 @@ class World:
         self.network.heal()
         for node in self.nodes.values():
             node.disk.quota = QUOTA_BYTES
-            node.frozen_until = 0.0
+            node.frozen_until = node.sync_seconds = 0.0
             node._thaw()
             self._restart(node)
 
