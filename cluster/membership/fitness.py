@@ -72,10 +72,10 @@ class FitnessReport(msgspec.Struct, frozen=True, array_like=True):
     def disk_trouble(self) -> str:
         """What is wrong with the disk, in words that go on from the node's name; or ""."""
         if self.disk is STALLED:
-            return f"has a stalled disk: {self.directory} has not answered for {self.flush_ms} ms"
+            return f"has a stalled disk: {self.directory} (silent for {self.flush_ms // 1000} s)"
         if self.disk is UNFIT:
-            took = f"takes {self.flush_ms} ms" if self.flush_ms else "was slow until just now"
-            return f"has a slow disk: a flush in {self.directory} {took}"
+            took = f"a flush takes {self.flush_ms} ms" if self.flush_ms else "it is recovering"
+            return f"has a slow disk: {self.directory} ({took})"
         return ""
 
     @property

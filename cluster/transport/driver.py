@@ -141,7 +141,8 @@ class TcpTransport:
 
         It does not listen, and has no node id: peers must not take its connections for this one's.
         """
-        identity = LocalIdentity(cluster_id=self.identity.cluster_id)
+        own = self.identity
+        identity = LocalIdentity(0, own.cluster_id, f"{own.address} (messenger)", own.incarnation)
         made = TcpTransport(identity, self.settings, now=self.now, credentials=self.credentials)
         made.loop = asyncio.get_running_loop()
         made.set_pins(self._pins)

@@ -120,8 +120,8 @@ def test_a_commit_does_not_wait_for_the_slowest(cluster: ClusterProcess) -> None
     query(leader, f"ALTER NODE {cluster.node_ids()[cluster.nodes.index(slow)]} SET may_lead = off")
     roles = "SELECT DISTINCT role FROM [SHOW RAFT GROUPS]"
     wait_for(lambda: query(slow, roles) == [("follower",)], 20, "node that only follows")
-    link = {"peer": cluster.rpc[cluster.nodes.index(slow)], "seconds": SLOW_SECONDS}
-    assert http(leader, "/debug/fault", {"delay": [link]})[0] == 200
+    links = {"peer": "*", "seconds": SLOW_SECONDS}  # All of them, or a detour would be faster.
+    assert http(slow, "/debug/fault", {"delay": [links]})[0] == 200
     with psycopg.connect(leader.dsn(), autocommit=True) as connection:
         connection.execute(f"SET statement_timeout = '{SLOW_SECONDS / 2} s'")
         for number in range(10, 30):

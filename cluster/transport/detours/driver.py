@@ -109,12 +109,13 @@ class Detours:
             if not _is_silent(link, mark):
                 if link.session is not None and link.session.is_connected:
                     link.silent_since = None
-            else:
+            elif mark is not None or now - link.wanted_at < _WANTED * self._interval:
                 link.silent_since = link.silent_since or now
-                is_wanted = mark is not None or now - link.wanted_at < _WANTED * self._interval
-                if is_wanted and address not in self._searching:
+                if address not in self._searching:
                     self._searching.add(address)
                     self._host.spawn(self._search(link, mark))
+            elif self._host.accepted_from(address):
+                link.silent_since = None  # The peer is back, and nobody has needed to dial it yet.
             if link.via and now >= link.return_at and address not in self._returning:
                 self._returning.add(address)
                 self._host.spawn(self._return(link))
@@ -157,13 +158,15 @@ class Detours:
             and _may_relay(link)
         ]
         self._search_count += 1
-        first = self._search_count * RELAYS_ASKED % len(relays) if relays else 0
+        # Far apart in the list, since neighbours in it may be processes of one machine.
+        count, first = len(relays), self._search_count
+        places = {(first + n * count // RELAYS_ASKED) % count for n in range(RELAYS_ASKED) if count}
 
         async def ask(via: str) -> str:
             return "" if await self._ask_through(via, address) is None else via
 
-        asked = (relays[first:] + relays[:first])[:RELAYS_ASKED]
-        for answer in asyncio.as_completed([self._host.spawn(ask(via)) for via in asked]):
+        asked = [self._host.spawn(ask(relays[place])) for place in sorted(places)]
+        for answer in asyncio.as_completed(asked):
             if via := await answer:
                 return str(via)
         return ""

@@ -125,7 +125,8 @@ class NodeMonitor:
     def _look_at_disks_and_links(self) -> None:
         tell, disks, detours = self._recorder.tell, self.meter.slow_disks(), self.meter.detours()
         for node_id in disks.keys() - self._slow_disks.keys():
-            tell("disk slow", disks[node_id], node_id, severity="warning")
+            # Without the figure, so that the events of all witnesses merge into one.
+            tell("disk slow", disks[node_id].rpartition(" (")[0], node_id, severity="warning")
         for node_id in self._slow_disks.keys() - disks.keys():
             tell("disk recovered", "no longer reports a slow disk", node_id)
         for peer in detours.keys() - self._detours.keys():

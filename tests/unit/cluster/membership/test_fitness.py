@@ -36,7 +36,7 @@ def test_a_slow_disk_is_doubted_then_unfit_and_has_to_prove_its_recovery():
     node, slow = Judged(), (0.2,) * 3
     assert node.after(DISK_DOUBT_SECONDS, slow).disk is IN_DOUBT
     report = node.after(0.25, slow)
-    assert report.trouble == "has a slow disk: a flush in /data takes 200 ms"
+    assert report.trouble == "has a slow disk: /data (a flush takes 200 ms)"
     assert decode_report(encode_report(report)) == report
     assert node.after(60, (0.06,) * 3).disk is UNFIT  # Below the limit, but not clearly.
     assert node.after(RECOVERY_SECONDS - 0.25).disk is UNFIT

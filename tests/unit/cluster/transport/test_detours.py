@@ -164,6 +164,19 @@ def test_a_peer_that_was_only_frozen_keeps_its_connection() -> None:
     asyncio.run(main())
 
 
+def test_a_link_whose_pings_wait_behind_other_traffic_is_kept() -> None:
+    async def main() -> None:
+        one, two, three = nodes = [Node(n, ping_interval_seconds=0.4, **PATIENT) for n in (1, 2, 3)]
+        async with running(*nodes):
+            await connect_all(*nodes)
+            sent = three.transport.counters.calls_sent
+            two.faults.apply(parse_faults(f"delay {one.address} 60 in"))
+            await eventually(lambda: three.transport.counters.calls_sent > sent + 6, 30)
+            assert via(one, two) == ""
+
+    asyncio.run(main())
+
+
 @pytest.mark.parametrize("reason", ["older relay", "isolated"])
 def test_without_a_relay_the_peer_is_reported_silent(reason: str) -> None:
     async def main() -> None:

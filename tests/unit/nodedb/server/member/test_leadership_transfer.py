@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from itertools import pairwise
+
 import pytest
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
+from cluster.membership.fitness import IN_DOUBT, UNFIT, FitnessReport
 from cluster.metadata.command import Setting
-from cluster.raft.message import Configuration
+from cluster.raft.message import Configuration, Message, TimeoutNow
 from nodedb.runtime.waiter import Interrupts
 from nodedb.server.member.leadership_transfer import (
     STEP_SECONDS,
@@ -29,6 +32,7 @@ class Yielders(Placed):
                 node.manager,
                 self._is_live,
                 self.placings[node.node_id].transfer,
+                self.placings[node.node_id].directory.fitness,
             )
             for node in self.nodes.values()
         }
@@ -101,3 +105,36 @@ def test_transactions_are_waited_for_and_not_for_ever(cluster: Yielders) -> None
     cluster.pass_time(TRANSACTIONS_SECONDS_MAX - 1)
     assert cluster.leads(1) == (True, True)
     cluster.wait_for(lambda: cluster.leads(1) == (False, False), 5)
+
+
+def test_an_unfit_node_passes_over_a_voter_in_doubt_and_does_not_wait_long(
+    cluster: Yielders,
+) -> None:
+    grow(cluster)
+    manager, board = cluster.node(1).manager, cluster.placings[1].directory.fitness
+    assert manager.locks.try_acquire(manager.begin(1, Interrupts()), b"row", 1)
+    for node_id, disk in ((1, UNFIT), (2, IN_DOUBT), (3, IN_DOUBT)):
+        board.take(FitnessReport(node_id, disk), 0)
+    cluster.pass_time(5)
+    assert cluster.leads(1) == (True, True)
+    board.take(FitnessReport(2), 0)
+    cluster.wait_for(lambda: cluster.leads(2) == (True, True), TRANSACTIONS_SECONDS_MAX / 2)
+
+
+def test_hand_overs_that_fail_come_at_growing_intervals(cluster: Yielders) -> None:
+    grow(cluster)
+    cluster.order(Setting(3, "may_lead", "off"))
+    receive = cluster.node(2).replicator.receive
+    asked_at = []
+
+    def never_campaign(messages: list[Message]) -> None:
+        asked_at.extend(cluster.time.now for each in messages if isinstance(each, TimeoutNow))
+        receive([each for each in messages if not isinstance(each, TimeoutNow)])
+
+    cluster.node(2).replicator.receive = never_campaign
+    cluster.yieldings[1].say("its disk is nearly full")
+    cluster.pass_time(30)
+    pauses = [later - earlier for earlier, later in pairwise(asked_at)]
+    assert len(pauses) == 4
+    assert all(later > 1.3 * earlier for earlier, later in pairwise(pauses))
+    assert cluster.leads(1) == (True, True)

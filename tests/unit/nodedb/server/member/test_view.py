@@ -54,6 +54,7 @@ def health(address: str, node_id: int, failures: int = 0, error: str = "") -> An
         round_trip_ms=None if failures else 0.5,
         last_error=error,
         is_connected=not failures,
+        silent_seconds=0.0,
     )
 
 
@@ -226,3 +227,14 @@ def test_every_node_shows_which_nodes_lack_processor_time(cluster: SmallCluster)
     cluster.wait_for(lambda: cluster.node(3).metadata.cluster.setting(LACKS_PROCESSOR, 2))
     told = [node.last_error for node in view_of(cluster.node(3), Peers()).nodes()]
     assert told == ["", sentence, ""]
+
+
+def test_a_live_leader_that_is_silent_on_every_route_costs_readiness(cluster: SmallCluster) -> None:
+    peers, node = Peers(), cluster.node(2)
+    view = view_of(node, peers)
+    for address, seconds, is_ready in (("n1", 1, True), ("n3", 9, True), ("n1", 9, False)):
+        peers.known = [health(f"{address}:9400", 0)]
+        peers.known[0].silent_seconds = seconds
+        assert view.has_quorum() == is_ready
+    missed = LiveClusterView(node.replicator, node.metadata, peers, lambda _: "suspect", list)
+    assert missed.has_quorum()  # No other node could do better.
