@@ -331,6 +331,49 @@ class EndEpoch(_Strict, frozen=True, tag=31):
     epoch: int
 
 
+# Notifications; the host applies them (``nodedb.kv.metadata.notification_order``)
+
+
+class OpenTicket(_Strict, frozen=True, tag=1):
+    """A transaction is about to commit with notifications on these channels; None means any."""
+
+    ticket: int
+    database_id: int
+    process_id: int
+    channels: tuple[str, ...] | None
+
+
+class TicketNotifications(_Strict, frozen=True, tag=2):
+    """The next (channel, payload) pairs of a transaction that has committed."""
+
+    ticket: int
+    notifications: tuple[tuple[str, str], ...]
+
+
+class CloseTicket(_Strict, frozen=True, tag=3):
+    """The transaction is over. If it has committed, ``timestamp`` places it among the others."""
+
+    ticket: int
+    outcome: Literal["committed", "aborted", "unknown"]
+    timestamp: int
+
+
+TicketStep = OpenTicket | TicketNotifications | CloseTicket
+
+
+class Announce(_Strict, frozen=True, tag=39):
+    """Steps of an epoch's transactions with notifications, from cluster version 12 on.
+
+    ``serial`` increases within the epoch, and so exposes an entry that was logged twice.
+    ``backlog`` is the bytes that wait for the process's listeners, and the slowest of them.
+    """
+
+    epoch: int
+    serial: int
+    steps: tuple[TicketStep, ...]
+    backlog: tuple[int, int]
+
+
 # Replication slots
 
 
@@ -392,6 +435,7 @@ Command = Union[
     ForgetDecisions,
     BeginEpoch,
     EndEpoch,
+    Announce,
     ChangeSlot,
 ]
 _decoder: Final[msgspec.msgpack.Decoder[Command]] = msgspec.msgpack.Decoder(Command)

@@ -42,3 +42,10 @@ def end(data: ClusterData, command: EndEpoch, index: int) -> Outcome:
         del data.epochs[record.node_id]
         data.epochs_version = index
     return APPLIED
+
+
+def require_live(data: ClusterData, epoch: int) -> Outcome:
+    """Refuse a command of an epoch that has ended."""
+    if epoch not in data.live_epochs:
+        return CommandRefused(f"epoch {epoch} has ended", "state")
+    return APPLIED

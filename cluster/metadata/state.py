@@ -23,6 +23,7 @@ from typing import Final, assert_never
 from cluster.metadata import epochs, routing, slots, topology, trust
 from cluster.metadata.command import (
     AbortChange,
+    Announce,
     Batch,
     BeginEpoch,
     BootstrapCluster,
@@ -148,6 +149,8 @@ class ClusterState(ClusterData):
                 return epochs.begin(self, command, index)
             case EndEpoch():
                 return epochs.end(self, command, index)
+            case Announce():
+                return epochs.require_live(self, command.epoch)
             case ChangeSlot():
                 return slots.change(self, command, index)
             case Batch():

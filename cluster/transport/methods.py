@@ -42,6 +42,8 @@ CHECK: Final = 30
 FIND_DETOUR: Final = 37
 MARKS: Final = 34
 STANDINGS: Final = 35
+NOTIFY_LOG: Final = 39
+NOTIFY_BACKLOG: Final = 40
 QUESTION: Final = 111
 
 # Streams.
@@ -82,6 +84,8 @@ METHOD_NAMES: Final = {
     MARKS: "marks",
     STANDINGS: "standings",
     VALUE_COPIES: "value copies",
+    NOTIFY_LOG: "notify log",
+    NOTIFY_BACKLOG: "notify backlog",
     QUESTION: "question",
 }
 STREAM_NAMES: Final = {

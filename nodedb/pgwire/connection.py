@@ -30,6 +30,7 @@ from typing import TYPE_CHECKING, Final, NoReturn, cast
 
 from nodedb.pgwire import asynchronous_messages, backend
 from nodedb.pgwire import message as m
+from nodedb.pgwire.answer_guard import AnswerGuard, GuardedIo
 from nodedb.pgwire.buffers import SMALL_BYTES, Share
 from nodedb.pgwire.codec import FrontendDecoder
 from nodedb.pgwire.config import PgWireSettings
@@ -80,6 +81,7 @@ from sql.errors import (
 )
 
 if TYPE_CHECKING:
+    from nodedb.session.context.context import SessionContext
     from nodedb.session.session import Session
     from sql.types.encoding import Encoding
 
@@ -100,12 +102,43 @@ class Connection:
     """
 
     __slots__ = (
-        "_batch_start", "_farewell", "_feed", "_gate", "_handshake", "_held_output", "_input",
-        "_is_amid_batch", "_is_flush_wanted", "_is_input_paused", "_long_input", "_on_end",
-        "_parked", "_repeatable", "_room", "_runner", "_templates", "_unfinished", "decoder",
-        "encoding", "has_fallen_back", "io", "is_copying", "is_eof", "is_lost", "is_write_paused",
-        "may_answer_directly", "out", "run_command", "session", "settings", "shapes",
-        "startup_decoder", "steps",
+        "_batch_start",
+        "_farewell",
+        "_feed",
+        "_gate",
+        "_guard",
+        "_handshake",
+        "_held_output",
+        "_input",
+        "_is_amid_batch",
+        "_is_flush_wanted",
+        "_is_input_paused",
+        "_is_socket_full",
+        "_is_withholding",
+        "_long_input",
+        "_on_end",
+        "_parked",
+        "_repeatable",
+        "_room",
+        "_runner",
+        "_templates",
+        "_unfinished",
+        "decoder",
+        "encoding",
+        "has_fallen_back",
+        "io",
+        "is_copying",
+        "is_eof",
+        "is_lost",
+        "is_write_paused",
+        "may_answer_directly",
+        "out",
+        "run_command",
+        "session",
+        "settings",
+        "shapes",
+        "startup_decoder",
+        "steps",
     )  # fmt: skip
 
     def __init__(
@@ -136,7 +169,8 @@ class Connection:
         self._long_input = LongInput(settings.buffers)
         self._held_output = Share(settings.buffers)
         self._room: Waiter[None] | None = None
-        self.is_write_paused = False
+        self.is_write_paused = self._is_socket_full = self._is_withholding = False
+        self._guard: AnswerGuard | None = None
         self.is_eof = False
         self.is_lost = False
         self._is_flush_wanted = False
@@ -208,7 +242,7 @@ class Connection:
         """
         self.is_eof = True
         self.is_lost = True
-        self.is_write_paused = False
+        self.is_write_paused = self._is_socket_full = self._is_withholding = False
         self.release_held()
         is_idle = self._wake_input(ConnectionLost("connection lost"))
         if not is_idle and self.session is not None and not has_left:
@@ -223,13 +257,26 @@ class Connection:
 
     def write_paused(self, unsent_bytes: int = 0) -> None:
         """Note that the socket takes no more for now, and has ``unsent_bytes`` to send."""
-        self.is_write_paused = True
+        self.is_write_paused = self._is_socket_full = True
         self._held_output.note(unsent_bytes)
 
     def write_resumed(self) -> None:
         """Note that the socket takes output again."""
-        self.is_write_paused = False
+        self._is_socket_full = False
         self._held_output.release()
+        self._follow_pauses()
+
+    def follow_guard(self) -> None:
+        """Treat output that the guard withholds like a full socket."""
+        is_withholding = self._guard is not None and self._guard.is_withholding and not self.is_lost
+        if is_withholding != self._is_withholding:
+            self._is_withholding = is_withholding
+            self._follow_pauses()
+
+    def _follow_pauses(self) -> None:
+        self.is_write_paused = self._is_socket_full or self._is_withholding
+        if self.is_write_paused:
+            return
         if self._room is not None:
             self._room.set_result(None)
         # What came meanwhile has waited for this.
@@ -502,9 +549,11 @@ class Connection:
             self._ready(self.session)
             await self._serve(self.session)
         except Exception as error:  # noqa: BLE001  the last resort: one connection ends, not the node
+            doubt = self._close_guard()
             if (ending := ending_of(error)) in ("fatal", "killed"):
                 log_unless_expected(error)
-                asynchronous_messages.append_error(self.out, last_words(error), self.encoding)
+                words = last_words(doubt or error)
+                asynchronous_messages.append_error(self.out, words, self.encoding)
         if self._gate is not None:
             self._gate.let_go()
         if self.session is not None:
@@ -516,7 +565,37 @@ class Connection:
         """Return what decides where batches run, None on a node that runs them all."""
         if session.forwarding is None:
             return None
+        cast("Session", session).context.on_hold = self.arm_guard
         return Forwarder(self, cast("Session", session), session.forwarding)
+
+    def arm_guard(self, epoch: int) -> None:
+        """Answer only under the lease of an epoch, in which the session has acquired something."""
+        if self._guard is None:
+            self._guard = self.make_guard(cast("Session", self.session).context)
+        self._guard.arm(epoch)
+
+    def make_guard(self, session: "SessionContext") -> AnswerGuard:
+        """Return a guard that steps between this connection and its socket while it is armed."""
+        socket = self.io
+
+        def send(data: bytes) -> None:
+            socket.write(data)  # The driver rebinds this attribute.
+
+        def on_change() -> None:
+            self.io = GuardedIo(socket, guard) if guard.is_armed else socket
+            self.follow_guard()
+
+        guard = AnswerGuard(
+            session,
+            send=send,
+            on_change=on_change,
+            on_lost=lambda error: self.terminate(FatalError(error)),
+        )
+        return guard
+
+    def _close_guard(self) -> SqlError | None:
+        guard, self._guard = self._guard, None
+        return None if guard is None else guard.close(self.out)
 
     async def _serve(self, session: FrontEndSession) -> NoReturn:
         while True:

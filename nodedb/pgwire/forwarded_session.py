@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from cluster.transport.api import RemoteError
 from nodedb.kv.completions import CompletionRecord
+from nodedb.pgwire.answer_guard import AnswerGuard
 from nodedb.pgwire.connection import Connection
 from nodedb.pgwire.errors import ConnectionLost, FatalError
 from nodedb.pgwire.forwarding.channel import Channel
@@ -41,6 +42,7 @@ if TYPE_CHECKING:
     from nodedb.pgwire.gate import Gate
     from nodedb.pgwire.templates import Template
     from nodedb.session.context.api import FastPath, FrontEndSession
+    from nodedb.session.context.context import SessionContext
     from nodedb.session.manager import SessionManager
 
 FAULT_FORWARD: Final = "NODEDB_FAULT_FORWARD"
@@ -99,7 +101,6 @@ class ForwardedSession:
         self._node = node
         self._sync = StateSync(session)
         self._sync.take(prime.state, {})
-        node.notifications.attach(session)
         self._channel: Channel | None = None
         self._done: Waiter[None] = Waiter()
         self.is_in_batch = False
@@ -115,12 +116,15 @@ class ForwardedSession:
         self._sequences_version = 0
         self._is_refusing = False
         self._lent_count = 0
+        self._armed_guard: AnswerGuard | None = None
         self.connection = ForwardedConnection(self, settings)
 
     async def run(self, stream: Stream) -> None:
         """Serve the stream to its end."""
         self._channel = Channel(self, _opened(stream))
         self.connection.start()
+        self.context.on_hold = self.connection.arm_guard
+        self._node.notifications.attach(self.context)
         self._channel.start()
         await self._done
         await self._channel.sent
@@ -153,7 +157,7 @@ class ForwardedSession:
         elif isinstance(header, f.Cancel):
             self.context.cancel(header.message)
         elif kind == f.PING:
-            self._send(f.PONG_FRAME)
+            self._send_now(f.PONG_FRAME)
         elif kind == f.TAKEN:
             self._take_lent()
             self.connection.deliver_asynchronous()
@@ -214,7 +218,8 @@ class ForwardedSession:
             or (node.forwarding is not None and node.forwarding.is_closing)
             or not node.transactions.coordination.runs_sessions_at_leader
         )
-        if is_closed or not self.context.leadership.may_serve:
+        # A refusal would cost a session its locks, so it waits for the lease instead.
+        if is_closed or not (self.context.leadership.may_serve or self._armed_guard):
             return "it does not lead the group"
         return ""
 
@@ -302,11 +307,11 @@ class ForwardedSession:
 
     def pause_input(self) -> None:
         """Have the gateway send no more for now."""
-        self._send(f.HOLD_FRAME)
+        self._send_now(f.HOLD_FRAME)
 
     def resume_input(self) -> None:
         """Have the gateway send again."""
-        self._send(f.GO_FRAME)
+        self._send_now(f.GO_FRAME)
 
     def close(self) -> None:
         """Finish: the session is over."""
@@ -314,7 +319,28 @@ class ForwardedSession:
             self._channel.finish()
         self._done.set_result(None)
 
+    def make_guard(self) -> AnswerGuard:
+        """Return a guard for the frames. If it loses the lease, the gateway loses the stream."""
+
+        def on_change() -> None:
+            self._armed_guard = guard if guard.is_armed else None
+            self.connection.follow_guard()
+
+        guard = AnswerGuard(
+            self.context,
+            send=self._send_now,
+            on_change=on_change,
+            on_lost=lambda error: self.abort(error.message),
+        )
+        return guard
+
     def _send(self, frame: bytes) -> None:
+        if self._armed_guard is None:
+            self._send_now(frame)
+        else:
+            self._armed_guard.write(frame)
+
+    def _send_now(self, frame: bytes) -> None:
         channel = self._channel
         if channel is not None:
             channel.send(frame)
@@ -369,13 +395,16 @@ class ForwardedSession:
         changes = self._sync.export_changes(is_in_block=not is_idle)
         if changes is not None and self.connection.encoding is None:
             changes = without_texts(changes)  # The gateway reads Parse messages only in UTF-8.
+        pinned, acquired = self._tied_state()
         end = f.BatchEnd(
             number,
             self.session.transaction_status.decode(),
             changes,
             session.block.catalog_index,
             self._node.transactions.shown_timestamp(),
-            *self._tied_state(),
+            pinned,
+            acquired,
+            acquired is None and session.advisory_locks.are_any_held,
         )
         for frame in f.frames(f.END, end, data):
             self._send(frame)
@@ -510,6 +539,10 @@ class ForwardedConnection(Connection):
     def make_gate(self, _session: FrontEndSession) -> Gate:
         """Return the forwarded session."""
         return self._forwarded
+
+    def make_guard(self, _session: SessionContext) -> AnswerGuard:
+        """Return the forwarded session's guard."""
+        return self._forwarded.make_guard()
 
     def deliver_asynchronous(self) -> None:
         """Send what is pending; outside batches notifications are the gateway's to deliver."""

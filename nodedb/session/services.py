@@ -206,9 +206,12 @@ class Services:
         session = self._session
         session.check_leader("pg_advisory_lock()")
         current = session.block.ensure_transaction(session.query_start)
-        return await session.advisory_locks.take(
+        is_taken = await session.advisory_locks.take(
             key, current, shared=shared, transaction=transaction, wait=wait
         )
+        if is_taken:
+            session.note_hold(current.epoch)
+        return is_taken
 
     def advisory_unlock(self, key: tuple[int, ...], *, shared: bool) -> bool:
         """Release one session-level advisory lock."""

@@ -570,7 +570,8 @@ class Session:
         session = self.context
         if session.is_closed:
             return
-        session.is_closed = True
+        session.is_closed, session.on_hold = True, None
+        session.interrupts.clear()  # What has ended the session must not stop its clean-up.
         if session.on_request_end:
             session.finish_request()
         session.rollback()

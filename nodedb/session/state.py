@@ -4,11 +4,12 @@ A session's state belongs to its gateway, the node that the client is connected 
 session works on a copy: it is primed with the state, and gives back what a batch has changed. Each
 side remembers what the other has seen (``StateSync``), so that little travels when little changes.
 
-Moves: variables with role and session authorization, prepared statements, channels listened to,
+Moves: variables with role and session authorization, prepared statements,
 what currval returns, a transaction block that has touched no rows.
 
 Where one node coordinates, these do not move, and pin the session to that node: session-level
-advisory locks, cursors WITH HOLD, temporary tables. The seed of random() stays where it was set.
+advisory locks, cursors WITH HOLD, temporary tables, channels. The seed of random() stays where it
+was set.
 
 Under distributed coordination a session that has any of them is not forwarded (``may_leave``). What
 it acquires at its executor returns to the gateway (``tied_state``), except for cursors and
@@ -61,6 +62,8 @@ if TYPE_CHECKING:
 ParsedTexts = dict[int, tuple[str, tuple[int, ...]]]
 """Texts of Parse messages and the type OIDs of their parameters, by ``checksum_of``."""
 HOLDS_LOCKS: Final = "it holds session-level advisory locks"
+BLOCK_HOLDS_LOCKS: Final = "its transaction holds advisory locks"
+LISTENS: Final = "it listens, and may have missed notifications"
 _HOLDS_CURSORS: Final = "it has open cursors declared WITH HOLD"
 _HOLDS_SLOTS: Final = "it has a temporary replication slot"
 
@@ -293,7 +296,7 @@ def pinned_by(session: SessionContext) -> str:
         return _HOLDS_CURSORS
     if session.catalog().temp_schema_id:
         return "it uses temporary tables"
-    return ""
+    return LISTENS if session.channels else ""
 
 
 # Forwarding to a home's leader
@@ -368,6 +371,7 @@ async def take_acquired(session: SessionContext, acquired: AcquiredState) -> boo
                     key, running, shared=shared, transaction=False, wait=False
                 ):
                     return False
+                session.note_hold(running.epoch)
     except SqlError:
         return False
     finally:

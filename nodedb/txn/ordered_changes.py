@@ -3,7 +3,8 @@
 The transaction prepares its rows, takes the global lock ``CATALOG_COMMIT``, and then takes its
 timestamp. The decision is an entry of the metadata group, which names the coordinator's epoch and
 the previous catalog change, and is refused if either is outdated. Once all live processes have
-applied that entry, the rows are made visible and the client is answered.
+applied that entry, the rows are made visible and the client is answered. A change of the
+session's own temporary relations does not wait for the other processes, since none can use them.
 
 So a snapshot that is taken under a shared ``CATALOG_COMMIT`` has rows and catalog of one moment.
 """
@@ -79,7 +80,7 @@ class OrderedChanges:
             index, _ = await self._decide(
                 transaction, make, CatalogChangeAt(b"", transaction.epoch)
             )
-            await self._publish(index)
+            await self._publish(transaction, index)
             return index
         began_index, timestamp = self._cluster().applied_index, 0
         self.deciding.add(participants.id)
@@ -95,7 +96,7 @@ class OrderedChanges:
             raise
         finally:
             self.deciding.discard(participants.id)
-        await self._publish(index)
+        await self._publish(transaction, index)
         await participants.conclude(self._finish(participants, timestamp))
         return index
 
@@ -115,6 +116,7 @@ class OrderedChanges:
                 if draft.transaction_id and fresh > draft.commit_timestamp:
                     command = replace(command, commit_timestamp=fresh)
                 if index := await self._propose(command):
+                    transaction.commit_timestamp = command.commit_timestamp or fresh
                     return index, command.commit_timestamp
                 if self._cluster().catalog_order.index == base_index:
                     raise LeaderChanged  # Its epoch has ended, or a group has aborted it.
@@ -150,7 +152,9 @@ class OrderedChanges:
             liveness.give_up()
         raise _outcome_unknown()
 
-    async def _publish(self, index: int) -> None:
+    async def _publish(self, transaction: Transaction, index: int) -> None:
+        if transaction.is_ddl_private:
+            return
         try:
             await self._liveness.all_applied(index)
         except SqlError as error:

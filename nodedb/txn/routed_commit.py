@@ -93,7 +93,7 @@ async def commit(
     if catalog_change is None and _has_only_read(transaction):
         router.running.check_epoch(transaction)
     elif catalog_change is None and (begun := _begin_short_commit(router, transaction)) is not None:
-        await begun
+        transaction.commit_timestamp = await begun
     else:
         index = await _commit_by_requests(router, transaction, catalog_change)
     router.clear(transaction.cleared)
@@ -193,7 +193,7 @@ def _commit_at_local_leaders(
             committed.set_error(errors[0] if len(errors) == len(waiters) else outcome_unknown())
         else:
             running.note_moves(transaction, timestamp)
-            committed.set_result(0)
+            committed.set_result(timestamp)
 
     for waiter in waiters:
         waiter.on_done(applied)
@@ -245,7 +245,8 @@ async def _commit_by_requests(
             check_epoch = (
                 partial(router.running.check_epoch, transaction) if participants.epoch else None
             )
-            router.running.note_moves(transaction, await participants.commit(check_epoch))
+            transaction.commit_timestamp = await participants.commit(check_epoch)
+            router.running.note_moves(transaction, transaction.commit_timestamp)
         return 0
     except StatementCompletionUnknown:
         if tables:

@@ -85,15 +85,19 @@ class TableLocks:
         owner: LockOwner | None = None,
         waits: bool = True,
         seen_index: int = 0,
+        is_private: bool = False,
     ) -> Taken:
         """Take a lock for a session's ``running`` transaction, or for another ``owner`` of its.
 
         The caller has looked at the catalog of ``seen_index``. Raises as ``LockWaits.wait``, 40001
         when the transaction's epoch has ended, and 57P03 when the global lock server cannot be
         reached.
+
+        A relation ``is_private`` if only this session can use it. Its lock is then taken in this
+        process alone, where the cached lock of another session's DROP still excludes it.
         """
         owner = running if owner is None else owner
-        has_global_locks = self._has_global_locks()
+        has_global_locks = self._has_global_locks() and not is_private
         if not has_global_locks or is_weak(resource, mode):
             if self._locks.try_acquire(owner, resource, mode):
                 return Taken.FREE

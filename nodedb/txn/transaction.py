@@ -116,6 +116,7 @@ class Transaction:
         "catalog",
         "cleared",
         "command",
+        "commit_timestamp",
         "completion",
         "counts",
         "deadlock_name",
@@ -133,6 +134,7 @@ class Transaction:
         "id",
         "interrupts",
         "is_active",
+        "is_ddl_private",
         "is_expendable",
         "is_gateway",
         "is_snapshot",
@@ -165,7 +167,10 @@ class Transaction:
         memory: NodeMemory = UNLIMITED,
     ) -> None:
         self.completion: CompletionRecord | None = None
-        self.is_unknown = False
+        self.is_unknown = self.is_ddl_private = False
+        """Its DDL is private if it has changed only the session's temporary relations."""
+        self.commit_timestamp = 0
+        """Set by ``TransactionManager.commit`` where there are several data groups."""
         self.interrupts = interrupts
         self.lock_timeout_ms = 0
         self.log_waits_ms = 0

@@ -285,6 +285,10 @@ class CatalogOverlay:
         """Tell whether anything would be committed."""
         return bool(self._puts or self._deletes)
 
+    def changed_ids(self) -> list[int]:
+        """Return the ids of all that was put or deleted."""
+        return [*self._puts, *self._deletes]
+
     def put(self, descriptor: AnyDescriptor) -> None:
         """Create or replace a descriptor.
 

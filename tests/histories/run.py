@@ -36,6 +36,7 @@ from tests.histories.effects import Effects
 from tests.histories.foreign_key_race import ForeignKeyRace
 from tests.histories.home_lists import HomeLists
 from tests.histories.lists import ListAppend
+from tests.histories.lock_election import LockElection
 from tests.histories.nemesis import KINDS, Kind, Nemesis, Strike, strikes
 from tests.histories.register import Register
 from tests.histories.stalls import describe, stalls
@@ -53,7 +54,16 @@ if TYPE_CHECKING:
 
 WORKLOADS: Final = {
     workload.name: workload
-    for workload in (ListAppend, Bank, UniqueRace, ForeignKeyRace, Register, HomeLists, Tickets)
+    for workload in (
+        ListAppend,
+        Bank,
+        UniqueRace,
+        ForeignKeyRace,
+        Register,
+        HomeLists,
+        Tickets,
+        LockElection,
+    )
 }
 CLIENTS_PER_NODE: Final = 3
 TOGETHER: Final[tuple[tuple[str, Level], ...]] = (

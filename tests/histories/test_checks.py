@@ -6,6 +6,7 @@ import pytest
 
 from tests.histories.bank import ACCOUNTS, BALANCE, Audit, Transfer, wrong_money
 from tests.histories.foreign_key_race import Event, wrong_families
+from tests.histories.lock_election import Reign, two_holders
 from tests.histories.nemesis import KINDS, strikes
 from tests.histories.stalls import stalls
 from tests.histories.tickets import Purchase, wrong_tickets
@@ -130,6 +131,25 @@ def test_tickets(
     told = wrong_tickets(purchases, rows)
     assert len(told) == len(found), told
     assert all(line.startswith(start) for line, start in zip(told, found, strict=True)), told
+
+
+@pytest.mark.parametrize(
+    ("spans", "count"),
+    [
+        ([(0, 1, 2), (0, 3, 4)], 0),
+        ([(0, 1, 5), (1, 2, 3)], 0),
+        ([(0, 1, 5), (0, 2, 3)], 1),
+        ([(0, 1, 9), (0, 2, 3), (0, 4, 5)], 2),
+        # A holder without a ping had the lock at some time between its request and the answer.
+        ([(0, 1, 5), (0, 3, 2)], 1),
+        ([(0, 1, 5), (0, 6, 2)], 0),
+        ([(0, 4, 5), (0, 6, 2)], 0),
+        ([(0, 2, 5), (0, 3, 1)], 0),
+    ],
+)
+def test_two_holders_of_a_lock(spans: list[tuple[int, float, float]], count: int) -> None:
+    reigns = [Reign(key, n, "session", *times) for n, (key, *times) in enumerate(spans)]
+    assert len(two_holders(reigns)) == count
 
 
 def test_stalls_count_only_while_there_was_a_majority() -> None:

@@ -52,9 +52,10 @@ class SharingMember(DistributedMember):
         SequenceCalls(
             self.sequences, metadata, self.leadership, self.liveness, self.groups.calls.requests
         ).attach()
-        NotifyCalls(
+        self.announcer = NotifyCalls(
             self, self.liveness, lambda: self.leadership.leader_term, self, self._lose
-        ).attach()
+        )
+        self.announcer.attach()
         for work in (self._draw, self._notify):
             self.repeat("client", 0.1, partial(self._begin, work))
 

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from cluster.metadata.command import (
+    Announce,
     CatalogChangeWithRows,
     CatalogCommand,
     Command,
@@ -32,6 +33,7 @@ from nodedb.kv.keys import TIMESTAMP_MAX
 from nodedb.kv.metadata.audit import Audit
 from nodedb.kv.metadata.changed import AWAITING_VERSION, ChangeTimes
 from nodedb.kv.metadata.claims import needed_relations
+from nodedb.kv.metadata.notification_order import NotificationOrder
 from nodedb.kv.metadata.past import PastChanges
 from nodedb.storage.engine import Engine
 from sql.catalog.changes import apply_change, decode_change
@@ -50,6 +52,7 @@ OUTCOMES_MAX: Final = 1000
 DESCRIPTORS_SPACE: Final = "metadata.descriptors"
 _STATE_KEY: Final = b"metadata-state"
 CLUSTER_KEY: Final = b"cluster-state"
+_NOTIFICATIONS_KEY: Final = b"notification-order"
 _decoder: Final = msgspec.msgpack.Decoder(AnyDescriptor)
 
 
@@ -75,6 +78,7 @@ class MetadataState:
         self.schedules: dict[int, CronSchedule] = {}
         """The catalog's schedules, so that the scheduler need not search the whole catalog."""
         self.cluster = ClusterState()
+        self.notifications = NotificationOrder()
         self.change_count = 0
         """Catalog changes applied so far: each transaction with DDL is one, and one log entry."""
         self.on_catalog_change: list[Callable[[CatalogSnapshot], None]] = []
@@ -105,6 +109,7 @@ class MetadataState:
     def _load(self) -> None:
         self.cluster = ClusterState.decode(self._meta.get(CLUSTER_KEY) or b"")
         self._is_cluster_saved = True
+        self.notifications.restore(self._meta.get(_NOTIFICATIONS_KEY))
         self.schedules = {}
         saved = self._meta.get(_STATE_KEY)
         if saved is None:
@@ -152,6 +157,9 @@ class MetadataState:
         if not self._is_cluster_saved:
             self._meta.put(CLUSTER_KEY, self.cluster.encode())
             self._is_cluster_saved = True
+        if not self.notifications.is_saved:
+            self._meta.put(_NOTIFICATIONS_KEY, self.notifications.encode())
+            self.notifications.is_saved = True
 
     def outcome(self, index: int) -> Outcome | None:
         """Return what became of an entry, None if it is not one of the last ``OUTCOMES_MAX``."""
@@ -190,6 +198,10 @@ class MetadataState:
                 self._apply_catalog(payload, index, rows_at=rows_at, awaited=awaited)
             if isinstance(value, Setting) and value.name == ROWS_APPEARED and value.value:
                 self.changed.note_rows(*map(int, value.value.split()))
+            if isinstance(value, Announce):
+                self.notifications.apply(value)
+        if self.cluster.epochs_version == index:
+            self.notifications.follow_epochs(self.cluster.live_epochs)
         if self.past.byte_count:
             needed = needed_above(self.cluster)
             self.past.forget(TIMESTAMP_MAX if needed is None else needed)

@@ -20,7 +20,10 @@ If the leader is lost, the outcome depends on the batch:
 * Any other batch may or may not have committed, and fails with 40003.
 * A transaction block is lost with its leader and fails with 40001, unless its COMMIT was on the
   way.
-* A session that is pinned to its forwarded session ends with 57P01.
+* A session that is pinned to its forwarded session ends with 57P01, or with 40003 amid a commit.
+
+A session with advisory locks or channels at the leader has all its batches answered there, because
+only the leader knows whether it still has them (``nodedb.pgwire.answer_guard``).
 
 Under distributed coordination none of that is needed, and a batch only waits here for the process's
 epoch lease. ``home_forwarder`` may send it to its home's leader, where it costs less.
@@ -53,16 +56,15 @@ from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Waiter
 from nodedb.session.context.api import Notification
 from nodedb.session.peers import message as f
-from nodedb.session.peers.retry import HERE, PAUSE_SECONDS_MAX, NotServed, budget_seconds
+from nodedb.session.peers.retry import HERE, NotServed, budget_seconds
 from nodedb.session.plans.execution_site import ExecutionSite
-from nodedb.session.state import block_state, pinned_by
+from nodedb.session.state import BLOCK_HOLDS_LOCKS, HOLDS_LOCKS, LISTENS, block_state, pinned_by
 from nodedb.txn.leadership import WithReplica
 from sql.errors import CannotConnectNow, QueryCanceled
 
 if TYPE_CHECKING:
     from cluster.follower_read import Choice
     from nodedb.pgwire.gate import Gated
-    from nodedb.runtime.timers import Timer
     from nodedb.session.context.api import FastPath
     from nodedb.session.context.forwarding import Forwarding
     from nodedb.session.fast_path.base import FastStatement
@@ -103,7 +105,6 @@ class Forwarder:
         """Statements have run here while this node led."""
         self._silent_address: str | None = None
         """A leader that did not answer when it was last asked."""
-        self._listen_timer: Timer | None = None
         self._local = LocalBatch(connection, session, forwarding.timers)
         self._homeward: HomeForwarder | None = None
         if forwarding.homes is not None:
@@ -116,9 +117,10 @@ class Forwarder:
     def is_home(self) -> bool:
         """Tell whether the next packet is worth a try by the fast path or ``send_at_once``.
 
-        That is not so after a batch that read at a past timestamp, which ``admit`` has to reset.
+        That is not so after a batch that read at a past timestamp, which ``admit`` has to reset,
+        nor for a listener.
         """
-        if self._forwarding.is_closing or self._prefers_replicas():
+        if self._forwarding.is_closing or self._prefers_replicas() or self._hears_late():
             return False
         is_placed = self._session.block.is_placed
         return self._link is None and not self._is_block_lost and not is_placed
@@ -148,6 +150,9 @@ class Forwarder:
                 continue
             if self._forwarding.is_closing and not session.block.is_touched:
                 await self._forwarding.wait_while_closing(session.interrupts)
+            if session.channels and (announcer := session.node.notifications.announcer):
+                # As in PostgreSQL, the answer brings what was committed before the request.
+                await announcer.hear_recent()
             if self._homeward is not None and await self._homeward.forward():
                 continue
             if self._may_run_here():
@@ -186,8 +191,6 @@ class Forwarder:
         """Close the forwarded session, because the client is gone or the session is over."""
         self._is_closed = True
         self._unsubscribe()
-        if self._listen_timer is not None:
-            self._listen_timer.cancel()
         self._drop_link()
         if self._homeward is not None:
             self._homeward.let_go()
@@ -213,6 +216,14 @@ class Forwarder:
             self._has_seen_newest = True
             return True
         return False
+
+    @property
+    def _relies_on_link(self) -> bool:
+        return self._link is not None and self._link.is_relied_on
+
+    def _hears_late(self) -> bool:
+        session = self._session
+        return bool(session.channels) and session.node.notifications.announcer is not None
 
     def _prefers_replicas(self) -> bool:
         """Tell whether a session that may be served here would rather not ask the leaders."""
@@ -275,15 +286,19 @@ class Forwarder:
                 break  # No more comes, but what is there is still answered.
             if self._may_run_here():
                 return None
+        if self._relies_on_link and (not messages or isinstance(messages[0], m.Sync)):
+            return ClientBatch("", ExecutionSite.EFFECTS, None)
         if not messages:
             # Malformed, which is found when it is taken; or too long to be known.
             return None if is_whole else ClientBatch("", ExecutionSite.EFFECTS, None)
         if isinstance(messages[0], _FOR_THE_CONNECTION):
             return None
         batch = place_batch(self._front, messages, is_whole=is_whole)
-        if batch.site is ExecutionSite.HERE:
-            return None
-        if await self._stale.enter(batch, self._choose) or await self._enters_newest(batch):
+        if not self._relies_on_link and (
+            batch.site is ExecutionSite.HERE
+            or await self._stale.enter(batch, self._choose)
+            or await self._enters_newest(batch)
+        ):
             return None
         if isinstance(messages[-1], m.Sync) or isinstance(messages[0], m.Query):
             batch.add_whole(decoder.take_peeked(), messages)
@@ -322,7 +337,8 @@ class Forwarder:
             take_messages(self._connection, batch)
         self._front.request.begin_elsewhere(batch.text or batch.query_text())
         try:
-            if session.block.forwarded_state != "idle" or self._is_block_lost:
+            is_in_block = session.block.forwarded_state != "idle" or self._is_block_lost
+            if is_in_block or self._relies_on_link:
                 await self._go_on(batch)
                 return
             await self._forwarding.retry.until_served(
@@ -367,16 +383,15 @@ class Forwarder:
         await self._exchange(link, batch)
 
     async def _go_on(self, batch: ClientBatch) -> None:
-        """Send the batch to the forwarded session that has the open block."""
+        """Send the batch to the forwarded session that has its block, locks or channels."""
         link = self._link
         try:
             if link is None:
                 raise NotServed("it is lost")
             await self._ask(link, SILENCE_SECONDS_MAX)
+            await self._exchange(link, batch)
         except NotServed:
             self._lose_block(batch, was_sent=False)
-        else:
-            await self._exchange(link, batch)
 
     def _link_to(self, address: str) -> ForwardingLink:
         """Return the stream to the forwarded session at an address, opening it if necessary."""
@@ -500,7 +515,9 @@ class Forwarder:
             session.block.abandon()
         if end.state is not None:
             link.sync.take(end.state, {} if batch is None else batch.parsed)
-        self._pinned = end.pinned
+        # An executor of an earlier release reports neither channels nor a transaction's locks.
+        self._pinned = end.pinned or (LISTENS if session.channels else "")
+        link.is_relied_on = end.holds_locks or end.pinned == HOLDS_LOCKS or bool(session.channels)
         session.seen_timestamp = max(session.seen_timestamp, end.timestamp)
         self._forwarding.note_timestamp(end.timestamp)
         if batch is not None and batch.is_repeated:
@@ -533,7 +550,7 @@ class Forwarder:
             raise ConnectionLost("the session has ended")
         self._drop_link()
         if self._pinned:
-            raise pinned_lost(self._pinned)
+            raise pinned_lost(self._pinned, may_have_committed=self._may_commit(batch))
         if batch.has_relayed:
             # The client may have been told that its statements are prepared: drivers ask for that
             # by a Flush, amid the batch.
@@ -552,6 +569,13 @@ class Forwarder:
             session.block.begin(session.now())
             raise LeaderChanged
         raise outcome_unknown(link)
+
+    def _may_commit(self, batch: ClientBatch) -> bool:
+        if batch.statements is None:
+            batch.statements = statements_in(self._front, batch)
+        if self._session.block.client_state != "idle" or batch.begins_block:
+            return batch.may_commit
+        return batch.site is ExecutionSite.EFFECTS and batch.statements != []
 
     def _lose_block(self, batch: ClientBatch, *, was_sent: bool) -> None:
         """Answer a batch in a block that is lost with its leader. Raises, or leaves it unread."""
@@ -619,13 +643,13 @@ class Forwarder:
             self._connection.terminate(ConnectionLost("the session has ended"))
         elif self._pinned:
             self._connection.terminate(pinned_lost(self._pinned))
+        elif link.is_relied_on:
+            self._connection.terminate(pinned_lost(BLOCK_HOLDS_LOCKS))
         elif session.block.forwarded_state == "failed":
             session.block.forwarded_state = "idle"
             session.block.begin_failed(session.now())
         elif session.block.forwarded_state == "open":
             self._is_block_lost = True
-        else:
-            self._listen_later()
 
     def _on_leadership(self) -> None:
         """Follow the leader while the client is idle; a batch finds its way by itself."""
@@ -636,7 +660,6 @@ class Forwarder:
             self._connection.may_answer_directly = False
         if session.is_running:
             self.wake()
-            self._listen_later()
             return
         if (
             session.block.forwarded_state != "idle"
@@ -659,24 +682,3 @@ class Forwarder:
                 self._drop_link()
         except FatalError as error:
             self._connection.terminate(error)
-            return
-        self._listen_elsewhere()
-
-    def _listen_elsewhere(self) -> None:
-        """Keep a forwarded session at the leader for the channels that the client listens to."""
-        session, leadership = self._session, self._session.leadership
-        if self._is_closed or self._is_at_home or not session.channels or self._link is not None:
-            return
-        if leadership.leader_address is not None and not leadership.may_serve:
-            self._link_to(leadership.leader_address)
-
-    def _listen_later(self) -> None:
-        """Check again soon whether the channels need a forwarded session."""
-        if self._listen_timer is None and self._session.channels and not self._is_closed:
-            self._listen_timer = self._forwarding.timers.later(
-                PAUSE_SECONDS_MAX, self._on_listen_timer
-            )
-
-    def _on_listen_timer(self) -> None:
-        self._listen_timer = None
-        self._on_leadership()

@@ -115,6 +115,7 @@ class HomeForwarder:
         """Give the executor up, which then rolls back what is open."""
         link, self._link = self._link, None
         self._surveys.clear()
+        self._session.holds_elsewhere = False
         if link is not None:
             self._homes.link_counts[self._executor_id] -= 1
             link.close()
@@ -195,7 +196,7 @@ class HomeForwarder:
             or end.number != link.batch_number
             or end.catalog_index
             or end.acquired is not None
-            or (end.state is not None and end.state.settings is not None)
+            or (end.state is not None and (end.state.settings is not None or end.state.channels))
         ):
             return False
         link.inbox.clear()
@@ -341,6 +342,8 @@ class HomeForwarder:
         while True:
             header = await pass_on(connection, link, batch) if link.inbox else None
             if type(header) is f.BatchEnd:
+                if header.state is not None and header.state.channels:
+                    await self._session.node.notifications.skip_earlier()
                 self._take_end(link, header, batch.parsed)
                 if header.number == link.batch_number:
                     return header
@@ -407,7 +410,7 @@ class HomeForwarder:
         self.let_go()
         self._homes.lost_count += 1
         if self._pinned:
-            raise pinned_lost(self._pinned)
+            raise pinned_lost(self._pinned, may_have_committed=request is not None)
         self._is_away = False
         if type(refusal) is not f.RefusalHeader or refusal.is_unavailable:
             self._homes.avoid(self._executor_id)
@@ -445,6 +448,8 @@ class HomeForwarder:
         if is_request:
             request = batch.home_request = self._homes.requests.begin(self._choice.home, link.epoch)
             name = request.home, request.slot, request.number
+        if is_request or (not batch.is_first and home_batches.may_be_commit(batch.text)):
+            session.block.may_have_committed = True
         link.batch_number += 1
         link.may_refuse_answer = batch.site is not ExecutionSite.EFFECTS
         trace = "" if session.trace is None else session.trace.context
@@ -463,6 +468,9 @@ class HomeForwarder:
         session = self._session
         session.block.forwarded_state = BLOCK_STATES[end.status]
         self._is_away, self._pinned = end.status != "I" or bool(end.pinned), end.pinned
+        session.holds_elsewhere = link.is_relied_on = end.holds_locks
+        if end.holds_locks:
+            session.note_hold(link.epoch)
         if end.state is not None:
             listens_anew = end.state.channels is not None
             if listens_anew:
@@ -539,6 +547,8 @@ class HomeForwarder:
             connection.terminate(ConnectionLost("the session has ended"))
         elif self._pinned:
             connection.terminate(pinned_lost(self._pinned))
+        elif link.is_relied_on:
+            connection.terminate(pinned_lost(state.BLOCK_HOLDS_LOCKS))
 
     def _watch_idleness(self, batch_number: int) -> None:
         """Give the executor up if no batch has followed the one with this number."""

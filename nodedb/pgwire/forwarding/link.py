@@ -81,6 +81,8 @@ class ForwardingLink:
         self.batch_number = 0
         """The number of the last batch that was sent."""
         self.is_on_hold = False
+        self.is_relied_on = False
+        """The session has advisory locks or channels there, so silence counts between batches."""
         self.may_refuse_answer = True
         """False while the batch may commit, whatever becomes of its answer."""
         self.heard_at = float("-inf")
@@ -172,12 +174,13 @@ class ForwardingLink:
 
     def _look(self) -> None:
         self._timer = None
-        if self.is_over or not self._is_watched:
+        if self.is_over or not (self._is_watched or self.is_relied_on):
             return
         # While reading is paused, silence means nothing.
         is_silent = not self._has_heard and not self._is_paused
         self._silent_count = self._silent_count + 1 if is_silent else 0
-        limit = SILENCE_DEPOSED_SECONDS_MAX if self._is_doubted() else SILENCE_SECONDS_MAX
+        is_doubted = self._is_watched and self._is_doubted()
+        limit = SILENCE_DEPOSED_SECONDS_MAX if is_doubted else SILENCE_SECONDS_MAX
         if self._silent_count * PING_SECONDS >= limit:
             self._channel.abort("no answer")
             self.on_broken("the leader does not answer")

@@ -102,9 +102,10 @@ def outcome_unknown(link: ForwardingLink | None) -> StatementCompletionUnknown:
     )
 
 
-def pinned_lost(reason: str) -> FatalError:
+def pinned_lost(reason: str, *, may_have_committed: bool = False) -> FatalError:
     """Return the fatal error for a session that has lost the node that it was pinned to."""
-    error = AdminShutdown(
+    kind = StatementCompletionUnknown if may_have_committed else AdminShutdown
+    error = kind(
         "terminating connection because its leader was lost",
         detail=f"The session cannot go on at another node, for {reason}.",
         hint="Connect again.",

@@ -23,7 +23,8 @@ The other modules, by subject:
   ``moving``. See docs/design/placement.md.
 * Transactions: ``group_calls``, ``group_timestamps``, ``transaction_heartbeats``,
   ``decided_changes``, ``global_locks``, ``wait_calls``, ``key_change_calls``, ``sequence_calls``,
-  ``home_sequence_calls`` and ``notify_calls``. ``before_v9`` serves central coordination.
+  ``home_sequence_calls``, ``notify_log`` and ``notify_calls``. ``before_v9`` serves central
+  coordination.
 * Reads without the leader: ``follower_reads``, ``replica_reads`` and ``newest_reads``.
 * Maintenance: ``left_storage``, ``temporary_schemas``, ``written_counts``, ``timekeeping`` and
   ``key_change`` (of the certificate).

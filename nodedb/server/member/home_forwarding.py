@@ -28,6 +28,8 @@ WATCH_SECONDS: Final = 0.25
 PING_SECONDS: Final = 1.0
 MISSED_IF_AWAITED: Final = 2
 """After this many unanswered pings, a block that others wait for is rolled back."""
+MISSED_IF_HOLDING: Final = 4
+"""The same for a block with advisory locks: by then its gateway answers its client no more."""
 MISSED_MAX: Final = 16
 """After this many, all blocks of that gateway are."""
 
@@ -140,5 +142,6 @@ class GatewayWatch:
                 continue
             # The session itself may be waiting, if its gateway has given this executor up.
             is_awaited = process_id in graph.requests or graph.waiting_for(process_id)
-            if is_awaited or missed >= MISSED_MAX:
+            may_lose = missed >= MISSED_IF_HOLDING or not session.context.needs_lease
+            if (is_awaited and may_lose) or missed >= MISSED_MAX:
                 session.abort("the gateway does not answer")

@@ -1,4 +1,4 @@
-"""NOTIFY under distributed coordination: all listeners get notifications in commit order.
+"""NOTIFY under distributed coordination below cluster version 12; ``notify_log`` replaces it.
 
 A transaction with notifications holds a global lock from before its commit until they have reached
 every live process. The metadata leader numbers them and broadcasts them. A process ignores an
@@ -8,8 +8,7 @@ which the sender repeated to a new leader.
 Notifications are not logged, so a crash can lose them. Before the commit, every process is
 therefore told on which channels to expect some, and a process that begins an epoch asks for the
 latest announcement. If the sender's epoch ends before it has sent them all, or it does not know the
-outcome of its commit, the sessions that listen on those channels are disconnected (PROTOCOL rule
-86).
+outcome of its commit, the sessions that listen on those channels are disconnected.
 """
 
 from __future__ import annotations
@@ -67,8 +66,7 @@ _encode: Final = msgspec.msgpack.encode
 class NotifyCalls:
     """Sends, numbers and receives notifications.
 
-    Implements ``nodedb.session.context.notifications.Announcer``. ``on_lost(database, channels)``
-    ends the sessions that listen on those channels.
+    ``on_lost(database, channels)`` ends the sessions that listen on those channels.
     """
 
     def __init__(
@@ -79,6 +77,8 @@ class NotifyCalls:
         timers: Timers,
         on_lost: Callable[[int, list[str] | None], None],
     ) -> None:
+        self.is_superseded: Callable[[], bool] = lambda: False
+        """Tells whether the leader must turn away transactions that have not begun to send."""
         self._on_lost = on_lost
         self._hub = hub
         self._liveness = liveness
@@ -93,7 +93,6 @@ class NotifyCalls:
 
     def attach(self) -> None:
         """Start sending and receiving."""
-        self._liveness.when_started(self._become_announcer)
         self._liveness.on_leader_call(NOTIFY, self._send_round)
         self._liveness.on_call(NOTIFY_DELIVER, self._hear)
         self._liveness.on_leader_call(NOTIFY_LAST, self._find_last)
@@ -101,26 +100,27 @@ class NotifyCalls:
         self._liveness.before_serving.append(self._catch_up)
         self._liveness.on_fenced.append(lambda _node_id, _epoch: self._check_sender())
 
-    def _become_announcer(self) -> None:
-        """Take over from the hub, now that sessions listen in their own processes."""
-        self._hub.announcer = self
-
     def news_of(
         self, database_id: int, process_id: int, notifications: list[tuple[str, str]]
-    ) -> _News:
+    ) -> BroadcastNews:
         """Return the object that delivers a transaction's notifications to all processes."""
         whole = _Announcement(0, 0, database_id, process_id, notifications, 0, [])
-        return _News(self, self._liveness, whole)
+        return BroadcastNews(self, self._liveness, whole)
 
     def next_serial(self) -> int:
         """Return the serial for the next announcement."""
         self._serial += 1
         return self._serial
 
-    async def send(self, announcement: _Announcement, seconds: float) -> None:
-        """Wait until all live processes have an announcement. Raises 40001 or 57P03."""
+    async def send(self, announcement: _Announcement, seconds: float) -> bool:
+        """Wait until all live processes have an announcement. Raises 40001 or 57P03.
+
+        Returns False if the leader has turned it away.
+        """
         answers = await self._liveness.ask_leader(NOTIFY, _encode(announcement), seconds)
-        self._note_backlogs(msgspec.msgpack.decode(answers, type=dict[int, bytes]))
+        if answers:
+            self._note_backlogs(msgspec.msgpack.decode(answers, type=dict[int, bytes]))
+        return bool(answers)
 
     def _note_backlogs(self, answers: dict[int, bytes]) -> None:
         answers.pop(self._liveness.node_id, None)
@@ -142,6 +142,8 @@ class NotifyCalls:
         announcement = _announcements.decode(payload)
         if self._liveness.has_ended(announcement.epoch):
             raise LeaderChanged
+        if announcement.serial == announcement.commit and self.is_superseded():
+            return b""
         self._number += 1
         numbered = (self._leader_term(), self._number), announcement
         self._take(*numbered)
@@ -206,8 +208,8 @@ class NotifyCalls:
         return _encode((self._heard_number, self._heard_last))
 
 
-class _News:
-    """One transaction's notifications. Implements ``nodedb.session.context.block.CommitNews``."""
+class BroadcastNews:
+    """One transaction's notifications. Its caller holds the global lock ``NOTIFY_COMMIT``."""
 
     def __init__(self, calls: NotifyCalls, liveness: Liveness, whole: _Announcement) -> None:
         self._calls = calls
@@ -217,12 +219,17 @@ class _News:
         coming = channels if len(channels) <= CHANNELS_MAX else None
         self._first = replace(whole, notifications=[], coming=coming)
 
-    async def foretell(self) -> None:
+    async def foretell(self) -> bool:
+        """Name the channels before the commit. Returns False if the log must be used instead."""
         serial = self._calls.next_serial()
         self._first = replace(self._first, epoch=self._liveness.epoch, serial=serial, commit=serial)
-        await self._calls.send(self._first, CALL_SECONDS)
+        if await self._calls.send(self._first, CALL_SECONDS):
+            return True
+        await self.call_off(may_have_committed=False)  # An earlier leader may have passed it on.
+        return False
 
     async def tell(self) -> None:
+        """Send the notifications after the commit."""
         for start in range(0, len(self._notifications), SENT_AT_ONCE):
             end = start + SENT_AT_ONCE
             coming = self._first.coming if end < len(self._notifications) else []
@@ -230,6 +237,7 @@ class _News:
             await self._go_on(replace(self._first, notifications=some, coming=coming))
 
     async def call_off(self, *, may_have_committed: bool) -> None:
+        """Say that the notifications will not come."""
         if self._first.commit:
             # Naming another commit tells the receivers that the rest of this one is lost.
             commit = 0 if may_have_committed else self._first.commit

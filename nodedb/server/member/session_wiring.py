@@ -11,19 +11,22 @@ from nodedb.server.member.global_locks import GlobalLockWiring
 from nodedb.server.member.home_sequence_calls import SEQUENCE_SWEEP_SECONDS, HomeSequenceCalls
 from nodedb.server.member.left_storage import SWEEP_SECONDS, LeftStorage
 from nodedb.server.member.notify_calls import NotifyCalls
+from nodedb.server.member.notify_log import TICK_SECONDS, NotifyLog
 from nodedb.server.member.sequence_calls import SequenceCalls
 from nodedb.server.member.switching import propose_gently
 from nodedb.server.member.written_counts import TELL_SECONDS, WrittenCounts
+from nodedb.session.context.notifications import notifications_lost
 from nodedb.session.statements.admin.rebalancing import STEP_SECONDS, Rebalancer
 from nodedb.session.statements.table_maintenance import MaintenanceServer
 from sql.errors import AdminShutdown
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from cluster.metadata.state import ClusterState
     from nodedb.server.cron.scheduler import Scheduler
     from nodedb.server.member.data_groups import DataGroups
     from nodedb.server.member.member import ClusterMember
-    from nodedb.session.context.context import SessionContext
     from nodedb.session.manager import SessionManager
 
 
@@ -49,13 +52,7 @@ def join_sessions(
     member.tasks.repeat("written rows", TELL_SECONDS, WrittenCounts(sessions, member).tell)
     groups.replicas.meter.take_counts = sessions.load.take_by_client
     _share_sequences(sessions, member, groups)
-    NotifyCalls(
-        sessions.notifications,
-        liveness,
-        lambda: leadership.leader_term,
-        sessions.timers,
-        partial(_end_listeners, sessions),
-    ).attach()
+    _share_notifications(sessions, member)
     GlobalLockWiring(member, sessions).attach()
     left_storage = LeftStorage(groups.router, sessions.metadata)
     liveness.when_started(
@@ -89,6 +86,24 @@ def _share_sequences(sessions: SessionManager, member: ClusterMember, groups: Da
     member.tasks.repeat("sequences", SEQUENCE_SWEEP_SECONDS, homes.sweep)
 
 
+def _share_notifications(sessions: SessionManager, member: ClusterMember) -> None:
+    hub, liveness, leadership = sessions.notifications, member.liveness, member.leadership
+    on_lost = partial(_end_listeners, sessions)
+    older = NotifyCalls(hub, liveness, lambda: leadership.leader_term, sessions.timers, on_lost)
+    older.attach()
+    log = NotifyLog(
+        hub,
+        sessions.metadata.notifications,
+        liveness=liveness,
+        host=leadership,
+        transactions=sessions.transactions,
+        older=older,
+        on_lost=on_lost,
+    )
+    log.attach()
+    member.tasks.repeat("notifications", TICK_SECONDS, log.tick)
+
+
 def _follow_lead(scheduler: Scheduler, member: ClusterMember) -> None:
     """Run schedules while this process is the metadata leader and has an epoch."""
     is_wanted = bool(member.leadership.leader_term and member.serving.leader_term)
@@ -99,33 +114,28 @@ def _follow_lead(scheduler: Scheduler, member: ClusterMember) -> None:
 
 
 def _end_attached_sessions(sessions: SessionManager) -> None:
-    """Disconnect the sessions that rely on state which ended with the epoch (57P01)."""
+    """Disconnect the sessions whose temporary tables ended with the epoch (57P01).
+
+    Those with advisory locks or channels are ended by their ``nodedb.pgwire.answer_guard``.
+    """
     for session in list(sessions.sessions.values()):
-        reason = _attached_by(session)
-        if reason and sessions.front_end is not None:
+        if session.catalog().temp_schema_id and sessions.front_end is not None:
             error = AdminShutdown(
                 "terminating connection because its node was out of reach",
-                detail=f"The cluster has gone on without the session, and {reason}.",
+                detail="The cluster has gone on without the session, and drops its temporary "
+                "tables.",
                 hint="Connect again.",
             )
             sessions.front_end.terminate(session.process_id, error)
 
 
-def _end_listeners(sessions: SessionManager, database_id: int, channels: list[str] | None) -> None:
+def _end_listeners(
+    sessions: SessionManager, database_id: int | None, channels: Iterable[str] | None
+) -> None:
     """End the sessions that may have missed notifications of a commit (57P01)."""
-    for process_id in sessions.notifications.listeners_of(database_id, channels):
-        if sessions.front_end is not None:
-            error = AdminShutdown(
-                "terminating connection because notifications for it may have been lost",
-                detail="A process was lost while a transaction with notifications committed.",
-                hint="Connect again.",
-            )
-            sessions.front_end.terminate(process_id, error)
-
-
-def _attached_by(session: SessionContext) -> str:
-    if session.advisory_locks.are_held:
-        return "has freed its advisory locks"
-    if session.catalog().temp_schema_id:
-        return "drops its temporary tables"
-    return "has sent notifications that it may have missed" if session.channels else ""
+    detail = "A process was lost while a transaction with notifications committed."
+    if database_id is None:
+        detail = "Its node has fallen too far behind the cluster."
+    for listener in sessions.notifications.listeners_of(database_id, channels):
+        sessions.notifications.detach(listener)  # It must hear nothing from behind the gap.
+        listener.end(notifications_lost(detail))

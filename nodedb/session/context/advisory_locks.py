@@ -43,6 +43,7 @@ class AdvisoryLocks:
         "_counted_in",
         "_counts",
         "_database_id",
+        "_first",
         "_manager",
         "_owner",
         "_transaction_count",
@@ -56,6 +57,8 @@ class AdvisoryLocks:
         """How often the session has taken each of its own."""
         self._counted_in = self._transaction_count = 0
         """A transaction, by its start, and how many locks that has taken."""
+        self._first: tuple[Transaction, GlobalResource, int] | None = None
+        """The oldest lock of its transaction. No rollback releases it before the later ones."""
 
     async def take(
         self,
@@ -72,19 +75,24 @@ class AdvisoryLocks:
         """
         resource, mode = self._place(key, shared=shared)
         owner: LockOwner = running if transaction else self._owner
+        self._check_count(running, owner, (resource, mode))
+        # As old as the transaction it waits in, should there be a deadlock.
+        self._owner.started = running.started
         # The session's two owners never conflict with each other.
-        is_held = transaction and bool(self._counts.get((resource, mode)))
-        if not is_held:
-            self._check_count(running, owner, (resource, mode))
-            # As old as the transaction it waits in, should there be a deadlock.
-            self._owner.started = running.started
-            locks = self._manager.table_locks
-            if await locks.take(running, resource, mode, owner=owner, waits=wait) is Taken.NOT:
-                return False
+        locks = self._manager.table_locks
+        if await locks.take(running, resource, mode, owner=owner, waits=wait) is Taken.NOT:
+            return False
         if not transaction:
             running.has_other_effects = True
             self._counts[resource, mode] = self._counts.get((resource, mode), 0) + 1
+        elif not self._has_transaction_locks():
+            self._first = running, resource, mode
         return True
+
+    def _has_transaction_locks(self) -> bool:
+        if self._first is not None and not self._manager.locks.holds(*self._first):
+            self._first = None
+        return self._first is not None
 
     def _check_count(
         self, running: Transaction, owner: LockOwner, lock: tuple[GlobalResource, int]
@@ -123,6 +131,11 @@ class AdvisoryLocks:
     def are_held(self) -> bool:
         """Tell whether the session has any beyond its transaction."""
         return bool(self._counts)
+
+    @property
+    def are_any_held(self) -> bool:
+        """Tell whether the session or its transaction has any."""
+        return bool(self._counts) or self._has_transaction_locks()
 
     def export(self) -> tuple[tuple[tuple[int, ...], bool, int], ...]:
         """Return key, whether it is shared, and count of each of the session's own."""

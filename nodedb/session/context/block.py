@@ -10,25 +10,26 @@ pages.
 
 from __future__ import annotations
 
+import contextlib
 from functools import partial
 from typing import TYPE_CHECKING, Final, Literal, Protocol
 
 from nodedb.derived.feed.replaced import write_replacements
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.errors import LeaderChanged
-from nodedb.session.context.advisory_locks import SessionLockOwner
 from nodedb.session.context.block_marks import CallbackMark, SavepointMark
 from nodedb.session.context.database_statistics import DatabaseStatistics, SessionTimes
 from nodedb.session.context.portals import Portals
 from nodedb.txn.counts import undo_writes
-from nodedb.txn.global_locks.message import COMMIT_MODE, NOTIFY_COMMIT
-from nodedb.txn.liveness.calls import in_background, started
+from nodedb.txn.liveness.calls import started
 from nodedb.txn.prepared_rows import LONG_BYTES
 from sql.catalog.changes import Author, CatalogOverlay, IdAllocator
+from sql.catalog.temporary import is_private
 from sql.errors import (
     InFailedSqlTransaction,
     InvalidSavepointSpecification,
     NoActiveSqlTransaction,
+    SqlError,
     StatementCompletionUnknown,
 )
 from sql.executor.foreign_keys import Deferrable, DeferredChecks
@@ -53,15 +54,15 @@ BlockState = Literal["idle", "implicit", "open", "failed"]
 
 
 class CommitNews(Protocol):
-    """A transaction's notifications, for all processes; one at a time in the cluster."""
+    """A transaction's notifications, for all processes."""
 
-    async def foretell(self) -> None:
+    async def foretell(self, transaction: Transaction) -> None:
         """Say that they may come, before the commit. Raises 40001, 57P03."""
 
-    async def tell(self) -> None:
-        """Have them delivered."""
+    async def tell(self, timestamp: int) -> None:
+        """Have them delivered in the order of the commit's timestamp, which is 0 without one."""
 
-    async def call_off(self, *, may_have_committed: bool) -> None:
+    def call_off(self, *, may_have_committed: bool) -> None:
         """Say that they will not come."""
 
 
@@ -80,8 +81,10 @@ class TransactionBlock:
         "_process_id",
         "_savepoints",
         "_settings",
+        "after_announcing",
         "announce",
         "author",
+        "before_announcing",
         "before_commit",
         "catalog_index",
         "completes",
@@ -94,6 +97,7 @@ class TransactionBlock:
         "is_handed_over",
         "is_lost",
         "lasting_count",
+        "may_have_committed",
         "on_commit",
         "on_each_commit",
         "on_rollback",
@@ -157,6 +161,10 @@ class TransactionBlock:
         """What adds to the transaction's writes at its end."""
         self.on_commit: list[Callable[[], None]] = []
         self.announce: CommitNews | None = None
+        self.before_announcing: Callable[[], Awaitable[None]] | None = None
+        """What a commit with LISTEN or NOTIFY asks of other processes, after ``before_commit``."""
+        self.after_announcing: Callable[[], Awaitable[None]] | None = None
+        """Delivers the commit's own notifications, on which the session listens."""
         self.foreign: ForeignWork | None = None
         """The transactions at foreign servers that follow this one."""
         self.on_each_commit: Callable[[Transaction], None] | None = None
@@ -184,6 +192,8 @@ class TransactionBlock:
         """A transaction has had such a timestamp since the session's last stale read."""
         self.catalog_index = 0
         """The newest catalog change that it has committed."""
+        self.may_have_committed = False
+        """Set when a commit with effects begins. ``nodedb.pgwire.answer_guard`` resets it."""
         self.lasting_count = 0
         """Transactions that have ended with something that running them again would repeat."""
 
@@ -418,11 +428,12 @@ class TransactionBlock:
             return 0
         transaction, overlay = self.transaction, self.overlay
         index = 0
-        announcer: SessionLockOwner | None = None
         if transaction is not None:
             try:
                 for callback in self.before_commit:
                     callback()
+                if self.before_announcing is not None:
+                    await self._interrupts.wait(started(self.before_announcing()))
                 if overlay is not None and overlay.replacements:
                     await write_replacements(self._manager, self._metadata, overlay, transaction)
                 if self.on_each_commit is not None:
@@ -439,6 +450,7 @@ class TransactionBlock:
                 change = None
                 if overlay is not None and overlay.is_changed:
                     change = partial(self._catalog_change, overlay)
+                    transaction.is_ddl_private = is_private(overlay, self._process_id)
                 has_rows = transaction.has_rows
                 is_numbered_here = (has_rows or change is not None) and not transaction.is_gateway
                 if is_numbered_here and self._manager.timestamps.is_ahead:
@@ -448,36 +460,33 @@ class TransactionBlock:
                 if self.completes is not None:
                     transaction.completion = self.completes()
                 if self.announce is not None:
-                    announcer = SessionLockOwner(self._process_id)
-                    await self._manager.table_locks.take(
-                        transaction, NOTIFY_COMMIT, COMMIT_MODE, owner=announcer
-                    )
-                    await self._interrupts.wait(started(self.announce.foretell()))
+                    await self.announce.foretell(transaction)
+                if has_rows or change or self.announce or self.foreign:
+                    self.may_have_committed = True
                 index = await self._manager.commit(transaction, change)
             except BaseException as error:
                 news, self.announce = self.announce, None
-                if news is not None and announcer is not None:
-                    is_open = isinstance(error, StatementCompletionUnknown)
-                    telling = news.call_off(may_have_committed=is_open)
-                    in_background(self._announce(announcer, telling))
+                self.before_announcing = self.after_announcing = None
+                if news is not None:
+                    news.call_off(may_have_committed=isinstance(error, StatementCompletionUnknown))
                 self.rollback()
                 raise
-        callbacks = self.on_commit
+        callbacks, self.before_announcing = self.on_commit, None
         self._finish(committed=True)
         for callback in callbacks:
             callback()
         if index:
             self.catalog_index = index
-        if announcer is not None and self.announce is not None:
-            news, self.announce = self.announce, None
-            await self._announce(announcer, news.tell())
+        if self.announce is not None and transaction is not None:
+            await self._tell(self.announce, transaction.commit_timestamp)
         return index
 
-    async def _announce(self, announcer: SessionLockOwner, telling: Awaitable[None]) -> None:
-        try:
-            await telling
-        finally:
-            self._manager.table_locks.release_all(announcer)
+    async def _tell(self, news: CommitNews, timestamp: int) -> None:
+        hear, self.announce, self.after_announcing = self.after_announcing, None, None
+        await news.tell(timestamp)
+        if hear is not None:
+            with contextlib.suppress(SqlError):  # The commit stands, and they arrive later.
+                await hear()
 
     def is_plain(self) -> bool:
         """Tell whether committing it means rows alone: nothing to check, to call or to publish."""
@@ -511,6 +520,8 @@ class TransactionBlock:
             raise
         if self._commit_waiter is None:
             self._finish(committed=True)
+        else:
+            self.may_have_committed = True
         return self._commit_waiter
 
     def end_reading(self) -> None:

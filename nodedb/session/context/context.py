@@ -77,6 +77,7 @@ class SessionContext:
         "gateway",
         "has_on_commit_tables",
         "held_snapshots",
+        "holds_elsewhere",
         "in_multi_statement",
         "injected_count",
         "interrupts",
@@ -91,6 +92,7 @@ class SessionContext:
         "notifications",
         "numbered_transaction",
         "on_end",
+        "on_hold",
         "on_number",
         "on_request_end",
         "opened_plans",
@@ -173,6 +175,10 @@ class SessionContext:
         self.advisory_locks = AdvisoryLocks(
             node.transactions, client.database_id, client.process_id
         )
+        self.holds_elsewhere = False
+        """Its block at an executor has advisory locks."""
+        self.on_hold: Callable[[int], None] | None = None
+        """Called with the epoch in which it takes an advisory lock or begins to listen."""
         self.uncounted_bytes = -STEP_BYTES
         """Above 0 it is time to count what the session holds (``session.context.holdings``)."""
         self.sequence_values = SequenceValues()
@@ -272,6 +278,16 @@ class SessionContext:
     def is_in_block(self) -> bool:
         """Tell whether the transaction goes on after the statement: in a block or a program."""
         return self.block.state == "open" or self.nested is not None
+
+    @property
+    def needs_lease(self) -> bool:
+        """Tell whether its client relies on advisory locks or channels, which a lease protects."""
+        return bool(self.channels) or self.holds_elsewhere or self.advisory_locks.are_any_held
+
+    def note_hold(self, epoch: int | None = None) -> None:
+        """Note that it has come to need the lease of an epoch, by default the present one."""
+        if self.on_hold is not None:
+            self.on_hold(self.node.transactions.epoch if epoch is None else epoch)
 
     def _is_superuser(self) -> bool:
         """Tell whether the current role may set everything."""

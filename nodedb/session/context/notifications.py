@@ -20,17 +20,17 @@ Source: PostgreSQL docs, "NOTIFY", "LISTEN"; its async.c for limits, texts and t
 Where every process coordinates, a session listens in its own, and delivery goes by way of the
 ``Announcer``; each process has a backlog, and the longest counts. Otherwise a session whose
 statements run on another node listens there, by its forwarded session
-(``nodedb.pgwire.forwarding.forwarder``), and between the loss of a leader and its arrival at the
-next one nobody listens for it.
+(``nodedb.pgwire.forwarding.forwarder``), and ends with that leader.
 """
 
 from __future__ import annotations
 
+import contextlib
 from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol
 
 from nodedb.session.context.api import Notification
-from sql.errors import InvalidParameterValue, ProgramLimitExceeded
+from sql.errors import AdminShutdown, InvalidParameterValue, ProgramLimitExceeded, SqlError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -45,6 +45,9 @@ NOTIFICATION_BYTES: Final = 64
 """What a waiting notification costs besides its text, roughly."""
 WARNING_INTERVAL_SECONDS: Final = 5.0
 _WARNING_SHARE: Final = 0.5
+_LARGE_SHARE: Final = 1 / 64
+_OVERFLOW_SHARE: Final = 2
+"""Senders in other processes hear of a backlog late. At this multiple of the limit it is cut."""
 
 
 class ChannelUser(Protocol):
@@ -65,14 +68,29 @@ class ChannelUser(Protocol):
     def notify_front_end(self) -> None:
         """Have what is pending sent to the client, which may be idle."""
 
+    def note_hold(self) -> None:
+        """Note that it relies on this process's lease from now on."""
+
+    def end(self, reason: SqlError) -> None:
+        """End the session."""
+
 
 class Announcer(Protocol):
-    """The way to the listeners of all processes (``nodedb.server.member.notify_calls``)."""
+    """The way to the listeners of all processes (``nodedb.server.member.notify_log``)."""
 
     def news_of(
         self, database_id: int, process_id: int, notifications: list[tuple[str, str]]
     ) -> CommitNews:
         """Return what has every process ``deliver`` them."""
+
+    async def catch_up(self) -> None:
+        """Deliver here the notifications of all commits that have returned. Raises 40001, 57P03."""
+
+    async def hear_recent(self) -> None:
+        """Do the same, but only briefly, and without waiting for other commits. Never raises."""
+
+    async def measure_backlogs(self) -> None:
+        """Bring ``backlog_elsewhere`` up to date. Raises 40001, 57P03."""
 
 
 class _Pending:
@@ -182,6 +200,12 @@ class NotificationHub:
         for channel in session.channels:
             self._listen(session, channel)
 
+    async def skip_earlier(self) -> None:
+        """Wait before ``attach``, so that a session does not hear again what its executor sent."""
+        if self.announcer is not None:
+            with contextlib.suppress(SqlError):  # Without a leader the lease runs out as well.
+                await self.announcer.catch_up()
+
     def detach(self, session: ChannelUser) -> None:
         """Deliver no more to a session, which goes on elsewhere, or is over."""
         for channel in session.channels:
@@ -201,7 +225,7 @@ class NotificationHub:
             block = session.block
             block.ensure_transaction(session.query_start)
             pending = self._pending[process_id] = _Pending()
-            block.before_commit.append(partial(self._reserve, session, pending))
+            block.before_commit.append(partial(self._prepare, session, pending))
             block.on_commit.append(partial(self._commit, session, pending))
             # A savepoint may take these back; the next statement then starts again.
             block.on_rollback.append(partial(self._drop, process_id))
@@ -212,23 +236,50 @@ class NotificationHub:
         if pending is not None:
             self._reserved_bytes -= pending.reserved_bytes
 
-    def _reserve(self, session: ChannelUser, pending: _Pending) -> None:
-        """Reserve space for the transaction's notifications. ProgramLimitExceeded (54000)."""
-        if not pending.notifications:
+    def _prepare(self, session: ChannelUser, pending: _Pending) -> None:
+        """Reserve space, and tell the block how its commit reaches the other processes."""
+        announcer, block = self.announcer, session.block
+        if pending.notifications:
+            self._reserve(session, pending)
+        if announcer is None:
             return
-        wanted = sum(map(_bytes_of, pending.notifications))
-        waiting = max(self._backlog_bytes, self.backlog_elsewhere[0])
-        used = waiting + self._reserved_bytes + wanted
-        if used > self._backlog_bytes_max:
-            raise ProgramLimitExceeded("too many notifications in the NOTIFY queue")
-        self._reserved_bytes += wanted
-        pending.reserved_bytes = wanted
-        if used > self._backlog_bytes_max * _WARNING_SHARE and waiting:
-            self._warn(session, used / self._backlog_bytes_max)
-        if self.announcer is not None:
+        block.before_announcing = partial(self._look_around, announcer, session, pending)
+        if pending.notifications:
             pending.is_announced = True
             sent = session.database_id, session.process_id, list(pending.notifications)
-            session.block.announce = self.announcer.news_of(*sent)
+            block.announce = announcer.news_of(*sent)
+            own = {*session.channels, *(channel for _, channel in pending.actions)}
+            if any(channel in own for channel, _ in pending.notifications):
+                block.after_announcing = announcer.catch_up
+
+    async def _look_around(
+        self, announcer: Announcer, session: ChannelUser, pending: _Pending
+    ) -> None:
+        """Deliver earlier commits before the channels change, and recheck a tight backlog."""
+        if pending.actions and (session.channels or self.is_about_to_listen(session)):
+            await announcer.catch_up()
+        # The other processes report late, and a few large transactions would overrun the limit.
+        is_large = pending.reserved_bytes > self._backlog_bytes_max * _LARGE_SHARE
+        if is_large and self._used_share(0) > _WARNING_SHARE:
+            await announcer.measure_backlogs()
+            self._check_room(0)
+
+    def _reserve(self, session: ChannelUser, pending: _Pending) -> None:
+        """Reserve space for the transaction's notifications. ProgramLimitExceeded (54000)."""
+        wanted = sum(map(_bytes_of, pending.notifications))
+        self._check_room(wanted)
+        self._reserved_bytes += wanted
+        pending.reserved_bytes = wanted
+        if self._used_share(0) > _WARNING_SHARE and self.usage:
+            self._warn(session, self._used_share(0))
+
+    def _check_room(self, wanted_bytes: int) -> None:
+        if self._used_share(wanted_bytes) > 1:
+            raise ProgramLimitExceeded("too many notifications in the NOTIFY queue")
+
+    def _used_share(self, wanted_bytes: int) -> float:
+        waiting = max(self._backlog_bytes, self.backlog_elsewhere[0])
+        return (waiting + self._reserved_bytes + wanted_bytes) / self._backlog_bytes_max
 
     def _warn(self, session: ChannelUser, share: float) -> None:
         now = self._clock.monotonic()
@@ -262,6 +313,7 @@ class NotificationHub:
     def _listen(self, session: ChannelUser, channel: str) -> None:
         key = (session.database_id, channel)
         self._listeners.setdefault(key, {})[session.process_id] = session
+        session.note_hold()
 
     def _forget_listener(self, session: ChannelUser, channel: str) -> None:
         key = (session.database_id, channel)
@@ -272,15 +324,16 @@ class NotificationHub:
         if not listeners:
             del self._listeners[key]
 
-    def listeners_of(self, database_id: int, channels: Iterable[str] | None) -> list[int]:
-        """Return the sessions here that listen to one of some channels; None: to any."""
-        if channels is None:
-            channels = [
-                name for its_database, name in self._listeners if its_database == database_id
-            ]
-        return sorted(
-            {n for name in channels for n in self._listeners.get((database_id, name), ())}
-        )
+    def listeners_of(
+        self, database_id: int | None, channels: Iterable[str] | None
+    ) -> list[ChannelUser]:
+        """Return the sessions here that listen on some channels. None stands for any."""
+        wanted = None if channels is None else set(channels)
+        found: dict[int, ChannelUser] = {}
+        for (its_database, channel), listeners in self._listeners.items():
+            if database_id in (None, its_database) and (wanted is None or channel in wanted):
+                found |= listeners
+        return [found[process_id] for process_id in sorted(found)]
 
     def deliver(
         self, database_id: int, sender: int, notifications: Iterable[tuple[str, str]]
@@ -299,6 +352,25 @@ class NotificationHub:
                 reached[process_id] = listener
         for listener in reached.values():
             listener.notify_front_end()
+        if self.announcer is not None:
+            self._cut_overflow()
+
+    def _cut_overflow(self) -> None:
+        while self._backlog_bytes > self._backlog_bytes_max * _OVERFLOW_SHARE:
+            slowest = max(self._backlogs, key=self._backlogs.__getitem__)
+            self.detach(slowest)
+            self.taken(slowest)
+            slowest.notifications.clear()
+            slowest.end(notifications_lost("Too many of them have waited for the session."))
+
+
+def notifications_lost(detail: str) -> AdminShutdown:
+    """Return the error that ends a listener which may have missed notifications."""
+    return AdminShutdown(
+        "terminating connection because notifications for it may have been lost",
+        detail=detail,
+        hint="Connect again.",
+    )
 
 
 def _bytes_of(key: tuple[str, str]) -> int:

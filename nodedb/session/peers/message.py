@@ -241,7 +241,8 @@ class BatchEnd(msgspec.Struct, frozen=True, gc=False, array_like=True):
     a COPY that had failed: the answer is passed on, and no batch has ended. ``status`` is
     ReadyForQuery's letter. ``catalog_index`` is the newest catalog change that the batch committed,
     0 for none. ``timestamp`` is at least what the session has read or written up to. ``pinned``
-    says why the session cannot go to another executor, "" if it can.
+    says why the session cannot go to another executor, "" if it can. ``holds_locks`` says that the
+    session or its transaction keeps advisory locks there.
     """
 
     number: int
@@ -251,6 +252,7 @@ class BatchEnd(msgspec.Struct, frozen=True, gc=False, array_like=True):
     timestamp: int
     pinned: str
     acquired: AcquiredState | None = None
+    holds_locks: bool = False
 
 
 class Cancel(msgspec.Struct, frozen=True, gc=False, array_like=True):

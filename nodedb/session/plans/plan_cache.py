@@ -51,7 +51,7 @@ from sql.binder.user_routines import check_execute
 from sql.catalog.descriptor import Sequence as SequenceDescriptor
 from sql.catalog.descriptor import Table, View, is_materialized
 from sql.ddl.options import WRITER_NODE
-from sql.errors import ReadOnlySqlTransaction, SqlSyntaxError
+from sql.errors import FeatureNotSupported, ReadOnlySqlTransaction, SqlSyntaxError
 from sql.functions.long_calls import TakesLong, self_contained
 from sql.parser import parse_statements
 from sql.parser.normalize import NumberShapes
@@ -347,6 +347,12 @@ class PreparedPlan:
         if relation is None:
             catalog.check_system_privilege(relation_id, letters)
             return
+        if isinstance(relation, Table) and relation.temporary_session not in (
+            0,
+            catalog.session_id,
+        ):
+            # Their sessions change them without telling other processes (PROTOCOL rule 129).
+            raise FeatureNotSupported("cannot access temporary tables of other sessions")
         if not isinstance(relation, (Table, View, SequenceDescriptor)):
             return
         if isinstance(relation, (Table, View)) and not catalog.has_privilege(relation, letters):

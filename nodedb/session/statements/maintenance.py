@@ -215,9 +215,11 @@ def _boolean(option: StorageOption) -> bool:
 async def analyze(session: SessionContext, statement: u.Analyze) -> Result:
     """Gather statistics and store them in the tables' descriptors."""
     chosen = _check_options("ANALYZE", statement.options)
-    await hear_of_writes(session.node, session.interrupts)
+    tables = _tables(session, statement)
+    if not all(table.temporary_session for table in tables):
+        await hear_of_writes(session.node, session.interrupts)
     skipping = _Skipping("analyze", bool(chosen.get("skip_locked")), bool(statement.tables))
-    for table in _tables(session, statement):
+    for table in tables:
         await _analyze_table(session, table, skipping)
     return Result("ANALYZE")
 

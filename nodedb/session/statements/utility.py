@@ -34,6 +34,7 @@ from sql.access.session_catalog import permission_denied, relation_kind
 from sql.ast import utility as u
 from sql.catalog.descriptor import Sequence as SequenceDescriptor
 from sql.catalog.descriptor import Table, View, is_foreign, is_materialized
+from sql.catalog.temporary import is_temporary_of
 from sql.catalog.type_names import resolve_type
 from sql.errors import (
     ActiveSqlTransaction,
@@ -382,7 +383,11 @@ async def _lock_relation(
 ) -> None:
     transaction = session.block.ensure_transaction(session.query_start)
     locks = session.node.transactions.table_locks
-    if await locks.take(transaction, relation.id, mode, waits=not nowait) is Taken.NOT:
+    is_private = is_temporary_of(relation, session.process_id)
+    taken = await locks.take(
+        transaction, relation.id, mode, waits=not nowait, is_private=is_private
+    )
+    if taken is Taken.NOT:
         raise LockNotAvailable(f'could not obtain lock on relation "{relation.name}"')
 
 

@@ -39,6 +39,7 @@ from nodedb.txn.sequences import sequence_key
 from nodedb.txn.table_locks import Taken
 from sql.catalog.descriptor import FIRST_USER_ID, Schema, Sequence
 from sql.catalog.large_objects import find_store
+from sql.catalog.temporary import is_temporary_of
 from sql.ddl.relabel import UTC_ZONES
 from sql.errors import ObjectInUse
 
@@ -319,8 +320,11 @@ class SessionDdlEnvironment:
         if is_own and locks.try_acquire(transaction, *claim):
             self._taken.add(claim)
             return
+        is_private = isinstance(claim.resource, int) and is_temporary_of(
+            self._seen.get(claim.resource), session.process_id
+        )
         taken = await manager.table_locks.take(
-            transaction, *claim, seen_index=self._seen.schema_version
+            transaction, *claim, seen_index=self._seen.schema_version, is_private=is_private
         )
         self._taken.add(claim)
         if taken is Taken.AFTER_OTHERS or self._has_changed(claim):

@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Any, Final
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.session.context.assignment import may_examine
 from nodedb.session.execution.preparing import plan_restored
-from nodedb.session.statements.admin.asking import of_clients_node
 from nodedb.session.statements.views.activity_rows import activity_rows
 from nodedb.session.statements.views.cluster_rows import SYSTEM_ROWS, view_rows
 from nodedb.session.statements.views.control_rows import CONTROL_VIEWS
@@ -30,6 +29,7 @@ from nodedb.session.statements.views.statement_rows import (
 from nodedb.session.statements.views.table_rows import OBJECT_VIEWS
 from nodedb.session.statements.views.tls_rows import tls_rows
 from nodedb.session.variables.settings import BY_NAME
+from nodedb.txn.liveness.calls import started
 from sql.errors import InsufficientPrivilege, SqlError
 from sql.types.array import ArrayValue
 
@@ -128,9 +128,11 @@ def _transaction_id(session: SessionContext) -> list[Row]:
     return [(session.block.ensure_transaction(session.query_start).id,)]
 
 
-@of_clients_node("notification usage")
-def _notification_usage(session: SessionContext) -> list[Row]:
-    return [(session.node.notifications.usage,)]
+async def _notification_usage(session: SessionContext) -> list[Row]:
+    hub = session.node.notifications
+    if hub.announcer is not None:
+        await session.interrupts.wait(started(hub.announcer.measure_backlogs()))
+    return [(min(hub.usage, 1.0),)]
 
 
 def _channels(session: SessionContext) -> list[Row]:

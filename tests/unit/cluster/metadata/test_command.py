@@ -6,6 +6,7 @@ import pytest
 from cluster.metadata.command import (
     BATCH_DEPTH_MAX,
     AbortChange,
+    Announce,
     Batch,
     BeginEpoch,
     BootstrapCluster,
@@ -16,6 +17,7 @@ from cluster.metadata.command import (
     CatalogFence,
     CaTrustChange,
     ChangeSlot,
+    CloseTicket,
     ClusterVersionBump,
     Command,
     CreateHome,
@@ -29,6 +31,7 @@ from cluster.metadata.command import (
     NodeJoin,
     NodeLeave,
     NodeUpdate,
+    OpenTicket,
     PromoteToActive,
     ReassignVshards,
     Recommission,
@@ -37,6 +40,7 @@ from cluster.metadata.command import (
     SetGroups,
     Setting,
     StartDecommission,
+    TicketNotifications,
     TimestampWindow,
     UnknownCommand,
     VshardRange,
@@ -101,6 +105,19 @@ GOLDEN: list[tuple[Command, str]] = [
     (ForgetDecisions((1, 300)), "0292199201cd012c"),
     (BeginEpoch(3, 2), "02931e0302"),
     (EndEpoch(9), "02921f09"),
+    (
+        Announce(
+            9,
+            2,
+            (
+                OpenTicket(1, 5, 7, ("c",)),
+                TicketNotifications(1, (("c", "p"),)),
+                CloseTicket(1, "committed", 8),
+            ),
+            (3, 4),
+        ),
+        "029527090293950101050791a1639302019192a163a170940301a9636f6d6d697474656408920304",
+    ),
     (CatalogChangeAt(b"x", 1, 2, 3, 4, 5, 6), "02983cc40178010203040506"),
     (AbortChange(7), "02923d07"),
     (CreateHome(9, 3, 7), "029464090307"),
@@ -121,7 +138,9 @@ def test_every_command_has_golden_bytes_and_a_tag_of_its_own() -> None:
     classes = Command.__args__  # type: ignore[attr-defined]
     assert {type(command) for command, _ in GOLDEN} == set(classes)
     tags = [cls.__struct_config__.tag for cls in classes]
-    assert sorted(tags) == [*range(1, 18), *range(22, 32), 60, 61, 90, 100], "18 to 21 are retired"
+    assert sorted(tags) == [*range(1, 18), *range(22, 32), 39, 60, 61, 90, 100], (
+        "18 to 21 are retired"
+    )
 
 
 def test_commands_written_by_version_1_are_still_decoded() -> None:

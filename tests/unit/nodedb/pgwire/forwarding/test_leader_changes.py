@@ -286,27 +286,11 @@ def test_a_slow_leader_is_not_a_silent_one(world: World, client: Client) -> None
     assert client.take() == ["T", "D ,1", "C SELECT 1", "Z I"]
 
 
-def test_notifications_go_on_at_the_next_leader(world: World, client: Client) -> None:
-    client.run("LISTEN c")
-    world.lose(1)
-    world.advance(2)
-    world.elect(3)
-    world.advance(1)
-    world.client(3).run("NOTIFY c, 'still here'")
-    assert client.take() == ["A c still here"]
-    world.elect(2)
-    world.client(2).run("NOTIFY c, 'at home'")
-    assert client.take() == ["A c at home"]
-    world.elect(3)
-    world.advance(1)
-    world.client(3).run("NOTIFY c, 'and away'")
-    assert client.take() == ["A c and away"]
-
-
 @pytest.mark.parametrize(
     ("text", "why"),
     [
         ("SELECT pg_advisory_lock(7)", "advisory locks"),
+        ("LISTEN c", "listens"),
         ("CREATE TEMPORARY TABLE tt (v int)", "temporary tables"),
         ("BEGIN; DECLARE k CURSOR WITH HOLD FOR SELECT * FROM t; COMMIT", "WITH HOLD"),
     ],

@@ -59,6 +59,13 @@ class FakeSession:
         self.channels: dict[str, None] = {}
         self.channels_version = 0
         self.woken = 0
+        self.ended_by: Exception | None = None
+
+    def note_hold(self) -> None:
+        """A standalone node needs no lease."""
+
+    def end(self, reason: Exception) -> None:
+        self.ended_by = reason
 
     def notify_front_end(self) -> None:
         self.woken += 1
@@ -196,3 +203,15 @@ def test_the_last_commit_of_a_session_that_has_ended_is_heard(world: World) -> N
     assert [payload for _, _, payload in world.first.notifications] == ["bye"]
     assert world.hub.channels(world.notifier) == []
     assert world.notifier.notifications == []
+
+
+def test_a_backlog_that_senders_elsewhere_have_overrun_costs_the_slowest_listener(
+    world: World,
+) -> None:
+    world.hub.announcer = SimpleNamespace()
+    for number in range(20):
+        assert world.second.ended_by is None
+        world.hub.deliver(1, 3, [("x", f"{number:09}")])
+        assert world.take(world.first) == 1
+    assert "may have been lost" in str(world.second.ended_by)
+    assert (world.first.ended_by, world.hub.usage) == (None, 0)

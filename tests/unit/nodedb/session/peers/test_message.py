@@ -43,7 +43,7 @@ GOLDEN: list[tuple[int, f.Header | None, bytes, str]] = [
         f.END,
         f.BatchEnd(3, "I", None, 4, 5, ""),
         b"C",
-        "45000000099703a149c00405a0c043",
+        "450000000a9803a149c00405a0c0c243",
     ),
     (
         f.BATCH,
@@ -156,3 +156,8 @@ def test_garbage() -> None:
         assert kind in f.KINDS, f"seed 4, chunk {number}"
     with pytest.raises(f.BadFrame):
         f.decode_prime(b"\x91\x01")
+
+
+def test_the_end_of_a_batch_from_an_earlier_release_reports_no_locks() -> None:
+    _, end, _ = f.decode_frame(bytes.fromhex("45000000099703a149c00405a0c043"))
+    assert end == f.BatchEnd(3, "I", None, 4, 5, "", None, holds_locks=False)

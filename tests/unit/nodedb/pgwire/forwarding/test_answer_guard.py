@@ -1,0 +1,151 @@
+"""A session with advisory locks or channels is answered only under the lease that protects them."""
+
+from collections.abc import Callable
+
+import pytest
+from forwarding_world import FLUSH, SYNC, Client, World, bind, execute, parse, query
+
+from nodedb.pgwire.answer_guard import LAPSE_SECONDS_MAX, AnswerGuard
+
+OUT_OF_REACH = "E FATAL 57P01 terminating connection because its node was out of reach"
+LEADER_LOST = "E FATAL 57P01 terminating connection because its leader was lost"
+HOLDINGS = [
+    "SELECT pg_advisory_lock(1)",
+    "SELECT pg_try_advisory_lock_shared(1, 2)",
+    "BEGIN; SELECT pg_advisory_xact_lock(1)",
+    "LISTEN c",
+]
+PINGS = {
+    "query": [query("SELECT 1")],
+    "empty": [query("")],
+    "error": [query("SELEC")],
+    "sync": [SYNC],
+    "flush": [parse("SELECT 1"), FLUSH],
+    "prepared": [bind(statement="p"), execute(), SYNC],
+    "pipeline": [query("SELECT 1"), query("SHOW search_path"), SYNC],
+}
+at_both = pytest.mark.parametrize("node", [1, 2], ids=["at the leader", "forwarded"])
+
+
+def set_lease(world: World, *, is_valid: bool) -> None:
+    """Have the leader's lease lapse or return, which ends no term."""
+    leadership = world.servers[0].leadership
+    if is_valid:
+        leadership.change(None, may_serve=True)
+        world.run()
+    else:
+        leadership.may_serve = False
+
+
+def holder(world: World, node: int, text: str) -> Client:
+    client = world.client(node)
+    client.send(parse("SELECT 1", "p"), SYNC)
+    client.run(text)
+    for _ in range(3):  # The fast path learns the packet.
+        client.send(*PINGS["prepared"])
+    return client
+
+
+@at_both
+@pytest.mark.parametrize("ping", PINGS)
+@pytest.mark.parametrize("text", HOLDINGS)
+def test_answers_wait_for_the_lease(world: World, node: int, text: str, ping: str) -> None:
+    twin = holder(world, node, text.replace("(1", "(9"))
+    expected = twin.send(*PINGS[ping])
+    assert expected
+    client = holder(world, node, text)
+    set_lease(world, is_valid=False)
+    assert client.send(*PINGS[ping]) == []
+    world.advance(1)
+    assert client.take() == []
+    set_lease(world, is_valid=True)
+    assert client.take() == expected
+
+
+def test_the_test_fails_without_the_guard(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(AnswerGuard, "_is_sure", lambda _: True)
+    with pytest.raises(AssertionError):
+        test_answers_wait_for_the_lease(world, 1, HOLDINGS[0], "sync")
+
+
+@at_both
+def test_a_statement_that_ends_after_the_lease_is_not_answered(world: World, node: int) -> None:
+    client = holder(world, node, HOLDINGS[0])
+    assert client.run("SELECT pg_sleep(1), pg_advisory_unlock_all()") == []
+    set_lease(world, is_valid=False)
+    world.advance(2)
+    assert client.take() == []
+    set_lease(world, is_valid=True)
+    assert client.take()[-1] == "Z I"
+
+
+def end_term(world: World, _client: Client) -> None:
+    world.node.transactions.end_epoch()
+    world.servers[0].leadership.change(None)
+    world.run()
+
+
+def wait_in_vain(world: World, client: Client) -> None:
+    world.advance(LAPSE_SECONDS_MAX - 1)
+    assert not client.is_closed
+    world.advance(2)
+
+
+@at_both
+@pytest.mark.parametrize("lose", [end_term, wait_in_vain])
+@pytest.mark.parametrize("is_idle", [True, False])
+@pytest.mark.parametrize("text", HOLDINGS[::2])
+def test_a_session_that_may_have_lost_its_locks_is_ended(
+    world: World, node: int, text: str, is_idle: bool, lose: Callable[[World, Client], None]
+) -> None:
+    client = holder(world, node, text)
+    set_lease(world, is_valid=False)
+    if not is_idle:
+        assert client.run("SELECT 1") == []
+    lose(world, client)
+    answers = client.take()
+    if node == 2 and "xact" in text and not is_idle:
+        assert [each[:13] for each in answers] == ["E ERROR 40001", "Z E"]
+    else:
+        assert answers in ([OUT_OF_REACH], [LEADER_LOST])
+        assert client.is_closed
+
+
+@at_both
+def test_a_commit_whose_answer_is_withheld_is_not_called_a_failure(world: World, node: int) -> None:
+    client = holder(world, node, HOLDINGS[0])
+    client.run("CREATE TABLE w (a text)")
+    assert client.run("INSERT INTO w SELECT pg_sleep(1)::text") == []
+    set_lease(world, is_valid=False)
+    world.advance(LAPSE_SECONDS_MAX + 1)
+    assert [each[:13] for each in client.take()] == ["E FATAL 40003"]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "SELECT pg_advisory_lock(1); SELECT pg_advisory_unlock(1)",
+        "SELECT pg_advisory_xact_lock(1)",
+        "BEGIN; SAVEPOINT s; SELECT pg_advisory_xact_lock(1); ROLLBACK TO s",
+        "LISTEN c; UNLISTEN c",
+    ],
+)
+def test_a_session_that_holds_nothing_is_not_guarded(world: World, text: str) -> None:
+    client = holder(world, 1, text)
+    assert client.connection.io is client
+    set_lease(world, is_valid=False)
+    world.advance(LAPSE_SECONDS_MAX + 1)
+    assert client.rows("SELECT 1") == ["1"]
+
+
+def test_a_gateway_ends_an_idle_holder_whose_leader_is_silent(world: World) -> None:
+    client = holder(world, 2, HOLDINGS[0])
+    world.servers[0].freeze()
+    world.advance(6)
+    assert client.take() == [LEADER_LOST]
+
+
+def test_a_transactions_lock_outlasts_the_sessions_lock_on_the_same_key(world: World) -> None:
+    client = holder(world, 1, HOLDINGS[0])
+    client.run("BEGIN; SELECT pg_advisory_xact_lock(1); SELECT pg_advisory_unlock(1)")
+    assert world.client(3).rows("SELECT pg_try_advisory_lock(1)") == ["f"]
