@@ -18,7 +18,7 @@ from psycopg.rows import dict_row
 from tests.doctor.practice import url
 from tests.lib.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
 from tests.lib.node_process import NodeProcess, run_to_end
-from tests.lib.tampering import change_text, opened_engine, remove_text
+from tests.lib.tampering import change_text, opened_engine, remove_text, spoil_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -89,6 +89,11 @@ def test_the_minority_is_replaced(tmp_path: Path) -> None:
         lead(cluster, second)
         assert query(second, "SELECT count(*), max(v) FROM t") == [(5000, "row 999.")]
 
+        # A wrong checksum in a row that nobody reads.
+        spoil_text(third, b"row 2500.")
+        lead(cluster, first)
+        assert findings(check(first, "WAIT")) == [("group 1", "repaired", ids[2])]
+
         # A changed definition, which the background finds.
         query(first, "COMMENT ON TABLE t IS 'as it should be'")
         wait_until_equal(first)
@@ -131,6 +136,20 @@ def test_nothing_is_replaced_without_a_majority(tmp_path: Path) -> None:
         ]
 
 
+@pytest.mark.slow
+def test_a_row_that_is_damaged_everywhere_points_to_the_backup(tmp_path: Path) -> None:
+    with running_cluster(tmp_path, 3, "--num-groups", "1") as cluster:
+        query(cluster.nodes[0], TABLE)
+        wait_until_equal(cluster.nodes[0])
+        for node in cluster.nodes:
+            spoil_text(node, b"row 2500.")
+        rows = check(cluster.nodes[0], "WAIT")
+        expected = [("group 1", "damaged", node_id) for node_id in sorted(cluster.node_ids())]
+        assert sorted(findings(rows)) == expected
+        assert "backup" in rows[2]["action"]
+        assert query(cluster.nodes[1], "SELECT v FROM t WHERE id = 2501") == [("row 2501.",)]
+
+
 def query_dicts(node: NodeProcess, text: str) -> list[dict[str, Any]]:
     with psycopg.connect(node.dsn(), row_factory=dict_row) as connection:
         return connection.execute(text).fetchall()
@@ -156,8 +175,8 @@ def busy_statements(chance: random.Random, group_count: int) -> Iterator[str]:
             )
         )
         if number % 12 == 2:
-            yield "TRUNCATE long; INSERT INTO long SELECT generate_series(1, 10)"
-            yield "INSERT INTO long SELECT generate_series(11, 40000)"
+            yield "TRUNCATE long"
+            yield "INSERT INTO long SELECT generate_series(1, 40000)"
         if group_count > 1 and number % 3 == 0:
             first, group_id = chance.randrange(900), chance.randint(1, group_count)
             yield f"ALTER CLUSTER MOVE VSHARDS {first} - {first + 100} TO GROUP {group_id}"
@@ -179,7 +198,7 @@ def test_healthy_replicas_never_differ(tmp_path: Path, group_count: int) -> None
                 CREATE INDEX ON {table} USING gin (tags);
                 CREATE INDEX ON {table} ((v % 10)) WHERE v > 100""",
             )
-        query(cluster.nodes[0], "CREATE TABLE long (id int PRIMARY KEY)")
+        query(cluster.nodes[0], "CREATE TABLE long (v int)")
         if group_count > 1:  # With a journal, nothing would be staged.
             query(cluster.nodes[0], "SELECT pg_create_logical_replication_slot('s', 'pgoutput')")
         is_over = threading.Event()

@@ -10,7 +10,7 @@ import pytest
 from tests.doctor.practice import url
 from tests.lib.cluster_process import query, wait_for
 from tests.lib.node_process import run_to_end, running
-from tests.lib.tampering import holders, opened_engine
+from tests.lib.tampering import holders, opened_engine, spoil_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -61,6 +61,7 @@ def test_wrong_entries_of_every_kind_of_index_are_found(own_node: NodeProcess) -
             if b"name1100." in key:
                 for other in b"name110x.", b"name110y.":
                     space.put(key.replace(b"name1100.", other), space.get(key) or b"")
+    query(own_node, "ALTER CLUSTER SET check_cpu_percent = 80")
     query(own_node, "ALTER CLUSTER SET check_interval = '200ms'")
     assert wait_for(lambda: query(own_node, WRONG), 60, "a background check") == [
         (
@@ -81,11 +82,9 @@ def test_wrong_entries_of_every_kind_of_index_are_found(own_node: NodeProcess) -
 
 def test_every_wrong_checksum_is_named(own_node: NodeProcess) -> None:
     query(own_node, "CREATE TABLE t AS SELECT 'row ' || i || '.' FROM generate_series(1, 3000) i")
-    assert own_node.stop() == 0
-    path = own_node.store / "data" / "data.mdb"
-    data = path.read_bytes()
-    path.write_bytes(data.replace(b"row 17.", b"row 16.").replace(b"row 2900.", b"row 2901."))
-    rows = [row for row in query(own_node.start(), "CHECK CLUSTER REPLICAS WAIT") if row[1] == 1]
+    for text in b"row 17.", b"row 2900.":
+        spoil_text(own_node, text)
+    rows = [row for row in query(own_node, "CHECK CLUSTER REPLICAS WAIT") if row[1] == 1]
     assert [row[3] for row in rows] == ["faulty", "damaged", "damaged"]
     assert 'is damaged in table public.t of database "nodedb", at key' in rows[1][4]
     assert "backup" in rows[1][5]

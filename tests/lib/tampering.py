@@ -1,4 +1,4 @@
-"""Changes a stopped node's rows behind Raft's back, with valid checksums: only a check finds it."""
+"""Changes a stopped node's rows behind Raft's back. All but ``spoil_text`` keep checksums valid."""
 
 from __future__ import annotations
 
@@ -50,3 +50,14 @@ def remove_text(engine: LmdbEngine, text: bytes) -> None:
     """Remove all rows and index entries that have a text."""
     for space, key in holders(engine, text):
         space.delete(key)
+
+
+def spoil_text(node: NodeProcess, text: bytes) -> None:
+    """Stop a node, flip a bit wherever its data file has a text, and start it again."""
+    node.close_connections()
+    assert node.stop() == 0
+    path = node.store / "data" / "data.mdb"
+    data = path.read_bytes()
+    assert text in data
+    path.write_bytes(data.replace(text, bytes((text[0] ^ 1,)) + text[1:]))
+    node.start()

@@ -10,6 +10,7 @@ from cluster.ids import VSHARD_COUNT
 from cluster.metadata.command import Setting
 from cluster.rebalance.free_space import StoreUse
 from nodedb.backup.status import BackupBoard
+from nodedb.derived.checks.findings import CheckFinding, CheckResult
 from nodedb.kv.group import DataGroup
 from nodedb.kv.metadata.state import MetadataState
 from nodedb.runtime.health.alerts import AlertTracker
@@ -63,6 +64,7 @@ def session(
         group=group, replicator=replicator, relocation_status=lambda: relocation
     )
     timers = SimulatedTimers()
+    failed_check = CheckResult(1, 1, 0, 0.5, 9, "", (CheckFinding("damaged", 2, ""),))
     node = SimpleNamespace(
         cluster=view,
         metadata=metadata,
@@ -77,6 +79,7 @@ def session(
         events=EventLog(timers, 1),
         alerts=AlertTracker(timers, 1),
         backups=BackupBoard(),
+        checker=SimpleNamespace(last_results=lambda: [failed_check]),
         all_sessions=list,
         history=History(1),
         vitals=lambda: Vitals(node_id=1, at_us=0),
