@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from sql.ast.deparse_names import quote_identifier
 from sql.catalog.catalog import BindableRelation, VirtualTable
 from sql.catalog.descriptor import (
     FIRST_USER_ID,
@@ -28,7 +29,7 @@ from sql.catalog.descriptor import (
 from sql.catalog.routines import Routine, UserCast, UserOperator
 from sql.catalog.snapshot import CatalogSnapshot
 from sql.errors import FeatureNotSupported, InvalidSchemaName
-from sql.types.catalog import INT8
+from sql.types.catalog import INT8, name_type, type_by_oid
 from sql.types.locales import PLAIN, Locale
 
 if TYPE_CHECKING:
@@ -183,7 +184,12 @@ class FixtureCatalog:
     def relation_in(self, schema_id: int, name: str) -> BindableRelation | None:
         if schema_id == PG_CATALOG_ID and name in self.virtual:
             return self.virtual[name]
-        return self.snapshot.relation(schema_id, name)
+        found = self.snapshot.relation(schema_id, name)
+        known = type_by_oid(found.id) if isinstance(found, (Table, View)) else None
+        if known is not None and known.kind == "c":
+            # A process has one registry of row types, and other tests' catalogs have the same OIDs.
+            name_type(known, name, quote_identifier(name))
+        return found
 
     def relation_by_id(self, relation_id: int) -> BindableRelation | None:
         found = self.snapshot.get(relation_id)
