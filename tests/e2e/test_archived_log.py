@@ -323,7 +323,11 @@ def test_the_log_is_for_superusers_and_checks_what_it_is_asked(archived: Archive
 
 
 @pytest.mark.slow
-def test_a_store_that_is_put_back_to_an_older_copy_begins_another_line(tmp_path: Path) -> None:
+@pytest.mark.parametrize("restart_count", [1, 3])
+def test_a_store_that_is_put_back_to_an_older_copy_begins_another_line(
+    tmp_path: Path, restart_count: int
+) -> None:
+    """Each restart takes the old line's timestamps further ahead of the clock, and of the copy."""
     with running(tmp_path / "store") as node:
         query(node, "CREATE TABLE t (id serial PRIMARY KEY, v text)")
         archived = Archived([node], tmp_path)
@@ -332,6 +336,10 @@ def test_a_store_that_is_put_back_to_an_older_copy_begins_another_line(tmp_path:
         node.stop()
         shutil.copytree(node.store, tmp_path / "copy")
         node.start()
+        for _ in range(restart_count - 1):
+            query(node, "UPDATE t SET v = v; CREATE TEMPORARY TABLE given ()")
+            node.stop()
+            node.start()
         archived.archiver.close()
         end = max(insert(archived, value) for value in "abc")
         node.stop()
@@ -339,7 +347,9 @@ def test_a_store_that_is_put_back_to_an_older_copy_begins_another_line(tmp_path:
         (tmp_path / "copy").rename(node.store)
         node.start()
         archived.archiver.close()
-        assert "its slot was lost" in archived.archiver.step().gap
+        status = archived.archiver.step()
+        assert "its slot was lost" in status.gap
+        assert status.since > end
         assert "behind a gap" in refusal(archived, "latest")
         assert values(archived, end) == ["a", "b", "c"]
         archived.archiver.close()

@@ -44,11 +44,17 @@ _WANTED: Final = frozenset((DELETED, UPDATED, INSERTED, FINISHED))
 
 
 class LogPlace(NamedTuple):
-    """The newest segment that an archive has: the commits in (start, end] of a line."""
+    """The newest segment that an archive has: the commits in (start, end] of a line.
+
+    ``is_given_here``: the cluster's oracle has come as far as ``end``. Otherwise a slot that is
+    moved there would skip commits. ``new_line_after`` is where another line may begin.
+    """
 
     line: str = ""
     start: int = 0
     end: int = 0
+    is_given_here: bool = True
+    new_line_after: int = 0
 
 
 def new_line() -> str:

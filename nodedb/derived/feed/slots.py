@@ -89,15 +89,22 @@ class Slots:
         interrupts: Interrupts,
         *,
         is_temporary: bool = False,
+        after: int = 0,
     ) -> ReplicationSlot:
-        """Make a slot. A snapshot at its ``confirmed`` has just what its feed will not send."""
+        """Make a slot. A snapshot at its ``confirmed`` has just what its feed will not send.
+
+        That timestamp is above ``after``, for which it waits if need be.
+        """
 
         async def consistent_point() -> int:
             version = self._metadata.cluster.slots_version
             while min(each.version for each in await self._source.states(interrupts)) < version:
                 await self._source.pause(interrupts, POLL_SECONDS)
                 self._holds.checked(self._holds.held[name])
-            return await self._source.horizon(interrupts)
+            while (point := await self._source.horizon(interrupts)) <= after:
+                await self._source.pause(interrupts, POLL_SECONDS)
+                self._holds.checked(self._holds.held[name])
+            return point
 
         slot = ReplicationSlot(name, database_id, plugin, is_temporary)
         return await self._make(slot, process_id, interrupts, consistent_point)
@@ -254,6 +261,9 @@ class Slots:
 
         A slot that is lost, or that cannot have led to that place, gives way to a new one, and
         that begins another line. Nobody holds such a slot: several may read it at once.
+
+        The new line begins behind the archive's end, because readers order lines by timestamps. A
+        store that was put back may give those of the old line again for some seconds.
         """
 
         def moved(slot: ReplicationSlot | None) -> ReplicationSlot | None:
@@ -264,7 +274,7 @@ class Slots:
             is_same = slot.plugin == place.line
             if slot.is_lost or (is_same and slot.confirmed < place.start):
                 return None
-            is_behind = is_same and slot.confirmed < place.end
+            is_behind = is_same and place.is_given_here and slot.confirmed < place.end
             return replace(slot, confirmed=place.end) if is_behind else slot
 
         known = self.find(name)
@@ -272,7 +282,7 @@ class Slots:
             await self.catch_up(interrupts)  # This process may only be behind.
         await self._holds.change(name, moved)
         slot = self.find(name) or await self.create(
-            name, ALL_DATABASES, new_line(), process_id, interrupts
+            name, ALL_DATABASES, new_line(), process_id, interrupts, after=place.new_line_after
         )
         if not slot.confirmed:
             raise slot_in_use(name, slot.process_id)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
+from cluster.metadata.oracle import LEAD_MS_MAX, pack_timestamp
 from cluster.metadata.oracle_starts import oracle_starts_of
 from nodedb.backup.log_stream import (
     LOG_FORMAT_VERSION,
@@ -68,8 +69,14 @@ async def send_log(session: SessionContext, statement: Copy) -> Result:
     session.block.ensure_transaction(session.query_start)
     session.block.note_other_effects()
     now = await take_boundary(session)
-    if place.end > max(now, session.node.metadata.timestamp_window):
-        place = LogPlace()  # Never given out here: a slot that is moved there would skip commits.
+    given = max(now, session.node.metadata.timestamp_window)
+    # The oracle soon passes an end that was only ahead of the clock. Nobody waits for a later one,
+    # nor while the disk is full: then the oracle stands still, and archiving is what frees space.
+    is_near = place.end <= given + pack_timestamp(LEAD_MS_MAX)
+    may_wait = is_near and not session.node.transactions.timestamps.is_disk_full
+    place = place._replace(
+        is_given_here=place.end <= given, new_line_after=place.end if may_wait else 0
+    )
     reading = await session.node.slots.follow_cluster(
         name, place, session.process_id, session.interrupts
     )
