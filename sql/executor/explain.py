@@ -86,26 +86,37 @@ def count_rows(context: ExecutionContext) -> None:
 
 async def explain_lines(plan: Any, options: ExplainOptions, context: ExecutionContext) -> list[str]:
     """Return EXPLAIN's output lines; with ``analyze`` the statement runs first."""
-    execution_us = 0
-    if options.analyze:
-        count_rows(context)
-        started = context.clock()
-        execution = plan.open(context)
-        try:
-            while await execution.next_batch():
-                await context.checkpoint()
-        finally:
-            execution.close()
-        execution_us = context.clock() - started
+    execution_us = await run_measured(plan, context) if options.analyze else 0
     return described_lines(plan, options, context, execution_us)
 
 
+async def run_measured(plan: Any, context: ExecutionContext) -> int:
+    """Run a plan for EXPLAIN ANALYZE, and return how many microseconds that took."""
+    count_rows(context)
+    started = context.clock()
+    execution = plan.open(context)
+    try:
+        while await execution.next_batch():
+            await context.checkpoint()
+    finally:
+        execution.close()
+    return context.clock() - started
+
+
 def described_lines(
-    plan: Any, options: ExplainOptions, context: ExecutionContext, execution_us: int
+    plan: Any,
+    options: ExplainOptions,
+    context: ExecutionContext,
+    execution_us: int,
+    more: Properties | None = None,
 ) -> list[str]:
-    """Return the lines of a plan; with ``analyze``, of one that has run and counted its rows."""
+    """Return the lines of a plan; with ``analyze``, of one that has run and counted its rows.
+
+    The formats for programs end with the properties in ``more``.
+    """
     if options.format != "text":
-        return WRITERS[options.format](_properties(plan, options, context, execution_us))
+        properties = _properties(plan, options, context, execution_us)
+        return WRITERS[options.format](properties | (more or {}))
     lines = tree_lines(plan, options, context)
     if options.summary:
         lines.append(f"Planning Time: {options.planning_us / 1000:.3f} ms")

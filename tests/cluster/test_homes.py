@@ -107,6 +107,16 @@ def test_new_homes_go_to_different_groups_and_are_shown(cluster):
         assert (route[:2], route[-1]) == (ranges[1][:2], "shown.b")
         plan = [line for (line,) in connection.execute("EXPLAIN VERBOSE TABLE b.t")]
         assert any(line.startswith(f"Home shown.b: vshard={route[0]} ") for line in plan), plan
+        shown = {
+            form: connection.execute(f"EXPLAIN (VERBOSE, FORMAT {form}) TABLE b.t").fetchone()[0]
+            for form in ("json", "yaml", "xml")
+        }
+        (home,) = shown["json"][0]["Homes"]
+        assert (home["Name"], home["Vshard"], home["Group"]) == ("shown.b", *route[:2])
+        assert f'Homes: \n    - Name: "shown.b"\n      Vshard: {route[0]}\n' in shown["yaml"]
+        assert "<Homes>\n      <Home>\n        <Name>shown.b</Name>" in shown["xml"]
+        (((analyzed,),),) = connection.execute("EXPLAIN (ANALYZE, FORMAT JSON) TABLE b.t")
+        assert {"Homes", "Round Trips"} <= analyzed.keys()
 
 
 def test_a_table_at_home_is_in_one_vshard_and_keeps_its_constraints(cluster):

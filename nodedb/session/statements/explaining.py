@@ -5,25 +5,18 @@ from __future__ import annotations
 import dataclasses
 from typing import TYPE_CHECKING, Any, Final
 
-from cluster.follower_read import Strong
-from cluster.metadata.oracle import physical_ms
-from nodedb.runtime.clock import sql_timestamp
 from nodedb.session.context.api import Result
 from nodedb.session.context.prepared import ExplainedFilling
 from nodedb.session.execution import admission, as_of, plan_log, preparing
-from nodedb.session.statements.admin.home_names import home_names
 from nodedb.session.statements.arguments import evaluate_arguments, explain_columns
 from nodedb.session.statements.ddl.ddl_statement import run_ddl
+from nodedb.session.statements.explained_places import place_lines, place_properties
 from sql.ast import utility as u
 from sql.ast.ddl import CreateTableAs
 from sql.errors import InvalidParameterValue, SqlSyntaxError
-from sql.executor.explain import ExplainOptions, count_rows, described_lines, explain_lines
-from sql.types.catalog import TIMESTAMPTZ
-from sql.types.io import text_output
+from sql.executor.explain import ExplainOptions, count_rows, described_lines, run_measured
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
-
     from nodedb.session.context.context import SessionContext
     from nodedb.session.context.prepared import Portal
     from nodedb.txn.traffic import Traffic
@@ -76,54 +69,6 @@ def _options(statement: u.Explain) -> ExplainOptions:
     return ExplainOptions(**{name: value for name, value in values.items() if name in known})
 
 
-def _replica_line(session: SessionContext) -> str:
-    """Tell whose rows were read, where that may differ from statement to statement."""
-    timestamp, node_id = session.block.read_timestamp, session.node.node_id
-    is_leader = bool(session.node.transactions.leader_term)
-    if timestamp:
-        at_us = sql_timestamp(physical_ms(timestamp) * 1000)
-        at = text_output(TIMESTAMPTZ, session.settings.format)(at_us)
-        role = "leader" if is_leader else "follower"
-        return f"Follower Read: as of {at}, on node {node_id} ({role})"
-    if session.settings.read_level == Strong():
-        return ""
-    return f"Follower Read: none, newest rows on node {node_id} (leader)"
-
-
-def _group_lines(
-    session: SessionContext, traffic: Mapping[int, Traffic], *, timing: bool
-) -> list[str]:
-    """Tell what the data groups were asked for, and on which nodes."""
-    leader_of = session.node.cluster.leader_of_group
-    lines = []
-    for group_id, asked in sorted(traffic.items()):
-        line = (
-            f"Data Group {group_id}: node={leader_of(group_id)}"
-            f" requests={asked.request_count} rows={asked.row_count} bytes={asked.byte_count}"
-        )
-        if asked.pushed:
-            line += f" pushed={','.join(sorted(asked.pushed))}"
-        if asked.group_count:
-            line += f" groups={asked.group_count}"
-        lines.append(f"{line} time={asked.seconds * 1000:.3f} ms" if timing else line)
-    return lines
-
-
-def _home_lines(session: SessionContext, relation_ids: Iterable[int]) -> list[str]:
-    """Tell where the homes of a plan's tables are, if the cluster has several data groups."""
-    node = session.node
-    tables = filter(None, map(session.catalog().snapshot.table, relation_ids))
-    homes = sorted({table.home for table in tables} - {0})
-    if not homes or not node.metadata.cluster.has_several_groups:
-        return []
-    names = home_names(node.metadata)
-    return [
-        f"Home {names[home]}: vshard={home} group={group_id}"
-        f" node={node.cluster.leader_of_group(group_id)}"
-        for home, group_id in zip(homes, map(node.cluster.group_of_vshard, homes), strict=True)
-    ]
-
-
 async def explain(session: SessionContext, statement: u.Explain, portal: Portal) -> Result:
     """Plan the statement, run it if ANALYZE asks so, and describe the plan."""
     options = _options(statement)
@@ -156,23 +101,18 @@ async def explain(session: SessionContext, statement: u.Explain, portal: Portal)
         types = prepared.parameter_types
         opened = plan_log.note_opened(session, suited, context, session.query_text, types)
         session.opened_plans += [opened] if opened is not None else []
+    execution_us: int | None = 0
     if options.analyze and isinstance(target, CreateTableAs):
-        lines = await _make_table(session, target, portal, options, (suited, context))
-    else:
-        lines = await explain_lines(suited, options, context)
-    if options.format != "text":
-        lines = ["\n".join(lines)]
-    elif options.analyze and (where := _replica_line(session)):
-        lines.append(where)
-    if options.format == "text" and (options.analyze or options.verbose):
-        lines += _home_lines(session, plan.bound.relations)
+        suited, context, execution_us = await _make_table(session, target, portal, suited, context)
+    elif options.analyze:
+        execution_us = await run_measured(suited, context)
     if participants is not None:
         participants.traffic = None
-        if options.format == "text":
-            lines += _group_lines(session, traffic, timing=options.timing)
-    counts_trips = not session.node.transactions.coordination.runs_sessions_at_leader
-    if options.analyze and options.summary and counts_trips and options.format == "text":
-        lines.append(f"Round Trips: {session.interrupts.round_trips}")
+    places = place_properties(session, options, plan.bound.relations, traffic)
+    lines = []
+    if execution_us is not None:
+        lines = described_lines(suited, options, context, execution_us, places)
+    lines = [*lines, *place_lines(places)] if options.format == "text" else ["\n".join(lines)]
     if options.analyze and session.block.transaction is not None:
         session.node.transactions.end_statement(session.block.transaction)
     return Result("EXPLAIN", explain_columns(statement), [(line,) for line in lines])
@@ -182,10 +122,13 @@ async def _make_table(
     session: SessionContext,
     statement: CreateTableAs,
     portal: Portal,
-    options: ExplainOptions,
-    unused: tuple[PhysicalPlan, ExecutionContext],
-) -> list[str]:
-    """Run CREATE TABLE AS, and describe the plan that filled the table; ``unused`` if none did."""
+    plan: PhysicalPlan,
+    context: ExecutionContext,
+) -> tuple[PhysicalPlan, ExecutionContext, int | None]:
+    """Run CREATE TABLE AS; returns the execution that filled the table, or else the given one.
+
+    The microseconds that it took come last. They are None if IF NOT EXISTS has found the table.
+    """
     before, started = session.explained, session.now()
     session.explained = filling = ExplainedFilling(portal, statement.query, session.nested)
     try:
@@ -194,7 +137,7 @@ async def _make_table(
         session.explained = before
     if filling.opened is None:
         if statement.with_data:
-            return []  # IF NOT EXISTS has found the table.
-        count_rows(unused[1])
-    plan, context = filling.opened or unused
-    return described_lines(plan, options, context, session.now() - started)
+            return plan, context, None
+        count_rows(context)
+    plan, context = filling.opened or (plan, context)
+    return plan, context, session.now() - started
