@@ -23,6 +23,9 @@ SEED = int(os.environ.get("NODEDB_FUZZ_SEED", "1"))
 SHORT_SECONDS = 3.0
 # Three of them: half an hour together.
 LONG_SECONDS = 600.0
+# The long run of SQL is cut into ranges of about a minute, which CI deals into different shares.
+SQL_CASE_COUNT = 25_000
+SQL_RANGE_CASES = 2500
 
 
 @pytest.fixture(scope="module")
@@ -92,8 +95,9 @@ def test_messages_for_long(target: Target) -> None:
 
 @pytest.mark.slow
 @pytest.mark.timeout(LONG_SECONDS * 2)
-def test_sql_for_long(node: NodeProcess, tmp_path: Path) -> None:
-    compare(node, tmp_path, Limits(seconds=LONG_SECONDS))
+@pytest.mark.parametrize("first", range(0, SQL_CASE_COUNT, SQL_RANGE_CASES))
+def test_sql_for_long(node: NodeProcess, tmp_path: Path, first: int) -> None:
+    compare(node, tmp_path, Limits(seconds=LONG_SECONDS / 3, count=SQL_RANGE_CASES), first=first)
 
 
 @pytest.mark.slow
@@ -104,12 +108,14 @@ def test_sql_by_forced_plans_for_long(tmp_path: Path, force: str) -> None:
         compare(node, tmp_path, Limits(seconds=LONG_SECONDS / len(FORCES)), force)
 
 
-def compare(node: NodeProcess, folder: Path, limits: Limits, force: str = "") -> None:
+def compare(
+    node: NodeProcess, folder: Path, limits: Limits, force: str = "", first: int = 0
+) -> None:
     """Compare with PostgreSQL; the assertion shows the findings file."""
     if why := why_no_postgres():
         pytest.skip(why)
     with postgres_server() as postgres:
-        report = run_sql(node.dsn(), postgres, SEED, limits, force=force)
+        report = run_sql(node.dsn(), postgres, SEED, limits, force=force, first=first)
     report.write(folder / "findings.md")
     assert not report.found, (folder / "findings.md").read_text(encoding="utf-8")
     assert report.accepted * 2 > report.done, "the grammar makes mostly what PostgreSQL refuses"
