@@ -61,6 +61,11 @@ class Services:
         return self._session.process_id
 
     @property
+    def query_text(self) -> str:
+        """What the client has sent, which may be several statements."""
+        return self._session.query_text
+
+    @property
     def user_name(self) -> str:
         """Name of the current role."""
         role = self._session.node.metadata.catalog.role_by_id(self._session.user_id)

@@ -100,6 +100,10 @@ class SessionServices(Protocol):
         """The backend's process id."""
 
     @property
+    def query_text(self) -> str:
+        """What the client has sent, which may be several statements."""
+
+    @property
     def user_name(self) -> str:
         """Name of the current role."""
 

@@ -125,6 +125,11 @@ def _backend_pid(context: ExecutionContext) -> int:
     return context.session.process_id
 
 
+@implements("current_query()", context=True)
+def _current_query(context: ExecutionContext) -> str:
+    return context.session.query_text
+
+
 @implements("inet_client_addr()", context=True)
 def _client_address(context: ExecutionContext) -> bytes | None:
     return socket_inet(context.session.client_address)
