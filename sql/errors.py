@@ -31,6 +31,8 @@ class SqlError(Exception):
     internal_position = 0
     has_call_stack = False
     """``where`` names the programs that were running."""
+    rows_before: tuple[object, list[Any]] | None = None
+    """What a stage has made before it, while it leaves the stage (``sql.executor.row_errors``)."""
 
     def __init__(
         self,

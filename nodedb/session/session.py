@@ -32,6 +32,7 @@ from nodedb.session.context.long_parameters import decode_long
 from nodedb.session.context.portals import rewind
 from nodedb.session.context.prepared import ParsedSimple, Portal, PreparedStatement, declared_types
 from nodedb.session.execution import admission, constraints, cursors, preparing, restart
+from nodedb.session.execution.result_shape import as_analyzed
 from nodedb.session.fast_path import waiting
 from nodedb.session.function_calls import prepare_call
 from nodedb.session.plans.plan_cache import is_dml
@@ -410,6 +411,8 @@ class Session:
         columns = columns_of(session, prepared)
         if columns is not None:
             self._block.check_usable()
+            if prepared.plan is not None:
+                columns = as_analyzed(columns, prepared.plan.bound)
         return StatementDescription(prepared.parameter_types, columns)
 
     def _portal(self, name: str) -> Portal:

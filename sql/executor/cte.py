@@ -55,18 +55,26 @@ class CteDefinitionPlan:
 class CteState:
     """Rows of one definition in this execution, and where more come from."""
 
-    __slots__ = ("_finished", "_operator", "rows")
+    __slots__ = ("_error", "_finished", "_operator", "rows")
 
     def __init__(self, operator: RunningNode, rows: SpooledRows) -> None:
         self._operator = operator
         self._finished = False
+        self._error: SqlError | None = None
+        """Every reader gets it: the first one may end without raising it."""
         self.rows = rows
 
     async def extend(self) -> bool:
         """Read one more batch; False at the end."""
         if self._finished:
             return False
-        batch = await self._operator.next_batch()
+        if self._error is not None:
+            raise self._error
+        try:
+            batch = await self._operator.next_batch()
+        except SqlError as error:
+            self._error = error
+            raise
         if not batch:
             self._finished = True
             return False

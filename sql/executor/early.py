@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from sql.errors import SqlError
 from sql.executor.node import BATCH_ROWS, Batches, RunningNode, row_bytes
+from sql.executor.row_errors import ROW_ERROR_CLASSES
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -73,7 +74,7 @@ async def gathered(operator: RunningNode, on_last: Callable[[], None]) -> Batche
                 batch = await operator.next_batch()
             except SqlError as error:
                 # The rows before a faulty one may have a fault of their own.
-                if rows and error.sqlstate.startswith(("21", "22", "23")):
+                if rows and error.sqlstate.startswith(ROW_ERROR_CLASSES):
                     yield rows
                 raise
             if not batch:

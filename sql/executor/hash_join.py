@@ -46,8 +46,6 @@ class HashJoinNode(JoinNode):
 
     method = "Hash"
     narrowing: Narrowing | None = None
-    reads_left_first = False
-    """The left side is the cheaper one, and without rows of it no table is built."""
 
     def __init__(
         self,

@@ -1,8 +1,8 @@
 """Joins: hash, nested loop, dependent (LATERAL) and index joins, for every kind of join.
 
 The loops are generated (``sql.planner.loops``): a probe is a generator over a batch of left
-rows. The right side is read completely before the first left row, except by index and dependent
-joins.
+rows. The right side is read completely before the first row is joined, except by index and
+dependent joins.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ from itertools import chain
 from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
+from sql.errors import SqlError
 from sql.executor.lanes import Lanes
 from sql.executor.node import (
     BATCH_ROWS,
@@ -23,8 +24,10 @@ from sql.executor.node import (
     RowMeter,
     RunningNode,
     chunks,
+    few_rows_of,
     read_all,
 )
+from sql.executor.row_errors import can_wait
 from sql.executor.scan_counts import by_index
 from sql.executor.store import OverBudget
 from sql.executor.subqueries_ahead import SubqueriesAhead
@@ -74,6 +77,8 @@ class JoinNode(PlanNode):
     """What the joins share: running the probe over batches of left rows."""
 
     method = "Nested Loop"
+    reads_left_first = False
+    """Without left rows the right side is not read, and so cannot fail."""
 
     def __init__(
         self, layout: Sequence[int], left: PlanNode, right: PlanNode, kind: str, probe: LoopCode
@@ -127,17 +132,24 @@ class NestedLoopNode(JoinNode):
         matched: set[int] = set()
         right_rows: list[Row] = []
         left: RunningNode | None = None
-        right = self.children[1].open(context)
+        right: RunningNode | None = None
+        first: list[Row] = []
         try:
+            if self.reads_left_first:
+                left = self.children[0].open(context)
+                if not (first := await left.next_batch()):
+                    return
+            right = self.children[1].open(context)
             while rows := await right.next_batch():
                 meter.add(rows)
                 right_rows += rows
                 await context.checkpoint()
             if not right_rows and self.kind in {"inner", "semi", "right"}:
                 return
-            left = self.children[0].open(context)
+            left = left or self.children[0].open(context)
             step = max(1, 65_536 // (len(right_rows) + 1))
-            while rows := await left.next_batch():
+            while rows := first or await left.next_batch():
+                first = []
                 for start in range(0, len(rows), step):
                     part = rows[start : start + step]
                     async for batch in self.probed(part, context, right_rows, matched):
@@ -149,7 +161,8 @@ class NestedLoopNode(JoinNode):
                         yield batch
                     await context.checkpoint()
         finally:
-            right.close()
+            if right is not None:
+                right.close()
             if left is not None:
                 left.close()
             meter.release()
@@ -194,9 +207,11 @@ class DependentJoinNode(JoinNode):
         state = context.store.lanes if self.has_lanes else None
         lanes = state and Lanes(context, state, BATCH_ROWS if self.is_drained else _INDEX_KEYS)
         ahead: list[list[Row]] = []
+        matches: list[list[Row]] = []
+        """The right rows of the left rows from ``start`` on, which are yet to be joined."""
+        start = 0
         try:
             while rows := await left.next_batch():
-                matches: list[list[Row]] = []
                 start, pairs = 0, 0
                 for end, row in enumerate(rows, 1):
                     for column_id, at in self._parameters:
@@ -208,7 +223,7 @@ class DependentJoinNode(JoinNode):
                         found: list[Row] | None = ahead.pop()
                         assert found is not None
                         meter.add(found)
-                    elif not asks_for_few or (found := right.few_rows(context)) is None:
+                    elif not asks_for_few or (found := few_rows_of(right, context)) is None:
                         found = (
                             _TOO_MANY if self._streams else await read_all(right, context, meter)
                         )
@@ -224,25 +239,31 @@ class DependentJoinNode(JoinNode):
                                 meter.add(more)
                                 found += more
                                 if pairs + len(found) >= self._pairs_max:
-                                    part, matches = rows[start:end], [*matches, found]
-                                    async for batch in self.probed(
-                                        part, context, matches, no_matches
-                                    ):
-                                        yield batch
+                                    part, due = rows[start:end], [*matches, found]
                                     matches, found, start, pairs = [], [], end - 1, 0
+                                    async for batch in self.probed(part, context, due, no_matches):
+                                        yield batch
                                     meter.release()
                                     self._set_slots(row, context)  # Nodes above set them too.
                                 await context.checkpoint()
                         finally:
                             operator.close()
-                    matches.append(found)
+                            matches.append(found)
+                    else:
+                        matches.append(found)
                     pairs += len(found)
                     if end == len(rows) or pairs >= self._pairs_max:
-                        part = rows[start:end]
-                        async for batch in self.probed(part, context, matches, no_matches):
-                            yield batch
+                        part, due = rows[start:end], matches
                         matches, start, pairs = [], end, 0
+                        async for batch in self.probed(part, context, due, no_matches):
+                            yield batch
                         meter.release()
+        except SqlError as error:
+            if matches and can_wait(error):
+                part = rows[start : start + len(matches)]
+                async for batch in self.probed(part, context, matches, no_matches):
+                    yield batch
+            raise
         finally:
             left.close()
             meter.release()
@@ -369,16 +390,23 @@ class IndexJoinNode(JoinNode):
             while batch := await left.next_batch():
                 while batch:
                     rows = batch[:step]
-                    keys = self._keys.call(rows, context)
-                    if self._keys.is_async:
-                        keys = await keys
                     try:
+                        keys = self._keys.call(rows, context)
+                        if self._keys.is_async:
+                            keys = await keys
                         found = await self._finder.fetch(keys, context, meter)
+                        found = await self._staged(found, context)
                     except OverBudget:
                         step = step_max = self._step
                         continue
+                    except SqlError as error:
+                        if len(rows) == 1 or not can_wait(error):
+                            raise
+                        # The rows before the faulty one go first.
+                        step = step_max = len(rows) // 2
+                        meter.release()
+                        continue
                     batch, step = batch[step:], step_max
-                    found = await self._staged(found, context)
                     matches = [found.get(key, ()) for key in keys]
                     async for joined in self.probed(rows, context, matches, no_matches):
                         yield joined

@@ -18,6 +18,9 @@ from collections.abc import AsyncGenerator, Callable, Sequence
 from sys import getsizeof
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
+from sql.errors import SqlError
+from sql.executor.row_errors import can_wait, detach_rows
+
 if TYPE_CHECKING:
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
@@ -44,10 +47,11 @@ HASH_ENTRY_BYTES: Final = 80
 class RunningNode:
     """A node being executed."""
 
-    __slots__ = ("_batches",)
+    __slots__ = ("_batches", "_stage_mark")
 
-    def __init__(self, batches: Batches) -> None:
+    def __init__(self, batches: Batches, stage_mark: object = None) -> None:
         self._batches = batches
+        self._stage_mark = stage_mark
 
     async def next_batch(self) -> list[Row]:
         """Return the next rows, [] at the end."""
@@ -55,10 +59,21 @@ class RunningNode:
             return await self._batches.__anext__()
         except StopAsyncIteration:
             return []
+        except SqlError as error:
+            if not (rows := detach_rows(error, self._stage_mark)):
+                raise
+            self._batches = _raising(error)
+            return rows
 
     def close(self) -> None:
         """Release what the operator holds; idempotent."""
         close_generator(self._batches)
+
+
+async def _raising(error: SqlError) -> Batches:
+    for batch in chunks([]):
+        yield batch
+    raise error
 
 
 class MeasuredOperator(RunningNode):
@@ -66,8 +81,10 @@ class MeasuredOperator(RunningNode):
 
     __slots__ = ("_clock", "_measure")
 
-    def __init__(self, batches: Batches, measure: Measure, clock: Callable[[], int]) -> None:
-        super().__init__(batches)
+    def __init__(
+        self, batches: Batches, stage_mark: object, measure: Measure, clock: Callable[[], int]
+    ) -> None:
+        super().__init__(batches, stage_mark)
         self._measure = measure
         self._clock = clock
 
@@ -125,6 +142,8 @@ class PlanNode:
     name: ClassVar[str] = "Result"
     is_drained = False
     """All its rows will be read (``sql.planner.draining``), so it may fetch many at once."""
+    stage_mark: object = None
+    """What its stage attaches to an error together with its rows (``sql.executor.row_errors``)."""
 
     def __init__(self, layout: Sequence[int], children: Sequence[PlanNode] = ()) -> None:
         self.layout = tuple(layout)
@@ -151,10 +170,10 @@ class PlanNode:
         """Start an execution."""
         measures = context.cache.get(INSTRUMENTATION)
         if measures is None:
-            return RunningNode(self.run(context))
+            return RunningNode(self.run(context), self.stage_mark)
         measure = measures.setdefault(id(self), Measure())
         measure.loops += 1
-        return MeasuredOperator(self.run(context), measure, context.clock)
+        return MeasuredOperator(self.run(context), self.stage_mark, measure, context.clock)
 
     def few_rows(
         self,
@@ -191,6 +210,18 @@ def close_generator(batches: AsyncGenerator[Any, None]) -> None:
     except (StopIteration, StopAsyncIteration):
         return
     raise AssertionError("an operator awaited while closing")
+
+
+def few_rows_of(
+    node: PlanNode, context: ExecutionContext, wanted: int | None = None
+) -> list[Row] | None:
+    """Return ``node.few_rows``; None if a row fails, for only ``run`` keeps its error in place."""
+    try:
+        return node.few_rows(context, wanted)
+    except SqlError as error:
+        if not can_wait(error):
+            raise
+        return None
 
 
 async def read_all(node: PlanNode, context: ExecutionContext, meter: RowMeter) -> list[Row]:

@@ -95,7 +95,7 @@ def paced(node: PlanNode, pace: Pace) -> PlanNode:
     top = PacedNode(result, pace)
     if isinstance(result, StagedNode) and result.stage is not None:
         top.set_stage(result.stage, is_async=result.stage_is_async, filters=result.filters)
-        result.stage = None
+        top.stage_mark, result.stage = result.stage_mark, None
     return top
 
 

@@ -16,7 +16,7 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, TypeGuard
 
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
-from sql.errors import DatatypeMismatch
+from sql.errors import DatatypeMismatch, SqlError
 from sql.executor.node import (
     BATCH_ROWS,
     FEW_ROWS,
@@ -29,6 +29,7 @@ from sql.executor.node import (
     chunks,
     row_bytes,
 )
+from sql.executor.row_errors import can_wait
 from sql.executor.scan_counts import INDEX_ENTRIES, Scanned, by_index, whole_table
 from sql.executor.store import ColumnUse, OrderedSpans
 from sql.executor.subqueries_ahead import SubqueriesAhead
@@ -637,7 +638,12 @@ class ProjectSetNode(StagedNode):
             while rows := await operator.next_batch():
                 out: list[Row] = []
                 for row in rows:
-                    iterators = [await call.start(context, row) for call in self.calls]
+                    try:
+                        iterators = [await call.start(context, row) for call in self.calls]
+                    except SqlError as error:
+                        if out and can_wait(error) and (out := await self.staged(out, context)):
+                            yield out
+                        raise
                     while (more := lockstep(iterators, widths)) is not None:
                         out.append(row + more)
                         if len(out) >= self.batch_rows:

@@ -18,6 +18,8 @@ from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
+from sql.errors import SqlError
+from sql.executor.row_errors import attach_rows
 from sql.planner import runtime
 from sql.planner.draws import drawn_sequences, may_interfere
 from sql.planner.parameter_lists import ParameterList, parameter_list
@@ -690,10 +692,12 @@ def batch_function(
     layout: Sequence[int],
     plan_subquery: SubPlanner | None,
     non_null: frozenset[int] = frozenset(),
+    stage_mark: object = None,
 ) -> Compiled:
     """Compile ``f(rows, context) -> list``.
 
-    Rows that satisfy all conditions, projected if expressions are given.
+    Rows that satisfy all conditions, projected if expressions are given. With ``stage_mark`` an
+    error carries the rows that were made before it.
     """
     writer = Writer(plan_subquery, non_null, positions(layout))
     simple = _itemgetter_source(writer, conditions, expressions)
@@ -714,9 +718,15 @@ def batch_function(
         drawing = writer.block(
             f"with context.session.drawing({writer.constant(drawn)}, len(rows)):"
         )
-    with drawing, writer.block("for r in rows:"):
+    trying = nullcontext() if stage_mark is None else writer.block("try:")
+    with trying, drawing, writer.block("for r in rows:"):
         writer.guard_all(conditions, "continue")
         writer.line(f"append({'r' if expressions is None else writer.emit_tuple(expressions)})")
+    if stage_mark is not None:
+        with writer.block(f"except {writer.constant(SqlError)} as error:"):
+            attach, mark = writer.constant(attach_rows), writer.constant(stage_mark)
+            writer.line(f"{attach}(error, {mark}, out)")
+            writer.line("raise")
     writer.line("return out")
     return seal(writer, "process(rows, context)")
 

@@ -14,6 +14,7 @@ from sql.binder import bound as b
 from sql.binder.strictness import refused_nulls
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.errors import FeatureNotSupported
+from sql.executor.cte import CteScanNode
 from sql.executor.hash_join import HashJoinNode, JoinKeys
 from sql.executor.join import (
     DependentJoinNode,
@@ -26,6 +27,7 @@ from sql.executor.join import (
 from sql.executor.scan import TableScanNode, VirtualScanNode
 from sql.planner import estimate as est
 from sql.planner.effects import may_run_ahead, reads_tables
+from sql.planner.emptiness import empty_node, joins_nothing
 from sql.planner.foreign import plan_narrowing
 from sql.planner.hierarchy_joins import plan_looked_up
 from sql.planner.implied import implied_equalities
@@ -407,6 +409,9 @@ def join_nodes(
     output = [c for c in left.layout if c in needed or semi]
     if not semi:
         output += [c for c in right.layout if c in needed]
+    if joins_nothing(kind, left, right, conditions):
+        planner.nodes += (left, right)
+        return planner.sealed(empty_node(output))
     rows = _join_rows(planner, kind, left, right, conditions)
     node: PlanNode
     if planner.searchable and not keys and not depends_on and kind not in {"full", "right"}:
@@ -557,16 +562,13 @@ def _hash_or_loop(
             make_keys=cache(partial(_join_keys, keys, left.layout, right.layout)),
         )
         node.narrowing = plan_narrowing(planner, kind, (left, right), keys, conditions)
-        node.reads_left_first = (
-            kind in {"left", "semi", "anti"}
-            and node.narrowing is None
-            and left.total_cost < right.total_cost
-        )
+        node.reads_left_first = node.narrowing is None and _reads_left_first(kind, left, right)
         node.details.append(("Hash Cond", conditions))
         node.startup_cost = right.total_cost + right.rows * est.CPU_TUPLE
         node.total_cost = node.startup_cost + left.total_cost + left.rows * est.CPU_TUPLE
     else:
         node = NestedLoopNode(output, left, right, kind, code(probe), unmatched)
+        node.reads_left_first = _reads_left_first(kind, left, right)
         pairs = left.rows * right.rows
         node.startup_cost = right.total_cost
         node.total_cost = left.total_cost + right.total_cost + pairs * est.CPU_OPERATOR
@@ -575,6 +577,16 @@ def _hash_or_loop(
         node.order = left.order
         planner.constants[id(node)] = planner.constants.get(id(left), frozenset())
     return node
+
+
+def _reads_left_first(kind: JoinKind, left: PlanNode, right: PlanNode) -> bool:
+    """Tell whether a join asks for left rows before it reads the right side, as PostgreSQL does.
+
+    Where an empty right side would spare the left one, that is done only if the left one is cheap.
+    """
+    if kind == "semi":
+        return left.total_cost < right.total_cost
+    return kind in {"left", "anti"} or (kind == "inner" and type(left) is CteScanNode)
 
 
 def _join_keys(

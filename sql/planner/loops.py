@@ -14,7 +14,9 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, Literal
 
 from sql.binder import bound as b
+from sql.errors import SqlError
 from sql.executor.node import BATCH_ROWS
+from sql.executor.row_errors import can_wait
 from sql.planner.codegen import Writer, positions
 from sql.planner.writer import Compiled, SubPlanner, Value, seal
 from sql.types.base import SqlType
@@ -150,7 +152,7 @@ def probe_function(shape: JoinShape, plan_subquery: SubPlanner | None) -> Compil
     if shape.keys:
         writer.line("get = table.get")
     header = "for l, m in zip(rows, table):" if shape.paired else "for l in rows:"
-    with writer.block(header):
+    with writer.block("try:"), writer.block(header):
         matches = "m" if shape.keys or shape.paired else "table"
         if shape.keys:
             values = key_codes(writer, [(k.left, k.type) for k in shape.keys])
@@ -159,6 +161,9 @@ def probe_function(shape: JoinShape, plan_subquery: SubPlanner | None) -> Compil
             writer.line(f"m = () if {nulls} else {look}" if nulls else f"m = {look}")
         _write_matches(writer, shape, matches)
         _write_yield(writer, f"len(out) >= {BATCH_ROWS:d}")
+    with writer.block(f"except {writer.constant(SqlError)} as error:"):
+        writer.line(f"if out and {writer.constant(can_wait)}(error): yield out")
+        writer.line("raise")
     writer.line("if out: yield out")
     return seal(writer, "probe(rows, context, table, matched)")
 

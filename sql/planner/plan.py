@@ -23,7 +23,6 @@ from sql.executor.node import OrderKey, PlanNode
 from sql.executor.ordering import SortSpec
 from sql.executor.presorted import IncrementalSortNode
 from sql.executor.scan import (
-    EmptyNode,
     OneRowNode,
     OneTimeFilterNode,
     StagedNode,
@@ -44,6 +43,7 @@ from sql.planner.codegen import (
 from sql.planner.collated import column_of, plain_column
 from sql.planner.draining import mark_drained
 from sql.planner.effects import CallRules
+from sql.planner.emptiness import empty_node, is_never_true
 from sql.planner.loops import key_rows_function
 from sql.planner.portable import ScanPushdown
 from sql.planner.subplan import SubPlan
@@ -278,12 +278,14 @@ class Planner:
                 stage.expressions = None
             if stage.expressions is None and not stage.conditions:
                 continue
+            stage.node.stage_mark = object()
             compiled = batch_function(
                 stage.conditions,
                 stage.expressions,
                 stage.layout,
                 self.plan_subquery,
                 self.non_null.get(id(stage.node), frozenset()),
+                stage.node.stage_mark,
             )
             call = compiled.call
             if compiled.is_async:
@@ -374,11 +376,8 @@ class Planner:
 
     def filter_once(self, node: PlanNode, conditions: list[Any]) -> PlanNode:
         """Evaluate conditions without columns once."""
-        if any(isinstance(c, b.Const) and c.value is not True for c in conditions):
-            empty: PlanNode = EmptyNode(node.layout)
-            empty.rows = 0.0
-            empty.details.append(("One-Time Filter", [b.Const(False, conditions[0].type)]))  # noqa: FBT003
-            return empty
+        if is_never_true(conditions):
+            return empty_node(node.layout)
         conditions = [c for c in conditions if not isinstance(c, b.Const)]
         if not conditions:
             return node

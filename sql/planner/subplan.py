@@ -19,6 +19,7 @@ from sql.executor.node import (
     SLOTS,
     SYNCHRONOUS_CALLS_MAX,
     RowMeter,
+    few_rows_of,
     read_all,
     row_bytes,
 )
@@ -177,7 +178,7 @@ class SubPlan:
         context.synchronous_calls += 1
         if context.synchronous_calls > SYNCHRONOUS_CALLS_MAX or INSTRUMENTATION in context.cache:
             return MISSING
-        rows = self.node.few_rows(context, _WANTED.get(self.kind))
+        rows = few_rows_of(self.node, context, _WANTED.get(self.kind))
         return MISSING if rows is None else self._value_of_rows(rows, context)
 
     def _value_of_rows(self, rows: list[Row], context: ExecutionContext) -> Any:

@@ -31,6 +31,7 @@ from sql.catalog.snapshot import CatalogSnapshot
 from sql.errors import AdminShutdown, NoActiveSqlTransaction, QueryCanceled, ReadOnlySqlTransaction
 from sql.executor.foreign_keys import DEFERRED
 from sql.functions.context import ExecutionContext, MemoryBudget
+from sql.planner.emptiness import executed_typmods
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -434,9 +435,10 @@ class SessionContext:
         The same object each time, so the front end can keep its encoder.
         """
         if plan.columns is None and (plan.bound.kind == "select" or plan.bound.has_returning):
+            typmods = executed_typmods(plan.bound, lambda: self.make_context((), None))
             plan.columns = tuple(
-                ResultColumn(c.name, c.type, c.typmod, c.table_oid, c.column_number)
-                for c in plan.bound.columns
+                ResultColumn(c.name, c.type, typmod, c.table_oid, c.column_number)
+                for c, typmod in zip(plan.bound.columns, typmods, strict=True)
             )
         return plan.columns
 

@@ -12,6 +12,7 @@ if TYPE_CHECKING:
 
     from nodedb.session.context.api import Result, ResultColumn
     from nodedb.session.context.prepared import Portal
+    from sql.binder.bound import BoundStatement
 
 
 def check_columns(portal: Portal, result: Result) -> None:
@@ -29,6 +30,19 @@ def check_columns(portal: Portal, result: Result) -> None:
 def has_same_shape(old: Sequence[ResultColumn], new: Sequence[ResultColumn]) -> bool:
     """Tell whether a client that was told of the old columns can read rows of the new ones."""
     return [(c.name, c.type) for c in old] == [(c.name, c.type) for c in new]
+
+
+def as_analyzed(
+    columns: tuple[ResultColumn, ...], bound: BoundStatement
+) -> tuple[ResultColumn, ...]:
+    """Return columns as Describe shows them for a statement: with the binder's modifiers.
+
+    Those of a portal may be narrower (``sql.planner.emptiness``).
+    """
+    pairs = list(zip(columns, bound.columns, strict=True))
+    if all(shown.typmod == analyzed.typmod for shown, analyzed in pairs):
+        return columns
+    return tuple(shown._replace(typmod=analyzed.typmod) for shown, analyzed in pairs)
 
 
 def shape_of(columns: Sequence[ResultColumn]) -> int:

@@ -51,9 +51,9 @@ def test_a_fault_comes_with_its_row(runner: Runner, text: str) -> None:
     assert rows_before_the_fault(runner, text) == 5
 
 
-def test_no_row_beyond_those_wanted_is_computed(runner: Runner) -> None:
-    assert rows_before_the_fault(runner, "select 1 / (id - 6) from n", rows=5) == 5
-    assert rows_before_the_fault(runner, "select 1 / (id - 6) from n", rows=4) == 4
+@pytest.mark.parametrize("rows", [4, 5, 100])
+def test_all_rows_before_a_fault_come_at_any_pace(runner: Runner, rows: int) -> None:
+    assert rows_before_the_fault(runner, "select 1 / (id - 6) from n", rows=rows) == 5
 
 
 def test_the_pace_may_change(runner: Runner) -> None:
