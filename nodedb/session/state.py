@@ -25,7 +25,12 @@ import msgspec
 from cluster.follower_read import Strong
 from nodedb.runtime.waiter import Interrupts
 from nodedb.session.context import roles
-from nodedb.session.context.prepared import PreparedNames, PreparedStatement, declared_type
+from nodedb.session.context.prepared import (
+    LiteralSettings,
+    PreparedNames,
+    PreparedStatement,
+    declared_type,
+)
 from nodedb.session.execution.preparing import PARAMETRIZED
 from nodedb.session.execution.result_shape import shape_of
 from nodedb.session.peers.message import (
@@ -218,6 +223,7 @@ def without_texts(state: SessionState | None) -> SessionState | None:
             prepared_at=each.prepared_at,
             checksum=checksum_of(each.text, each.parameter_oids),
             shape=each.shape,
+            literal_settings=each.literal_settings,
         )
         for each in state.prepared
     )
@@ -235,7 +241,9 @@ def _prepared_state(prepared: PreparedStatement) -> PreparedState:
     if prepared.name and prepared.plan is not None and prepared.columns is not None:
         shape = shape_of(prepared.columns)
     return PreparedState(
-        prepared.name, prepared.text, oids, prepared.from_sql, prepared.prepared_at, shape=shape
+        *(prepared.name, prepared.text, oids, prepared.from_sql, prepared.prepared_at),
+        shape=shape,
+        literal_settings=prepared.literal_settings,
     )
 
 
@@ -254,6 +262,8 @@ def _restored(
     types = tuple(declared_type(oid) for oid in oids)
     prepared = PreparedStatement(state.name, text, statement, types)
     prepared.from_sql, prepared.shape = state.is_sql, state.shape
+    if state.literal_settings is not None:
+        prepared.literal_settings = LiteralSettings(*state.literal_settings)
     prepared.prepared_at = state.prepared_at or session.query_start
     prepared.is_unplanned = statement is not None and (
         is_dml(statement) or isinstance(statement, PARAMETRIZED)

@@ -3,6 +3,8 @@
 Plans are cached, so what ``DateStyle``, ``TimeZone``, the clock or a role decides stays a cast of
 text that execution evaluates: dates and times not in full ISO form, words such as 'now', names of
 roles and schemas. Those of functions, operators, types and relations are resolved here.
+A statement that a client prepares by name reads its dates and times once all the same
+(``sql.binder.time_literals``).
 
 Source: PostgreSQL docs, "Constants of Other Types", "Object Identifier Types".
 """

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from sql.ast.utility import Statement
     from sql.binder.procedure import BoundCall
     from sql.catalog.catalog import Catalog
+    from sql.catalog.snapshot import CatalogSnapshot
     from sql.executor.pace import Pace
     from sql.functions.context import ExecutionContext
     from sql.planner import PhysicalPlan
@@ -41,6 +42,16 @@ class PlannedCall(NamedTuple):
     columns: tuple[ResultColumn, ...] | None
 
 
+class LiteralSettings(NamedTuple):
+    """What a named statement's literals of dates and times were read by, under a search path."""
+
+    date_style: str
+    interval_style: str
+    time_zone: str
+    now: int
+    search_path: tuple[str, ...]
+
+
 class PreparedStatement:
     """A parsed statement under a name; its plan is looked up again when the catalog has changed."""
 
@@ -54,6 +65,7 @@ class PreparedStatement:
         "is_shared",
         "is_unplanned",
         "length",
+        "literal_settings",
         "name",
         "names",
         "parameter_types",
@@ -83,10 +95,11 @@ class PreparedStatement:
         self.plan: PreparedPlan | None = None
         self.call: PlannedCall | None = None
         self.plan_key: object = None
-        self.plan_snapshot: object = None
+        self.plan_snapshot: CatalogSnapshot | None = None
         self.plan_epoch = -1
         self.rules: object = None
         """The parser's rules when it was first planned, which are those that it was read by."""
+        self.literal_settings: LiteralSettings | None = None
         self.columns: tuple[ResultColumn, ...] | None = None
         self.fixed_parameters = False
         self.names: ProgramNames | None = None

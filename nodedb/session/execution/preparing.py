@@ -10,12 +10,13 @@ iteration in which it fits them, and can be locked.
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from nodedb.derived.columns.pool import SessionEngine
 from nodedb.derived.index_build import index_visibility
 from nodedb.session.context.api import ResultColumn
-from nodedb.session.context.prepared import PlannedCall, Portal, PreparedStatement
+from nodedb.session.context.prepared import LiteralSettings, PlannedCall, Portal, PreparedStatement
 from nodedb.session.context.statement_tracking import note_planning
 from nodedb.session.execution.older_storages import admit, older_storages, with_storages
 from nodedb.session.execution.result_shape import changed_result_type, has_same_shape, shape_of
@@ -25,8 +26,10 @@ from sql.ast.ddl import CreateTableAs
 from sql.binder.procedure import bind_call
 from sql.errors import InvalidSqlStatementName
 from sql.executor.columnar import ENGINE
+from sql.functions.long_calls import self_contained
 from sql.planner import plan_statement
 from sql.types.catalog import VOID
+from sql.types.io import FormatContext
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
@@ -156,9 +159,40 @@ def _plan_anew(
             names=prepared.names,
             may_pause=attempts_left > 0,
         )
+        if prepared.name or prepared.literal_settings:
+            made = _with_own_times(session, prepared, made, may_pause=attempts_left > 0)
         if not attempts_left or made.is_good_in(session.catalog().all_databases, snapshot):
             return made, _if_committed(key), snapshot
         attempts_left -= 1
+
+
+def _with_own_times(
+    session: SessionContext, prepared: PreparedStatement, shared: PreparedPlan, *, may_pause: bool
+) -> PreparedPlan:
+    """Return a plan whose literals of dates and times no later SET changes, if it has any."""
+    catalog, settings = _readable_catalog(session), session.settings
+    if not shared.has_unread_times(catalog):
+        return shared
+    own, present = prepared.literal_settings, settings.format
+    if own is None or own.search_path != settings.search_path or _is_outdated(session, prepared):
+        # PostgreSQL analyzes the statement again in these cases, and only in these.
+        now = session.block.started_at or session.query_start
+        styles = present.date_style, present.interval_style, present.time_zone
+        own = LiteralSettings(*styles, now, settings.search_path)
+    context = FormatContext(*own[:3], now=own.now, reg_resolver=present.reg_resolver)
+    context.abbreviations, context.array_nulls = present.abbreviations, present.array_nulls
+    make = partial(shared.with_times_read, catalog, context, settings.avoided_methods)
+    made = self_contained(make) if may_pause else make()
+    prepared.literal_settings = own
+    return made
+
+
+def _is_outdated(session: SessionContext, prepared: PreparedStatement) -> bool:
+    """Tell whether a statement's relations or routines have changed since it was planned."""
+    known, planned_in = prepared.plan, prepared.plan_snapshot
+    if known is None or planned_in is None:
+        return False
+    return not known.is_good_in(session.catalog().all_databases, planned_in)
 
 
 def suited_plan(

@@ -124,6 +124,8 @@ class PreparedState(msgspec.Struct, frozen=True, gc=False, array_like=True):
     checksum: int = 0
     shape: int = 0
     """A checksum of the columns that the client expects, 0 if that is not known."""
+    literal_settings: tuple[str, str, str, int, tuple[str, ...]] | None = None
+    """The fields of ``nodedb.session.context.prepared.LiteralSettings``."""
 
 
 class SequenceState(msgspec.Struct, frozen=True, gc=False, array_like=True):

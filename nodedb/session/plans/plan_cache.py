@@ -47,6 +47,7 @@ from sql.ast.query import (
 from sql.binder import bind_statement, column_privileges
 from sql.binder.bound import WithPlan
 from sql.binder.by_rules import follow_rules
+from sql.binder.time_literals import has_unread_times, read_times
 from sql.binder.user_routines import check_execute
 from sql.catalog.descriptor import Sequence as SequenceDescriptor
 from sql.catalog.descriptor import Table, View, is_materialized
@@ -73,6 +74,7 @@ if TYPE_CHECKING:
     from sql.planner.physical import PointPlan
     from sql.planner.whole.plan import WholePlan
     from sql.types.base import SqlType
+    from sql.types.io import FormatContext
 
 ENTRIES_MAX: Final = 2048
 TEXT_BYTES_MAX: Final = 64 * 1024
@@ -113,6 +115,7 @@ class PreparedPlan:
     __slots__ = (
         "_bounding",
         "_checks_by_routines",
+        "_has_unread_times",
         "_may_be_gateway",
         "_reads_rows_and_catalog",
         "_relations",
@@ -155,6 +158,7 @@ class PreparedPlan:
         self._site: ExecutionSite | None = None
         self._reads_rows_and_catalog: bool | None = None
         self._may_be_gateway: bool | None = None
+        self._has_unread_times: bool | None = None
         self._checks_by_routines: bool | None = None
         self._snapshot_tables: tuple[Table, ...] | Literal["unknown"] | None = "unknown"
         self._variants = variants or (Variants(bound, plan) if plan.guesses else None)
@@ -198,6 +202,20 @@ class PreparedPlan:
         taken.columns, taken._site = self.columns, self._site
         taken._reads_rows_and_catalog = self._reads_rows_and_catalog
         return taken
+
+    def has_unread_times(self, catalog: SessionCatalog) -> bool:
+        """Tell whether each execution reads literals of dates or times by the settings."""
+        if self._has_unread_times is None:
+            self._has_unread_times = has_unread_times(self.bound, catalog)
+        return self._has_unread_times
+
+    def with_times_read(
+        self, catalog: SessionCatalog, context: FormatContext, avoided: frozenset[str]
+    ) -> PreparedPlan:
+        """Return a plan for one prepared statement, in which those literals are constants."""
+        bound = read_times(self.bound, catalog, context)
+        plan = plan_statement(bound, catalog, None, avoided)
+        return PreparedPlan(bound, plan, catalog, self.written_name)
 
     @property
     def needed_ids(self) -> tuple[int, ...]:
