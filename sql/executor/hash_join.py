@@ -14,7 +14,15 @@ from typing import TYPE_CHECKING, Any, Final
 from sql.executor.external_sort import Renumbering
 from sql.executor.join import JoinNode, LoopCode, run_code
 from sql.executor.narrowing import Narrowing, ReadAhead, open_narrowing
-from sql.executor.node import BATCH_ROWS, HASH_ENTRY_BYTES, Batches, PlanNode, RowMeter, chunks
+from sql.executor.node import (
+    BATCH_ROWS,
+    HASH_ENTRY_BYTES,
+    Batches,
+    PlanNode,
+    RowMeter,
+    RunningNode,
+    chunks,
+)
 from sql.executor.partition import LEVELS_MAX, Partitions
 from sql.executor.spill import SpillFile
 
@@ -37,6 +45,12 @@ class JoinKeys:
     right: LoopCode
 
 
+async def _until_matched(rights: Source, table: dict[Any, list[Row]], keys: list[Any]) -> Batches:
+    """Yield right rows until the table that they are entered in has all the keys."""
+    while (keys := [k for k in keys if k not in table]) and (rows := await rights.next_batch()):
+        yield rows
+
+
 class HashJoinNode(JoinNode):
     """Builds a table of the right rows by key, then looks every left row up.
 
@@ -46,6 +60,8 @@ class HashJoinNode(JoinNode):
 
     method = "Hash"
     narrowing: Narrowing | None = None
+    ends_when_matched = False
+    """One partner decides a left row: if those are few, the table ends once each has its own."""
 
     def __init__(
         self,
@@ -81,12 +97,16 @@ class HashJoinNode(JoinNode):
             ahead = await open_narrowing(narrowing, self.children[narrowing.side], context)
             left, right = (None, ahead) if narrowing.side else (ahead, None)
         count = 0
+        missing: list[Any] | None = None
         try:
             if self.reads_left_first:
                 left = first = self.children[0].open(context)
                 if not (rows := await first.next_batch()):
                     return
-                left = ReadAhead([rows], first)
+                more = await first.next_batch() if self.ends_when_matched else None
+                left = ReadAhead([rows, more] if more else [rows], first)
+                if more is not None and not more:
+                    missing = await self._keys_of(rows, context)
             right = right or self.children[1].open(context)
             work: list[tuple[Source, Source | None, int]] = [(right, None, 0)]
             while work:
@@ -94,6 +114,8 @@ class HashJoinNode(JoinNode):
                 table: dict[Any, list[Row]] = {}
                 everything: list[Row] = []
                 count += 1
+                if missing is not None and not level:
+                    rights = RunningNode(_until_matched(rights, table, missing))
                 parts = await self._enter(rights, table, everything, level, file, meter, context)
                 self.note_space(context, meter.bytes, file.size, count)
                 is_empty = parts is None and not table and not everything
@@ -144,6 +166,13 @@ class HashJoinNode(JoinNode):
                 late.close()
             file.close()
             meter.release()
+
+    async def _keys_of(self, lefts: list[Row], context: ExecutionContext) -> list[Any] | None:
+        """Return the keys under which the partners of some left rows would be entered."""
+        if (keys := self._make_keys()) is None:
+            return None
+        found = await run_code(keys.left, lefts, context)
+        return [key if len(key) > 1 else key[0] for key in found if None not in key]
 
     async def _enter(
         self,

@@ -235,6 +235,8 @@ class TableScanNode(StagedNode):
         self.spans = spans
         self.spans_async = spans_async
         self.reverse = reverse
+        self.is_contradictory: Callable[[ExecutionContext], bool] | None = None
+        """Tells that with an execution's values no row can pass the filter."""
         self.columns: frozenset[int] | None = None
         """Positions of the columns that the plan reads; None: all."""
         self.limit_hint: Callable[[ExecutionContext], Any] | None = None
@@ -335,6 +337,8 @@ class TableScanNode(StagedNode):
 
     async def run(self, context: ExecutionContext) -> Batches:
         """Yield rows as the storage gives them, through the stage."""
+        if self.is_contradictory is not None and self.is_contradictory(context):
+            return
         spans = None if self.spans is None else await self.find_spans(context)
         if not spans and spans is not None:
             return

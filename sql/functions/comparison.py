@@ -28,7 +28,7 @@ from sql.types.base import (
     Datum,
     SqlType,
 )
-from sql.types.calendar import USECS_PER_DAY, USECS_PER_SECOND
+from sql.types.calendar import TIMESTAMP_END, USECS_PER_DAY, USECS_PER_SECOND
 from sql.types.catalog import type_by_name
 from sql.types.compare import compare
 from sql.types.interval import interval_span
@@ -160,7 +160,7 @@ def comparable_instant(type_name: str, value: int, context: ExecutionContext) ->
     if type_name == "date":
         comparable = date_to_comparable(value)
         # Beyond the range of timestamps no zone matters, and the conversion would overflow.
-        if abs(comparable) > TIMESTAMP_INFINITY - USECS_PER_DAY:
+        if comparable >= TIMESTAMP_END or comparable == TIMESTAMP_MINUS_INFINITY:
             return comparable
         return min(_timestamp_to_utc(comparable, context), TIMESTAMP_INFINITY - 1)
     return _timestamp_to_utc(value, context) if type_name == "timestamp" else value

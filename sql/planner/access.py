@@ -104,6 +104,8 @@ class AccessPath:
     branches: list[AccessPath] = field(default_factory=list)
     union_of: Any = None
     is_exact_union: bool = False
+    skipped: range = range(0)
+    """In a skip scan: the first key's usual values. ``fixed`` then begins with the second key."""
 
     @property
     def used(self) -> list[Any]:
@@ -117,7 +119,7 @@ class AccessPath:
         """Conditions that hold for every row of the spans."""
         if self.branches:
             return [self.union_of] if self.is_exact_union else []
-        return [s.condition for s in [*self.fixed, *self.ranges] if s.exact]
+        return [s.condition for s in [*self.fixed, *self.ranges] if s.exact and not self.skipped]
 
     @property
     def is_point(self) -> bool:
@@ -145,7 +147,7 @@ class AccessPath:
         """Columns that have one value in the whole scan."""
         found: set[int] = set()
         for sargable, key in zip(self.fixed, self.keys, strict=False):
-            if sargable.comparison not in {"=", "null"}:
+            if self.skipped or sargable.comparison not in {"=", "null"}:
                 break
             found |= {sargable.column, key.column}
         return frozenset(found)
@@ -381,7 +383,13 @@ def match_index(
 ) -> AccessPath:
     """Choose the conditions that an index serves."""
     path = AccessPath(scan.table, index, index_keys(scan, index, pseudo))
-    for key in path.keys:
+    take_conditions(path, path.keys, found)
+    return path
+
+
+def take_conditions(path: AccessPath, keys: list[AccessKey], found: list[Sargable]) -> None:
+    """Give a path the equalities with the first of some keys, and a range of the next one."""
+    for key in keys:
         here = [s for s in found if _serves(key, s)]
         equal = next((s for s in here if s.comparison == "="), None) or next(
             (
@@ -401,7 +409,6 @@ def match_index(
         if not path.ranges and not key.not_null:
             path.ranges = [s for s in here if s.comparison == "not null"][:1]
         break
-    return path
 
 
 def usable_indexes(table: Table) -> list[Index]:

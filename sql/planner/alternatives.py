@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from sql.binder import bound as b
 from sql.planner.access import AccessPath, match_index, sargables
 from sql.planner.path_costs import path_cost
+from sql.planner.skip_scans import skipping
 from sql.planner.walk import conjuncts, has_subquery
 
 if TYPE_CHECKING:
@@ -77,6 +78,7 @@ class Alternatives:
         """Return the path of one branch, None when none of its own conditions shapes it."""
         pseudo = () if index is None else self._readable.pseudo.get(index.index_id, ())
         path = match_index(self._scan, index, found + self._common, pseudo)
+        path = skipping(self._scan, path, found) or path
         own = {id(sargable) for sargable in found}
         return path if any(id(s) in own for s in [*path.fixed, *path.ranges]) else None
 

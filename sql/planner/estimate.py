@@ -16,13 +16,13 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 from sql.binder import bound as b
 from sql.errors import SqlError
 from sql.planner.histogram import Histogram
-from sql.planner.mixed_times import are_mixed, as_written, restated
+from sql.planner.mixed_times import are_mixed, as_written, restated, restated_list
 from sql.planner.prefixes import PREFIXES, text_after
 from sql.planner.walk import called_functions, has_subquery, same_expression, used_columns
 from sql.types.base import NO_TYPMOD
-from sql.types.catalog import BPCHAR, NUMERIC
+from sql.types.catalog import BPCHAR, DATE, NUMERIC
 from sql.types.collated import is_collated
-from sql.types.compare import KeyFunction, compatible, hash_key
+from sql.types.compare import KeyFunction, compatible, has_one_form, hash_key
 from sql.types.io import text_input, text_output
 
 if TYPE_CHECKING:
@@ -55,6 +55,8 @@ CPU_OPERATOR: Final = 0.0025
 PAGE: Final = 1.0
 RANDOM_PAGE: Final = 0.08
 """Index scans fetch rows in batches from memory-mapped pages: far below PostgreSQL's 4.0."""
+_LISTED_SHARE_MIN: Final = 0.002
+"""Where a value has such a share of the rows, it matters which values a list has."""
 _VALUES: Final = (b.Const, b.ParameterRef)
 _FLIPPED: Final = {"<": ">", ">": "<", "<=": ">=", ">=": "<="}
 
@@ -569,19 +571,45 @@ def _null_share(condition: b.NullTestExpr, origins: ColumnOrigins) -> float:
 
 
 def _in_list(condition: b.ScalarArrayExpr, origins: ColumnOrigins) -> float:
-    each = 1.0 / origins.distinct(unlabelled(condition.left))
+    left = unlabelled(condition.left)
+    each = 1.0 / origins.distinct(left)
     array = condition.array
     while type(array) is b.CastExpr and array.method in {"relabel", "array"}:
         array = array.operand  # Of as many elements.
-    if isinstance(array, b.ArrayExpr):
-        share = min(1.0, each * len(array.elements))
+    count = len(array.elements) if isinstance(array, b.ArrayExpr) else ELEMENTS_DEFAULT
+    default, element = min(1.0, each * count), condition.operator.right
+    is_telling = (
+        each >= _LISTED_SHARE_MIN
+        and condition.use_any
+        and condition.operator.comparison == "="
+        and origins.known(left)[0] is not None
+        and has_one_form(left.type)
+    )
+    if is_telling and element is not None and are_mixed(left.type, element):
+        listed = restated_list(left.type, element, condition.array)
+        share = _listed_share(left, listed, default, origins)
+    elif is_telling and element is not None and compatible(left.type, element):
+        share = _listed_share(left, condition.array, default, origins)
+    elif isinstance(array, b.ArrayExpr):
+        share = default
     else:
         share = origins.share(
             [condition.array],
             lambda values: min(1.0, each * len(getattr(values[0], "elements", ()))),
-            min(1.0, each * ELEMENTS_DEFAULT),
+            default,
         )
     return share if condition.use_any else 1.0 - share
+
+
+def _listed_share(left: Any, array: Any, default: float, origins: ColumnOrigins) -> float:
+    """Estimate the share of rows that have one of an array's values, each counted once."""
+    share = _equal_measure(left, origins)
+
+    def measure(values: Sequence[Datum]) -> float:
+        different = set(getattr(values[0], "elements", ()))
+        return min(1.0, max(SHARE_MIN, sum(map(share, different))))
+
+    return origins.share([array], measure, default)
 
 
 def _comparison(condition: b.CallExpr, origins: ColumnOrigins) -> float:
@@ -641,9 +669,15 @@ def _equal_share(left: Any, right: Any, origins: ColumnOrigins) -> float:
     if isinstance(right, b.ColumnVar):
         return 1.0 / max(origins.distinct(left), origins.distinct(right))
     usual = 1.0 / origins.distinct(left)
+    if statistics is None:
+        return usual
+    is_telling = bool(statistics.most_common)
     if are_mixed(left.type, right.type):
-        right = restated(left.type, "=", right).value
-    if statistics is None or not statistics.most_common or not compatible(left.type, right.type):
+        is_telling = is_telling or left.type.base is DATE  # Most times equal no date.
+        comparison, right, _ = restated(left.type, "=", right)
+        if is_telling and comparison == "in":
+            return _listed_share(left, right, usual, origins)
+    if not is_telling or not compatible(left.type, right.type):
         return usual
     share = _equal_measure(left, origins)
     return origins.share([right], lambda values: share(values[0]), usual)

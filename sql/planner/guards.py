@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 from sql.binder import bound as b
 from sql.binder.barriers import is_leakproof
 from sql.planner.codegen import condition_function, positions
-from sql.planner.plan import code
+from sql.planner.plan import NodeSource, code
 from sql.planner.walk import conjuncts, is_volatile, used_columns, walk
 
 if TYPE_CHECKING:
@@ -38,7 +38,8 @@ def plan_guarded(
     wanted = needed | used_columns(tuple(map(tuple, later))) & own
     node = planner.guard(planner.plan(plan.input, first, wanted, want))
     for level in filter(None, later):
-        node = planner.guard(planner.finish(node, level))
+        source = NodeSource(plan, conditions, needed) if level is later[-1] else None
+        node = planner.guard(planner.finish(node, level, source))
     if id(plan.input) in planner.hierarchies:
         # A join that looks rows up plans all of this anew, with its equalities.
         facts = planner.hierarchies[id(plan.input)][0]._replace(scan=plan, conditions=conditions)

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
 from sql.binder.labels import without_label
 from sql.functions.builtin import REGISTRY
 from sql.types.compare import compatible
+
+if TYPE_CHECKING:
+    from sql.functions.registry import Operator
+    from sql.types.base import SqlType
 
 
 def implied_equalities(conditions: list[Any]) -> list[Any]:
@@ -22,6 +26,8 @@ def implied_equalities(conditions: list[Any]) -> list[Any]:
                 links += ((one.id, right, condition.operator), (other.id, left, condition.operator))
         elif type(one) is b.ColumnVar and _is_value(other):
             known.setdefault(one.id, condition)
+        elif type(other) is b.ColumnVar and _is_value(one):
+            known.setdefault(other.id, condition)
     implied: list[Any] = []
     is_changed = bool(known)
     while is_changed:
@@ -56,13 +62,19 @@ def _is_value(expression: Any) -> bool:
 
 def _for(column: Any, link: Any, equality: b.CallExpr) -> b.CallExpr | None:
     """Return an equality with a value for another column, which ``link`` says is equal."""
-    operator, (own, value) = equality.operator, equality.args
+    operator, step = equality.operator, -1 if _is_value(equality.args[0]) else 1
+    own, value = equality.args[::step]
     assert operator is not None
     if operator is not link and not (operator.is_builtin and link.is_builtin):
         return None
     if own.type.base is not column.type.base:
-        wanted = column.type.base, operator.right
-        operator = next((o for o in REGISTRY.operators["="] if (o.left, o.right) == wanted), None)
+        other = (operator.left, operator.right)[::step][1]
+        operator = equality_operator(*(column.type.base, other)[::step])
     if operator is None:
         return None
-    return b.CallExpr(operator.function, (column, value), equality.type, operator)
+    return b.CallExpr(operator.function, (column, value)[::step], equality.type, operator)
+
+
+def equality_operator(left: SqlType | None, right: SqlType | None) -> Operator | None:
+    """Return the built-in = of two types, if there is one."""
+    return next((o for o in REGISTRY.operators["="] if (o.left, o.right) == (left, right)), None)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
 from functools import cache, partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
 from sql.binder.strictness import refused_nulls
@@ -24,8 +24,10 @@ from sql.executor.join import (
     StoredRowFinder,
     VirtualRowFinder,
 )
+from sql.executor.node import BATCH_ROWS, FEW_ROWS
 from sql.executor.scan import TableScanNode, VirtualScanNode
 from sql.planner import estimate as est
+from sql.planner.different_values import different_values
 from sql.planner.effects import may_run_ahead, reads_tables
 from sql.planner.emptiness import empty_node, joins_nothing
 from sql.planner.foreign import plan_narrowing
@@ -72,6 +74,9 @@ from sql.types.catalog import ANY
 if TYPE_CHECKING:
     from sql.executor.node import PlanNode
     from sql.planner.loops import JoinKind
+
+_LEFT_FIRST: Final = 4
+"""A semi-join begins with its left side unless that costs so many times as much as the right."""
 
 
 @dataclass(slots=True)
@@ -563,6 +568,13 @@ def _hash_or_loop(
         )
         node.narrowing = plan_narrowing(planner, kind, (left, right), keys, conditions)
         node.reads_left_first = node.narrowing is None and _reads_left_first(kind, left, right)
+        node.ends_when_matched = (
+            node.reads_left_first
+            and kind in {"semi", "anti"}
+            and left.rows <= FEW_ROWS
+            and right.rows > BATCH_ROWS
+            and not (residual or any(key.null_safe for key in keys) or planner.calls.open_limits)
+        )
         node.details.append(("Hash Cond", conditions))
         node.startup_cost = right.total_cost + right.rows * est.CPU_TUPLE
         node.total_cost = node.startup_cost + left.total_cost + left.rows * est.CPU_TUPLE
@@ -585,8 +597,10 @@ def _reads_left_first(kind: JoinKind, left: PlanNode, right: PlanNode) -> bool:
     Where an empty right side would spare the left one, that is done only if the left one is cheap.
     """
     if kind == "semi":
-        return left.total_cost < right.total_cost
-    return kind in {"left", "anti"} or (kind == "inner" and type(left) is CteScanNode)
+        return left.total_cost < right.total_cost * _LEFT_FIRST
+    if kind == "inner":
+        return type(left) is CteScanNode or left.total_cost < right.total_cost
+    return kind in {"left", "anti"}
 
 
 def _join_keys(
@@ -693,7 +707,10 @@ def _try_index_join(
     if found is None:
         return None
     runs = _rows_read(planner, left)
-    if found.cost(runs) > hash_cost(runs, right) and not planner.avoids("hashjoin"):
+    searches = left.rows
+    if len(keys) == 1 and found.rows_per_key > 1:
+        searches = different_values(planner, keys[0].left, left.rows)
+    if found.cost(min(runs, searches)) > hash_cost(runs, right) and not planner.avoids("hashjoin"):
         return None
     assert isinstance(right, TableScanNode)
     index, columns = found.index, found.columns
@@ -709,7 +726,7 @@ def _try_index_join(
     node = IndexJoinNode(output, left, right, kind, code(probe), finder=finder, keys=code(compiled))
     right.index_join_name = index.name if index is not None else right.clustering_name()
     right.details.insert(0, ("Index Cond", [c for c in conditions if _mentions(c, set(columns))]))
-    node.total_cost = left.total_cost + found.cost(left.rows)
+    node.total_cost = left.total_cost + found.cost(searches)
     node.order = left.order
     node.sub_plans += probe.sub_plans
     planner.constants[id(node)] = planner.constants.get(id(left), frozenset())

@@ -17,14 +17,16 @@ from sql.planner.walk import conjuncts, free_columns, has_subquery, is_volatile
 
 if TYPE_CHECKING:
     from sql.executor.node import PlanNode
-    from sql.planner.plan import Planner
+    from sql.planner.plan import NodeSource, Planner
 
 
 _REPEATED: Final = 4
 """An aggregation that costs less than this part of the grouped one is no scan of all rows."""
 
 
-def finish_scan(planner: Planner, node: PlanNode, conditions: list[Any]) -> PlanNode:
+def finish_scan(
+    planner: Planner, node: PlanNode, conditions: list[Any], source: NodeSource | None = None
+) -> PlanNode:
     """Apply conditions like ``Planner.finish`` to a scan that gives the same rows each time."""
     own = set(node.layout)
     keys: list[JoinKey] = []
@@ -42,7 +44,7 @@ def finish_scan(planner: Planner, node: PlanNode, conditions: list[Any]) -> Plan
         else:
             (above if outer else plain).append(condition)
     if not keys or own & planner.locked.keys() or is_volatile(tuple(conditions)):
-        return planner.finish(node, conditions)
+        return planner.finish(node, conditions, source)
     build = build_function(keys, node.layout, None)
     key_function = outer_key_function(keys)
     everything = copy(node)

@@ -20,7 +20,7 @@ from sql.functions.datetimes import timestamp_to_date
 from sql.functions.registry import Function
 from sql.functions.zones import INFINITIES, session_zone
 from sql.types.array import ArrayValue
-from sql.types.calendar import USECS_PER_DAY, USECS_PER_SECOND
+from sql.types.calendar import TIMESTAMP_END, USECS_PER_DAY, USECS_PER_SECOND
 from sql.types.catalog import DATE, TIMESTAMP, TIMESTAMPTZ
 
 if TYPE_CHECKING:
@@ -132,7 +132,10 @@ def _to_bound(target: SqlType, comparison: str) -> Function:
 
     def convert(context: ExecutionContext, instant: int) -> int | None:
         bound = outermost(_possible_readings(instant, session_zone(context)))
-        return _day(comparison, bound) if target is DATE else bound
+        if target is not DATE:
+            return bound
+        # In every zone, the dates beyond the range of timestamps are above all finite instants.
+        return _day(comparison, bound if instant in INFINITIES else min(bound, TIMESTAMP_END - 1))
 
     return _function(TIMESTAMPTZ, target, convert, has_zone=True)
 
@@ -153,7 +156,8 @@ def _readings(target: SqlType, context: ExecutionContext, instant: int) -> list[
         if comparable_instant("timestamp", each, context) == instant
     ]
     if target is DATE:
-        return [day for each in found if (day := _day("=", each)) is not None]
+        days = (day for each in found if (day := _day("=", each)) is not None)
+        return [day for day in days if comparable_instant("date", day, context) == instant]
     return found
 
 

@@ -9,6 +9,7 @@ from sql.planner.access import match_index
 from sql.planner.alternatives import find_alternatives
 from sql.planner.path_costs import AVOIDED_COST, avoided_cost, path_cost
 from sql.planner.plan import NOTHING
+from sql.planner.skip_scans import skipping
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -77,7 +78,7 @@ def choose_paths(
         if index is not None:
             path.implied = readable.implied.get(index.index_id, [])
         unions = [union for each in alternatives if (union := each.path(index)) is not None]
-        for one in (path, *unions):
+        for one in filter(None, (path, skipping(scan, path, found), *unions)):
             is_covered = (
                 index is not None
                 and bool(one.used or want.any_order or want.order)

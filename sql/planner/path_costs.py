@@ -19,6 +19,8 @@ if TYPE_CHECKING:
 
 _ENTRY_BYTES: Final = 48
 """An index entry's, about."""
+_SKIP_COST: Final = 0.1
+"""Of a skip scan's search for one value."""
 AVOIDED_COST: Final = 1e10
 """More than anything else costs."""
 
@@ -85,6 +87,7 @@ def path_cost(
     else:
         cost = 0.4 + fetched * (per_row + est.CPU_TUPLE + est.RANDOM_PAGE)
     cost += len(path.branches) * est.CPU_TUPLE
+    cost += sum(len(each.skipped) for each in (path, *path.branches)) * _SKIP_COST
     if any(s.share is not None for s in path.fixed):
         cost += fetched * est.RANDOM_PAGE
     if not want.order:

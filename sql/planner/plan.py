@@ -44,6 +44,8 @@ from sql.planner.collated import column_of, plain_column
 from sql.planner.draining import mark_drained
 from sql.planner.effects import CallRules
 from sql.planner.emptiness import empty_node, is_never_true
+from sql.planner.empty_scans import compares_with_null
+from sql.planner.hashable_in import hashable
 from sql.planner.loops import key_rows_function
 from sql.planner.portable import ScanPushdown
 from sql.planner.subplan import SubPlan
@@ -112,6 +114,14 @@ class ScanRequest(NamedTuple):
     needed: set[int]
 
 
+class NodeSource(NamedTuple):
+    """What a node was planned of, so that a sub-query's values can have it planned anew."""
+
+    logical: Any
+    conditions: list[Any]
+    needed: set[int]
+
+
 class HierarchyFacts(NamedTuple):
     """A hierarchy's scan as it was asked for, and what a join wants to know of its members.
 
@@ -141,7 +151,9 @@ def code(compiled: Compiled) -> LoopCode:
 
 
 Handler = Callable[["Planner", Any, list[Any], set[int], Want], PlanNode]
-SemiJoins = Callable[["Planner", PlanNode, list[Any]], tuple[PlanNode, list[Any]]]
+SemiJoins = Callable[
+    ["Planner", PlanNode, list[Any], NodeSource | None], tuple[PlanNode, list[Any]]
+]
 
 _ALL_ROWS: Final = ("array", "all")
 """The kinds of sub-query that usually read all their rows."""
@@ -314,22 +326,33 @@ class Planner:
 
     # Stages.
 
-    def finish(self, node: PlanNode, conditions: list[Any]) -> PlanNode:
+    def finish(
+        self, node: PlanNode, conditions: list[Any], source: NodeSource | None = None
+    ) -> PlanNode:
         """Apply conditions on top of a node.
 
-        Constant ones once, sub-queries as semi-joins, the rest as a filter.
+        Constant ones once, sub-queries as semi-joins, the rest as a filter. The ``source`` has
+        these conditions among its own.
         """
         if not conditions:
             return node
         own = set(node.layout)
         once = [c for c in conditions if not (used_columns(c) & own) and not is_volatile(c)]
         rest = [c for c in conditions if c not in once]
+        if node.rows > est.DEFAULT_ROWS and compares_with_null(self.origins, rest):
+            return empty_node(node.layout)
         if joinable := list(filter(_may_be_joined, rest)):
             # A row that fails by itself need not be joined.
             own_conditions = [c for c in rest if c not in joinable]
             if own_conditions:
                 node = self.filter(node, own_conditions)
-            node, rest = self._semi_joins(self, node, joinable)
+            if source is not None:
+                source = NodeSource(
+                    source.logical,
+                    [c for c in source.conditions if c not in joinable],
+                    source.needed | used_columns(tuple(conditions)) & own,
+                )
+            node, rest = self._semi_joins(self, node, joinable, source)
         if rest:
             node = self.filter(node, rest)
         if once:
@@ -338,6 +361,7 @@ class Planner:
 
     def filter(self, node: PlanNode, conditions: list[Any]) -> PlanNode:
         """Add a filter stage."""
+        conditions = [hashable(each, self.new_column_id) for each in conditions]
         conditions = self.calls.cheapest_first(conditions)
         noticed = [c for c in conditions if self.calls.goes_row_by_row((c,))]
         if not noticed:

@@ -20,13 +20,14 @@ from sql.executor.scan import EmptyNode
 from sql.planner import estimate as est
 from sql.planner.access import index_keys, sargables, usable_indexes
 from sql.planner.codegen import value_function
+from sql.planner.different_values import different_values
 from sql.planner.effects import may_run_ahead
 from sql.planner.empty_scans import finds_nothing
 from sql.planner.lazy_parts import LazyParts, PartRequest
 from sql.planner.limits import read_share
 from sql.planner.members import member_plan, member_scan
 from sql.planner.mixed_times import as_written
-from sql.planner.plan import HierarchyFacts, code, sort_specs
+from sql.planner.plan import HierarchyFacts, NodeSource, code, sort_specs
 from sql.planner.pruning import Pruner
 from sql.planner.restrictions import UNKNOWN
 from sql.planner.rules_scan import in_subquery
@@ -62,7 +63,7 @@ def plan_hierarchy_scan(
         self.names[column.id] = f"{scan.alias}.{column.name}"
     rows = sum(est.table_rows(pruner.members[number]) for number in candidates)
     found = sargables(conditions, {column.id for column in scan.columns})
-    if not candidates or finds_nothing(self.origins, scan, rows, found):
+    if not candidates or finds_nothing(self.origins, scan, rows, found, conditions):
         nothing = EmptyNode([column.id for column in scan.columns if column.id in needed])
         return self.filter_once(nothing, [b.Const(False, BOOL)])  # noqa: FBT003
     likely = _likely(self, pruner) or candidates
@@ -94,7 +95,8 @@ def _with_lists(planner: Planner, scan: b.HierarchyScan, conditions: list[Any]) 
             left, variable, operator = condition.equalities[0]
             subquery, array_type = as_written(found.values[0]), variable.type.base.array
             sub_plan = planner.sub_plans.pop(id(subquery))
-            if array_type is not None and sub_plan.node.rows < rows * _LISTED_SHARE_MAX:
+            keys = different_values(planner, variable, sub_plan.node.rows)
+            if array_type is not None and keys < rows * _LISTED_SHARE_MAX:
                 array = replace(subquery, type=array_type)
                 planner.sub_plans[id(array)] = sub_plan
                 planner.keep.append(array)
@@ -142,13 +144,16 @@ class _Appender:
         trial = planner.trial()
         sample = request.plan(trial, self._sample)
         has_order = bool(order) and trial.satisfies(sample, want.order)
-        has_order = has_order or (want.first_rows and trial.presorted(sample, want.order) > 0)
+        if not has_order and want.first_rows and (count := trial.presorted(sample, want.order)):
+            # The runs are sorted above: else each member would read and sort its first one.
+            request = request._replace(want=want.in_order(want.order[:count], len(order)))
+            order, has_order = order[:count], True
         node = self._node(request, order, has_order=has_order)
         self._estimate(node, sample, rows)
         if above and want.ends_early:
             passing = node.rows * est.combined(above, planner.origins)
             planner.read_shares[id(node)] = read_share(planner, node, want, passing)
-        return planner.finish(node, above)
+        return planner.finish(node, above, NodeSource(scan, conditions, needed))
 
     def _node(
         self, request: PartRequest, order: list[b.SortItem], *, has_order: bool

@@ -24,12 +24,14 @@ from sql.planner import estimate as est
 from sql.planner.collated import plain_column
 from sql.planner.column_use import note_members
 from sql.planner.draws import drawn_sequences
+from sql.planner.hashable_in import with_cast_inside
 from sql.planner.index_orders import indexed_column
 from sql.planner.limits import MANY_ROWS, cost_of_share, limit_and_offset, push_bound
 from sql.planner.loops import key_rows_function
 from sql.planner.nearest import plan_nearest
 from sql.planner.plan import (
     NOTHING,
+    NodeSource,
     Planner,
     Want,
     code,
@@ -37,6 +39,7 @@ from sql.planner.plan import (
 )
 from sql.planner.rules_scan import function_call
 from sql.planner.rules_search import plan_sorted_input
+from sql.planner.semijoin import carried_equalities
 from sql.planner.walk import (
     called_functions,
     conjuncts,
@@ -82,7 +85,8 @@ def plan_filter(
     self: Planner, plan: b.FilterPlan, conditions: list[Any], needed: set[int], want: Want
 ) -> PlanNode:
     """Hand conditions to the input; volatile ones stay above."""
-    own = conjuncts(plan.condition)
+    own = [with_cast_inside(each, self.new_column_id) for each in conjuncts(plan.condition)]
+    own += carried_equalities(own, plan.input)
     volatile = [c for c in conditions if is_volatile(c)]
     if not volatile:
         return self.plan(plan.input, own + conditions, needed, want)
@@ -132,7 +136,7 @@ def plan_project(
         node = self.project(child, columns, expressions)
     for column, expression in zip(columns, expressions, strict=True):
         self.name_column(column, expression)
-    return self.finish(node, kept)
+    return self.finish(node, kept, NodeSource(plan, conditions, needed))
 
 
 def _rename(self: Planner, node: PlanNode, columns: list[int]) -> PlanNode:

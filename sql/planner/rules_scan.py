@@ -29,9 +29,10 @@ from sql.planner.access import (
     sargables,
 )
 from sql.planner.codegen import positions, row_function, value_function
+from sql.planner.different_values import different_values
 from sql.planner.draws import drawn_sequences
 from sql.planner.effects import may_run_ahead
-from sql.planner.empty_scans import finds_nothing
+from sql.planner.empty_scans import contradiction_test, finds_nothing
 from sql.planner.foreign import plan_foreign_scan
 from sql.planner.indexes import readable_indexes
 from sql.planner.limits import read_share
@@ -39,7 +40,7 @@ from sql.planner.lookup import finish_scan
 from sql.planner.mixed_times import are_mixed, as_written, restated_list
 from sql.planner.path_choice import PathChoice, choose_paths, reading_cost
 from sql.planner.path_costs import path_share
-from sql.planner.plan import ScanRequest
+from sql.planner.plan import NodeSource, ScanRequest
 from sql.planner.prefixes import WHOLES
 from sql.planner.rules_search import plan_search
 from sql.planner.spans import span_maker
@@ -126,19 +127,20 @@ def plan_table_scan(
     self.non_null[id(node)] = not_null
     self.nodes.append(node)
     never = any(s.comparison == "null" and s.column in not_null for s in found)
-    if never or (
-        not choice.used and finds_nothing(self.origins, plan, est.table_rows(table), found)
-    ):
+    rows = est.table_rows(table)
+    if never or (not choice.used and finds_nothing(self.origins, plan, rows, found, conditions)):
         return self.filter_once(node, [b.Const(False, BOOL)])  # noqa: FBT003
     done = choice.fulfilled
     rest = [c for c in conditions if not any(c is each for each in done)]
+    if rest and type(node) is TableScanNode:
+        node.is_contradictory = contradiction_test(plan, node.rows, conditions)
     if want.ends_early and any(map(has_semi_join_form, rest)):
         passing = node.rows * est.combined(rest, self.origins)
         self.read_shares[id(node)] = read_share(self, node, want, passing)
     if search:
         node = self.finish(node, search[1])
     elif free_columns(choice.used) <= own:
-        node = finish_scan(self, node, rest)
+        node = finish_scan(self, node, rest, NodeSource(plan, conditions, needed))
     else:
         node = self.finish(node, rest)
     if request:
@@ -201,7 +203,8 @@ def in_subquery(self: Planner, condition: Any, indexed: set[int]) -> Sargable | 
     ):
         return None
     array = b.SubqueryExpr("array", condition.plan, condition.type)
-    share = self.plan_subquery(array).node.rows / self.origins.distinct(left)
+    keys = different_values(self, variable, self.plan_subquery(array).node.rows)
+    share = keys / self.origins.distinct(left)
     values = restated_list(left.type, variable.type, array) if is_mixed else array
     return Sargable(left.id, "in", (values,), condition, share=min(1.0, share))
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from functools import partial
 from itertools import product
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
@@ -50,6 +51,8 @@ def span_maker(path: AccessPath) -> tuple[list[Any], MakeSpans]:
     """
     if path.branches:
         return _union_maker([span_maker(branch) for branch in path.branches])
+    if path.skipped:
+        return _skip_maker(path)
     expressions: list[Any] = []
     fixed_parts = []
     for number, sargable in enumerate(path.fixed):
@@ -96,6 +99,34 @@ def _prefix_maker(keys: list[AccessKey]) -> MakeSpans:
         return [_span((values, values, True, True))]
 
     return make
+
+
+def _skip_maker(path: AccessPath) -> tuple[list[Any], MakeSpans]:
+    """Return what makes the later keys' spans for each usual value of the first, and for NULL."""
+    key, skipped = path.keys[0], path.skipped
+    expressions, make_later = span_maker(replace(path, keys=path.keys[1:], skipped=range(0)))
+    below = _range_span((), key, None, _Edge((skipped[0],), is_inclusive=False))
+    above = _range_span((), key, _Edge((skipped[-1],), is_inclusive=False), None)
+    first, last = (above, below) if key.descending else (below, above)
+    usual = skipped[::-1] if key.descending else skipped
+
+    def make(values: tuple[Datum, ...]) -> list[KeySpan]:
+        later = make_later(values)
+        if not later:
+            return []
+        nulls = [] if key.not_null else _behind((None,), later)
+        spans = [first, *_behind(usual, later), last]
+        return OrderedSpans(nulls + spans if key.nulls_first else spans + nulls)
+
+    return expressions, make
+
+
+def _behind(values: Sequence[Datum], spans: list[KeySpan]) -> list[KeySpan]:
+    return [
+        _span(((value, *start), (value, *end), has_start, has_end))
+        for value in values
+        for start, end, has_start, has_end in spans
+    ]
 
 
 def _union_maker(parts: list[tuple[list[Any], MakeSpans]]) -> tuple[list[Any], MakeSpans]:

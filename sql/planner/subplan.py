@@ -254,9 +254,9 @@ class SubPlan:
         return value
 
     def has_hashed_nothing(self, context: ExecutionContext) -> bool:
-        """Tell whether the rows have been hashed in this execution, and there were none."""
+        """Tell whether the rows have been hashed in this execution, and none can be equal."""
         value: HashedResult | None = context.cache.get(self)
-        return value is not None and value.is_empty
+        return value is not None and not value.keys
 
     async def _hash_rows(self, context: ExecutionContext) -> HashedResult:
         assert self.hash_keys is not None

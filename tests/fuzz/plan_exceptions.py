@@ -1,27 +1,26 @@
 """Why the node may read far more rows than PostgreSQL for some queries of ``tests.fuzz.plans``."""
 
 import re
+from typing import Final
 
 from tests.fuzz.plan_worlds import PlanQuery
+
+_INDEX_SCAN: Final = re.compile(r"_(at|grp)_(?:id|at)_idx.*\n *Index Cond: (.*)")
+"""Of an index with two keys: the first of them, and the conditions."""
 
 
 def reason_for(query: PlanQuery, own_plan: str, other_plan: str, *, has_rows: bool) -> str:
     """Return the reason by the node's plan and PostgreSQL's, "" if none is known."""
-    if "One-Time Filter: false" in other_plan and re.search(r"optional|list|either", query.kind):
-        return "lists, ORs or what is left of optional filters contradict each other"
-    if "list(at)" in query.kind and len(set(query.values)) * 2 < len(query.values):
-        return "the node's estimate counts a value of a list as often as it is repeated"
     if re.search(r"Merge( \w+)? Join", other_plan) and "Hash " in own_plan:
         return "a merge join ends with its shorter side, and the node has no merge joins"
-    if "Hash Join" in own_plan and "Hash" not in other_plan and not has_rows:
-        return "the side that was estimated to be larger has no row, and the other is hashed first"
-    if re.search(r"Nested Loop Semi Join.*Seq Scan", other_plan, re.DOTALL) and has_rows:
-        return "PostgreSQL scans a sub-query's table for each row, and happens on an early match"
-    if "Nested Loop Semi Join" in other_plan and query.kind.startswith("in_table at=at"):
-        return "a look-up fetches all rows of a date, not only the first, so the node hashes them"
-    is_led_from_inside = query.kind.startswith(("in_subquery", "exists_selective"))
-    if is_led_from_inside and re.search(r"Nested Loop Semi Join\n.*Index.*\n.*Cond", other_plan):
-        return "PostgreSQL carries a sub-query's equality with a value over to the outer table"
-    if is_led_from_inside and "barrier" in query.kind:
-        return "a sub-query's values do not reach an index behind a security barrier"
+    is_hashed = query.kind.startswith("in_") and "hashed SubPlan" in own_plan
+    if is_hashed and has_rows and re.search(r"Loop Semi Join.*Seq Scan", other_plan, re.DOTALL):
+        return "PostgreSQL scans the table of an IN for each row, and happens on an early match"
+    if "Seq Scan" in own_plan and _scans_whole_index(other_plan):
+        return "PostgreSQL goes through a whole index for its second key, and counts only matches"
     return ""
+
+
+def _scans_whole_index(plan: str) -> bool:
+    scans = _INDEX_SCAN.findall(plan)
+    return any(not re.search(rf"(?<![.\w]){first}\b", conditions) for first, conditions in scans)

@@ -90,6 +90,8 @@ def _scan(writer: PlanWriter, node: TableScanNode) -> str:
     spans = "None"
     if node.spans is not None:
         spans = writer.apply(node.spans, "context", is_async=node.spans_async)
+    if node.is_contradictory is not None:
+        spans = writer.local(f"[] if {writer.apply(node.is_contradictory, 'context')} else {spans}")
     hint = node.first_batch or node.limit_hint
     first = str(writer.first_rows.get(node)) if hint is None else writer.bound(hint)
     return f"store.scan_now({_site(writer, node)}, {spans}, {first}, allowance)"

@@ -100,6 +100,12 @@ def test_joins_of_times_have_keys(own: SqlType, other: SqlType, zone: str, day: 
         assert sorted(db.query(text)) == sorted(db.query(paired))
 
 
+def test_a_date_beyond_all_timestamps_is_later_in_every_zone() -> None:
+    db = database(TIMESTAMPTZ, [TIMESTAMP_END - 1], DATE, [])
+    db.zone = "Pacific/Apia"
+    assert db.query("select id from plain where k < date '294277-01-01'") == [(0,)]
+
+
 @pytest.mark.parametrize(
     ("own", "values", "wanted"),
     [
