@@ -155,7 +155,10 @@ class SimpleQueries:
         numbered = shapes.find(text)
         if numbered is not None:
             known = self._normalized_fast_paths.get(numbered[0])
-            return None if known is None else (known[0], numbered[1])
+            if known is None:
+                return None
+            known[0].text = text
+            return known[0], numbered[1]
         found = normalize_literals(text)
         if found is None:
             return None
@@ -166,6 +169,7 @@ class SimpleQueries:
             return None
         shapes.learn(text, key)
         fast_path, prepared = known
+        fast_path.text = text
         parameters = self._values(literals, prepared)
         return None if parameters is None else (fast_path, parameters)
 

@@ -73,6 +73,7 @@ class FastStatement(OwnMethods):
         "session",
         "table_id",
         "tag",
+        "text",
     )
 
     def __init__(
@@ -105,6 +106,8 @@ class FastStatement(OwnMethods):
         self.columns: tuple[ResultColumn, ...] | None = None
         self.rows: Sequence[Row] = NO_ROWS
         self.tag = ""
+        self.text = prepared.text
+        """As the client has sent it last: a simple query's literals may be parameters here."""
 
     def _aim_at(self, plan: PreparedPlan, point: PointPlan) -> None:
         """Set the table and the point plan. Every statement on a row calls this when it is made."""
@@ -175,7 +178,7 @@ class FastStatement(OwnMethods):
         session = self.session
         monotonic, wall_us = self._monotonic, self._wall_us  # Not looked up as methods.
         self._started = monotonic()
-        session.query_text = self._prepared.text
+        session.query_text = self.text
         # ``session.now()``, without the frames around it.
         now = session.query_start = session.state_change = wall_us() - POSTGRES_EPOCH_US
         return now

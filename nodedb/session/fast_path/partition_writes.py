@@ -57,7 +57,7 @@ class PartitionWrite(FastStatement):
             transaction = self.usable_transaction(block)
             if transaction is None or not locks.try_acquire(transaction, named, ROW_EXCLUSIVE):
                 return None
-        self._running = running
+        self._running, running.text = running, self.text
         outcome = running.run_with(parameters)
         self.rows, self.tag = running.rows, running.tag
         return outcome
