@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from sql.binder import bound as b
 from sql.binder.volatility import is_immutable
 from sql.errors import SqlError
+from sql.executor.columnar import ColumnarNode
 from sql.executor.scan import EmptyNode, StageNode
 from sql.executor.set_operations import DistinctNode
 from sql.executor.sort import SortNode
@@ -48,7 +49,7 @@ def joins_nothing(kind: str, left: PlanNode, right: PlanNode, conditions: Sequen
 
 
 def _is_empty(node: PlanNode) -> bool:
-    while type(node) in {StageNode, SortNode, DistinctNode}:
+    while type(node) in {StageNode, SortNode, DistinctNode, ColumnarNode}:
         node = node.children[0]
     return type(node) is EmptyNode
 
