@@ -83,6 +83,11 @@ _CHECKING: Final = (
     *(_checking(f"ISO, {order}") for order in ("MDY", "DMY", "YMD")),
     _checking("ISO, MDY", "Australia"),
 )
+_ELSEWHERE: Final = FormatContext(time_zone="Asia/Tokyo", now=1 << 40)
+"""It has another zone and another day than those."""
+TIME_RANGE_NAMES: Final = frozenset(
+    f"{bound}{kind}" for bound in ("date", "ts", "tstz") for kind in ("range", "multirange")
+)
 _SQL_STYLE: Final = FormatContext(interval_style="sql_standard")
 """In it a leading minus is that of all fields."""
 _NAME_PART: Final = re.compile(r'\s*(?:"((?:[^"]|"")+)"|([^\s".]+))\s*')
@@ -111,9 +116,16 @@ def read_literal(
     elif target in (REGROLE, REGNAMESPACE, REGCOLLATION):
         RegResolver(catalog).input(target, text)  # Fails here, where the place is known.
         return _at_execution(literal, target, typmod)
-    elif target in _SESSION_TYPES or (
-        target.element is not None
-        and (target.element in _FIXED_FORMS or target.element in _SESSION_TYPES)
+    elif (
+        target in _SESSION_TYPES
+        or (
+            target.element is not None
+            and (target.element in _FIXED_FORMS or target.element in _SESSION_TYPES)
+        )
+        or (
+            (target.element or target).name in TIME_RANGE_NAMES
+            and _depends_on_session(text, target)
+        )
     ):
         return _at_execution(literal, target, typmod)
     value = text_input(target)(text, typmod)
@@ -161,6 +173,17 @@ def _check_date(text: str, target: SqlType) -> None:
             return
     if first is not None:
         raise first
+
+
+def _depends_on_session(text: str, target: SqlType) -> bool:
+    """Tell whether sessions may read a text differently; not if all of them refuse it."""
+    values = []
+    for context in (*_CHECKING, _ELSEWHERE):
+        try:
+            values.append(text_input(target, context)(text, NO_TYPMOD))
+        except SqlError:
+            values.append(None)
+    return any(value != values[0] for value in values)
 
 
 def _at_execution(literal: Const, target: SqlType, typmod: int) -> CastExpr:

@@ -26,6 +26,7 @@ from sql.ast.query import (
 from sql.ast.walk import strip_spans, transform, walk
 from sql.binder import tree
 from sql.binder.bound import ColumnVar, Const, OutputColumn
+from sql.binder.literal import TIME_RANGE_NAMES
 from sql.binder.pinning import pin_routines
 from sql.catalog.base import FIRST_USER_ID
 from sql.catalog.trees import PINNED_REG_TYPES
@@ -107,8 +108,8 @@ def _pinned_moment(env: DdlEnvironment, node: Node) -> Node:
     """Return a node; dates and times are written so that every session reads the same ones."""
     match node:
         case TypeCast(StringLiteral(text), TypeName(name, "", array_dimensions=dimensions)) if (
-            name in ("date", "timestamp", "timestamptz", "timetz")
-            and (dimensions or text[:1].isdecimal())
+            (name in ("date", "timestamp", "timestamptz", "timetz") or name in TIME_RANGE_NAMES)
+            and (dimensions or name in TIME_RANGE_NAMES or text[:1].isdecimal())
             and (sql_type := type_by_name(f"_{name}" if dimensions else name))
         ):
             moment = text_input(sql_type, env.formats)(text, NO_TYPMOD)
