@@ -77,6 +77,8 @@ if TYPE_CHECKING:
 
 _LEFT_FIRST: Final = 4
 """A semi-join begins with its left side unless that costs so many times as much as the right."""
+_LONG_READ_COST: Final = 40.0
+"""About that of scanning a few batches."""
 
 
 @dataclass(slots=True)
@@ -572,7 +574,7 @@ def _hash_or_loop(
             node.reads_left_first
             and kind in {"semi", "anti"}
             and left.rows <= FEW_ROWS
-            and right.rows > BATCH_ROWS
+            and (right.rows > BATCH_ROWS or right.total_cost > _LONG_READ_COST)
             and not (residual or any(key.null_safe for key in keys) or planner.calls.open_limits)
         )
         node.details.append(("Hash Cond", conditions))

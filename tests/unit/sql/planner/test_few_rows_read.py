@@ -181,6 +181,9 @@ def test_a_semi_join_ends_once_its_few_rows_have_partners(counted: Counted) -> N
     assert counted.rows_read < COUNT / 2
     assert counted.query(text.format("3, 4", "not exists")) == []
     assert counted.rows_read < COUNT / 2
+    one = "select id from t x where exists (select from t y where y.loose = x.id and y.loose = 7)"
+    assert counted.query(one) == [7]
+    assert counted.rows_read < COUNT / 2
     assert counted.query(text.format("3, 2998, 2999", "exists")) == [3, 2998]
     assert counted.query(text.format("3, 2998, 2999", "not exists")) == [2999]
 
