@@ -47,7 +47,6 @@ if TYPE_CHECKING:
     from sql.planner.plan import NodeSource, Planner
 
 _CLEARLY: Final = 4
-"""Look-ups replace a scan only if they are estimated to be so many times cheaper."""
 _ROWS_PER_KEY_MIN: Final = 20
 
 
@@ -119,7 +118,7 @@ def _try(
     if is_optional and not _has_few_keys(node, subquery):
         undo()
         return None
-    whole_cost = right.total_cost
+    cost_max = node.total_cost + right.total_cost / _margin(right)
     logical = (
         inner
         if isinstance(inner, b.TableScan | b.HierarchyScan | b.VirtualScan | b.GuardedPlan)
@@ -136,10 +135,15 @@ def _try(
         side=side,
     )
     looks_up = isinstance(joined, IndexJoinNode | DependentJoinNode)
-    if is_optional and not (looks_up and joined.total_cost * _CLEARLY < whole_cost):
+    if is_optional and not (looks_up and joined.total_cost < cost_max):
         undo()
         return None
     return joined
+
+
+def _margin(scanned: PlanNode) -> int:
+    """Return how many times cheaper look-ups must seem than an input that may well be small."""
+    return 1 if scanned.rows > est.DEFAULT_ROWS else _CLEARLY
 
 
 def _has_few_keys(node: PlanNode, subquery: b.SubqueryExpr) -> bool:
@@ -166,7 +170,7 @@ def _from_inside(
 
     It reads no outer row twice, so a wrong estimate does little harm.
     """
-    if planner.avoids("nestloop") or inner.total_cost * _CLEARLY > outer.total_cost:
+    if planner.avoids("nestloop") or inner.total_cost * _margin(outer) > outer.total_cost:
         return None
     own, layout = set(inner.layout), set(outer.layout)
     values, variables, equalities, keys = [], [], [], []
@@ -191,7 +195,7 @@ def _from_inside(
     elif source is not None:
         side = RepeatedSide(planner, *source, NOTHING)
         cost = side.cost(outer, equalities, count, rival, has_keys=True)
-    if cost >= rival * planner.read_shares.get(id(outer), 1.0):
+    if inner.total_cost + cost >= rival * planner.read_shares.get(id(outer), 1.0):
         return None
     columns = [b.OutputColumn(each.id, "", each.type) for each in variables]
     inner = planner.project(inner, [column.id for column in columns], values)

@@ -16,11 +16,18 @@ def reason_for(query: PlanQuery, own_plan: str, other_plan: str, *, has_rows: bo
     is_hashed = query.kind.startswith("in_") and "hashed SubPlan" in own_plan
     if is_hashed and has_rows and re.search(r"Loop Semi Join.*Seq Scan", other_plan, re.DOTALL):
         return "PostgreSQL scans the table of an IN for each row, and happens on an early match"
-    if "Seq Scan" in own_plan and _scans_whole_index(other_plan):
+    if is_hashed and query.kind.startswith("in_table at=at") and _looks_dates_up(other_plan):
+        return "a look-up fetches all rows of a date, not only the first, so the node hashes them"
+    if "Seq Scan" in own_plan and _later_key_scans(other_plan) > _later_key_scans(own_plan):
         return "PostgreSQL goes through a whole index for its second key, and counts only matches"
     return ""
 
 
-def _scans_whole_index(plan: str) -> bool:
+def _looks_dates_up(plan: str) -> bool:
+    last_scan = plan.rpartition("->")[2]
+    return "Loop Semi Join" in plan and bool(re.search(r"(?<!grp)_at(_id)?_idx", last_scan))
+
+
+def _later_key_scans(plan: str) -> int:
     scans = _INDEX_SCAN.findall(plan)
-    return any(not re.search(rf"(?<![.\w]){first}\b", conditions) for first, conditions in scans)
+    return sum(not re.search(rf"\b{first}\b", conditions) for first, conditions in scans)

@@ -128,6 +128,8 @@ NOON, MIDNIGHT = "timestamp '2000-01-03 12:00'", "timestamp '2000-01-03'"
         ("exists (select from t y where y.at = x.day and y.id in (96, 97))", (), DAY_TWO),
         ("exists (select from t y where y.day = x.instant and y.id in (96, 97))", (), [96]),
         ("exists (select from t y where y.loose = x.id and -5 = y.loose)", (), []),
+        ("id between 50 and 53 and day in (select day from t y)", (), [50, 51, 52, 53]),
+        ("n = 9 and id in (select id from t y)", (), [9]),
         ("loose = -5 and exists (select from t y where y.id = x.loose)", (), []),
     ],
 )
