@@ -158,10 +158,10 @@ def estimate_distinct(
 
 
 def _most_common(tally: Counter[Any], sampled: int, target: int) -> list[tuple[Any, float]]:
-    """Return values seen clearly more often than the average, or all when there are few."""
+    """Return values seen clearly more often than the average; of few, all that are repeated."""
     repeated = [item for item in tally.items() if item[1] > 1]
     ranked = sorted(repeated, key=lambda item: (-item[1], item[0]))
-    if len(ranked) == len(tally) <= target:
+    if len(tally) <= target:
         return [(key, times / sampled) for key, times in ranked]
     average = sum(tally.values()) / len(tally)
     least = max(2.0, 1.25 * average)

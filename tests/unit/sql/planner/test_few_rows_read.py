@@ -160,6 +160,14 @@ def test_an_in_of_nothing_but_nulls_ends_the_scan(counted: Counted) -> None:
     assert counted.rows_read < COUNT / 2
 
 
+def test_a_rare_value_among_few_usual_ones_is_known_to_be_rare() -> None:
+    table = make_table("t", COLUMNS, ["id"], table_id=20001)
+    db = Runner(table)
+    db.load("t", [*ROWS, (COUNT, 999)])
+    db = Runner(replace(table, statistics=finish(gather_statistics(table, db.context()))))
+    assert [round(db.plan(f"select from t where grp = {n}").root.rows) for n in (7, 999)] == [60, 1]
+
+
 def test_values_that_agree_are_no_contradiction(counted: Counted) -> None:
     text = f"select id from t where {OPTIONAL}"
     assert counted.query(text, 5, 5) == counted.query(text, None, 5) == [5]
