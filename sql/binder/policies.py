@@ -11,8 +11,8 @@ Limits and differences: Row security
   tables that the policies look into: a role that was listed there then reads what was there then.
 * A policy with a sub-query costs a statement its point plan. Queries under policies are never
   computed on columns.
-* The WHERE of ``ON CONFLICT DO UPDATE`` is not shown a hidden row unless it is leakproof. The
-  statement fails (42501) where PostgreSQL may skip the row.
+* ``ON CONFLICT DO UPDATE`` fails (42501) on a hidden row before its WHERE is asked, as in
+  PostgreSQL 15.20. Earlier minor releases may skip the row.
 * MERGE always needs SELECT on its table, and always meets the policies for SELECT.
 * A new foreign key is checked for all rows, also those that ``FORCE`` hides from the owner.
 * ``pg_policy.polqual`` and ``polwithcheck`` mean something only to ``pg_get_expr``.

@@ -13,7 +13,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
-from sql.binder.barriers import in_order, is_leakproof
+from sql.binder.barriers import in_order
 from sql.binder.policies import CONFLICTING_ROW, NEW_ROW, TARGET_ROW, policies_of
 from sql.binder.tree import transform
 
@@ -66,11 +66,8 @@ def _insert(policies: TablePolicies, plan: b.InsertPlan, reading: tuple[str, ...
         target = replace(target, update_policy=policies.demand(commands, row, NEW_ROW))
         existing = (*conflict.existing_columns, *row[len(conflict.existing_columns) :])
         allowed = policies.demand(commands, existing, CONFLICTING_ROW)
-        where = [allowed]
-        if conflict.where is not None:
-            # PostgreSQL asks WHERE first, and so shows it the hidden row whatever it calls.
-            is_first = is_leakproof(conflict.where, {column.id for column in existing})
-            where.insert(0 if is_first else 1, conflict.where)
+        # The policies come first: whether WHERE passes over a hidden row would tell its values.
+        where = (allowed,) if conflict.where is None else (allowed, conflict.where)
         views = tuple(
             replace(each, expression=in_order((allowed, each.expression)))
             for each in conflict.view_conditions
@@ -82,16 +79,23 @@ def _insert(policies: TablePolicies, plan: b.InsertPlan, reading: tuple[str, ...
 def _merge(policies: TablePolicies, plan: b.MergePlan) -> b.MergePlan:
     row, target = plan.target.columns, plan.target
     kinds = {type(clause.change) for clause in plan.clauses}
+    # As in PostgreSQL, the policies of all actions are bound, whichever the statement has: each
+    # may be recursive, or need a privilege.
+    allowing = {
+        kind: policies.demand((command,), plan.scan.columns, TARGET_ROW, plan.scan)
+        for kind, command in ((b.UpdatePlan, "update"), (b.DeletePlan, "delete"))
+    }
+    update_policy = policies.demand(("update", "select"), row, NEW_ROW)
+    insert_policy = policies.demand(("insert",), row, NEW_ROW)
     if b.InsertPlan in kinds:
-        target = replace(target, insert_policy=policies.demand(("insert",), row, NEW_ROW))
+        target = replace(target, insert_policy=insert_policy)
     if b.UpdatePlan in kinds:
-        target = replace(target, update_policy=policies.demand(("update", "select"), row, NEW_ROW))
+        target = replace(target, update_policy=update_policy)
     clauses = []
     for clause in plan.clauses:
         change, condition = clause.change, clause.condition
         if isinstance(change, b.UpdatePlan | b.DeletePlan):
-            command = "update" if isinstance(change, b.UpdatePlan) else "delete"
-            allowed = policies.demand((command,), plan.scan.columns, TARGET_ROW, plan.scan)
+            allowed = allowing[type(change)]
             condition = allowed if condition is None else in_order((condition, allowed))
         change = change and replace(change, target=target)
         clauses.append(replace(clause, condition=condition, change=change))
