@@ -28,6 +28,7 @@ if TYPE_CHECKING:
 
     from sql.executor.join import LoopCode
     from sql.executor.modify import ConflictCode, ModifyNode
+    from sql.executor.store import LockStrength
     from sql.functions.context import ExecutionContext
     from sql.planner.whole.after_triggers import RowEvent
     from sql.planner.whole.writer import Emitter, PlanWriter
@@ -226,7 +227,6 @@ class ShortUpdate(ShortChange):
         """Gives a row's assigned keys, if only a row in which they change needs the strong lock."""
         if action.keys is not None and self._strength == "update":
             self._assigned_keys = picker(list(action.keys[0]))
-            self._strength = "no key update"
 
     def run(self, rows: list[Row], context: ExecutionContext, events: _Events) -> list[Row]:
         """Update the target rows, and return what RETURNING is computed from."""
@@ -234,12 +234,17 @@ class ShortUpdate(ShortChange):
         if not olds:
             return []
         store, assign, verify = context.store, self._assign, self._verify
-        store.lock_now(self._table, olds, self._strength)
-        news = [assign(row, context) for row in rows]
-        if (keys_of := self._assigned_keys) is not None:
-            pairs = zip(olds, news, strict=True)
-            if moved := [old for old, new in pairs if keys_of(old) != keys_of(new)]:
-                store.lock_now(self._table, moved, "update")
+        if (keys_of := self._assigned_keys) is None:
+            store.lock_now(self._table, olds, self._strength)
+            news = [assign(row, context) for row in rows]
+        else:
+            news = [assign(row, context) for row in rows]
+            by_strength: dict[LockStrength, list[Row]] = {}
+            for old, new in zip(olds, news, strict=True):
+                is_same = keys_of(old) == keys_of(new)
+                by_strength.setdefault("no key update" if is_same else "update", []).append(old)
+            for strength, locked in by_strength.items():
+                store.lock_now(self._table, locked, strength)
         if self._before_update:
             pairs = zip(olds, news, strict=True)
             news = [self._decide_update(old, new, context) for old, new in pairs]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from typing import Any
+from zlib import crc32
 
 import pytest
 
@@ -177,9 +178,15 @@ def _history(user: User, statement: str, block: str, *, tries_fast_path: bool) -
     return seen, fast_count
 
 
-@pytest.mark.parametrize(("number", "statement"), list(enumerate(STATEMENTS)))
-def test_all_that_can_be_seen_is_as_with_operators(number: int, statement: str) -> None:
-    block = BLOCKS[number % len(BLOCKS)]
+@pytest.mark.parametrize(
+    ("statement", "block"),
+    [
+        *((each, BLOCKS[crc32(each.encode()) % len(BLOCKS)]) for each in STATEMENTS),
+        # A row whose key changes has the strong lock alone, which only an open block shows.
+        *(("UPDATE stamped SET n = $1 WHERE n = 2", block) for block in BLOCKS[1:]),
+    ],
+)
+def test_all_that_can_be_seen_is_as_with_operators(statement: str, block: str) -> None:
     expected, _ = _history(_shop("never"), statement, block, tries_fast_path=False)
     user = _shop()
     assert _history(user, statement, block, tries_fast_path=True)[0] == expected
