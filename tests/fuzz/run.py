@@ -36,7 +36,7 @@ def main(arguments: list[str] | None = None) -> int:
     parser.add_argument("--seed", type=int, default=None, help="default: from the clock")
     parser.add_argument("--subject", choices=("", *SUBJECTS), default="", help="of SQL: only this")
     parser.add_argument("--force", choices=("", *FORCES), default="", help="of SQL: such plans")
-    parser.add_argument("--from", type=int, default=0, dest="first", help="of SQL: the first case")
+    parser.add_argument("--from", type=int, default=0, dest="first", help="the first case")
     parser.add_argument("--print", action="store_true", help="of SQL: print the cases, run nothing")
     parser.add_argument("--findings", type=Path, default=Path("build/fuzz-findings.md"))
     parsed = parser.parse_args(arguments)
@@ -55,12 +55,13 @@ def main(arguments: list[str] | None = None) -> int:
             Path(folder) / "store", *flags(parsed.force), program=program(parsed.force)
         ) as node,
     ):
-        limits = Limits(seconds=parsed.seconds, count=parsed.count)
+        limits = Limits(seconds=parsed.seconds, count=parsed.count, first=parsed.first)
         if parsed.generator == "sql":
             return _run_sql(node, seed, limits, parsed)
         target = Target(node)
         if parsed.generator == "bytes":
-            share = Limits(seconds=parsed.seconds * DECODER_SHARE, count=parsed.count)
+            seconds = parsed.seconds * DECODER_SHARE
+            share = Limits(seconds=seconds, count=parsed.count, first=parsed.first)
             print(f"{run_decoders(seed, share)} cases in process")
         run = run_bytes if parsed.generator == "bytes" else run_messages
         print(f"{run(target, seed, limits)} cases")
@@ -77,7 +78,6 @@ def _run_sql(node: NodeProcess, seed: int, limits: Limits, parsed: argparse.Name
             limits,
             subject=parsed.subject,
             force=parsed.force,
-            first=parsed.first,
             findings=parsed.findings,
         )
     report.write(parsed.findings)

@@ -90,15 +90,14 @@ def run_sql(
     *,
     subject: str = "",
     force: str = "",
-    first: int = 0,
     findings: Path | None = None,
 ) -> Report:
-    """Compare generated cases from the first on."""
+    """Compare generated cases."""
     report = Report(seed, subject, force)
     with servers(node_dsn, postgres_dsn) as both:
         for number in limits.cases():
-            case = case_of(seed, first + number, subject)
-            _compare(both, case, report, report.repeat(first + number))
+            case = case_of(seed, number, subject)
+            _compare(both, case, report, report.repeat(number))
             if findings and report.done % _CASES_PER_LINE == 0:
                 print(report.summary(), flush=True)
                 report.write(findings)

@@ -21,9 +21,13 @@ from tests.lib.node_process import NodeProcess, running
 
 SEED = int(os.environ.get("NODEDB_FUZZ_SEED", "1"))
 SHORT_SECONDS = 3.0
-# Three of them: half an hour together.
 LONG_SECONDS = 600.0
-# The long run of SQL is cut into ranges of about a minute, which CI deals into different shares.
+# The long runs are cut into ranges of about a minute, which CI deals into different shares.
+RANGE_SECONDS_MAX = LONG_SECONDS / 3
+BYTES_CASE_COUNT = 200_000
+BYTES_RANGE_CASES = 20_000
+MESSAGES_CASE_COUNT = 100_000
+MESSAGES_RANGE_CASES = 10_000
 SQL_CASE_COUNT = 25_000
 SQL_RANGE_CASES = 2500
 
@@ -81,15 +85,19 @@ def test_expected_differences_are_still_there(node: NodeProcess) -> None:
 
 @pytest.mark.slow
 @pytest.mark.timeout(LONG_SECONDS * 2)
-def test_bytes_for_long(target: Target) -> None:
-    run_bytes(target, SEED, Limits(seconds=LONG_SECONDS))
+@pytest.mark.parametrize("first", range(0, BYTES_CASE_COUNT, BYTES_RANGE_CASES))
+def test_bytes_for_long(target: Target, first: int) -> None:
+    limits = Limits(seconds=RANGE_SECONDS_MAX, count=BYTES_RANGE_CASES, first=first)
+    run_bytes(target, SEED, limits)
     target.check()
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(LONG_SECONDS * 2)
-def test_messages_for_long(target: Target) -> None:
-    run_messages(target, SEED, Limits(seconds=LONG_SECONDS))
+@pytest.mark.parametrize("first", range(0, MESSAGES_CASE_COUNT, MESSAGES_RANGE_CASES))
+def test_messages_for_long(target: Target, first: int) -> None:
+    limits = Limits(seconds=RANGE_SECONDS_MAX, count=MESSAGES_RANGE_CASES, first=first)
+    run_messages(target, SEED, limits)
     target.check()
 
 
@@ -97,7 +105,7 @@ def test_messages_for_long(target: Target) -> None:
 @pytest.mark.timeout(LONG_SECONDS * 2)
 @pytest.mark.parametrize("first", range(0, SQL_CASE_COUNT, SQL_RANGE_CASES))
 def test_sql_for_long(node: NodeProcess, tmp_path: Path, first: int) -> None:
-    compare(node, tmp_path, Limits(seconds=LONG_SECONDS / 3, count=SQL_RANGE_CASES), first=first)
+    compare(node, tmp_path, Limits(seconds=RANGE_SECONDS_MAX, count=SQL_RANGE_CASES, first=first))
 
 
 @pytest.mark.slow
@@ -108,14 +116,12 @@ def test_sql_by_forced_plans_for_long(tmp_path: Path, force: str) -> None:
         compare(node, tmp_path, Limits(seconds=LONG_SECONDS / len(FORCES)), force)
 
 
-def compare(
-    node: NodeProcess, folder: Path, limits: Limits, force: str = "", first: int = 0
-) -> None:
+def compare(node: NodeProcess, folder: Path, limits: Limits, force: str = "") -> None:
     """Compare with PostgreSQL; the assertion shows the findings file."""
     if why := why_no_postgres():
         pytest.skip(why)
     with postgres_server() as postgres:
-        report = run_sql(node.dsn(), postgres, SEED, limits, force=force, first=first)
+        report = run_sql(node.dsn(), postgres, SEED, limits, force=force)
     report.write(folder / "findings.md")
     assert not report.found, (folder / "findings.md").read_text(encoding="utf-8")
     assert report.accepted * 2 > report.done, "the grammar makes mostly what PostgreSQL refuses"

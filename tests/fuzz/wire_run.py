@@ -18,18 +18,18 @@ _CASES_PER_CHECK = 200
 
 
 class Limits:
-    """How long a run lasts: whichever of count and time is over first."""
+    """A run's cases from the ``first`` on, until its count or its time is over."""
 
-    def __init__(self, *, seconds: float, count: int = 1 << 60) -> None:
+    def __init__(self, *, seconds: float, count: int = 1 << 60, first: int = 0) -> None:
         self._deadline = time.monotonic() + seconds
-        self._count = count
+        self._numbers = range(first, first + count)
 
     def cases(self) -> Iterator[int]:
         """Count up while time is left."""
-        number = 0
-        while number < self._count and time.monotonic() < self._deadline:
+        for number in self._numbers:
+            if time.monotonic() >= self._deadline:
+                return
             yield number
-            number += 1
 
 
 def case_random(seed: int, number: int) -> Random:
