@@ -83,3 +83,49 @@ def test_estimates_go_by_the_partitions_that_are_read(users: tuple[User, User]) 
     reader.run("PREPARE q (int) AS SELECT * FROM t WHERE id >= $1")
     top = reader.run("EXPLAIN EXECUTE q (70)")[0][0]
     assert 50 < int(top.partition("rows=")[2].split()[0]) < 90, top
+
+
+def _indexed(user: User) -> list[tuple[int, int | None]]:
+    """Make a table ``wide`` whose partitions share all values of ``k``, and return its rows."""
+    user.run(
+        """CREATE TABLE wide (id int, k int) PARTITION BY RANGE (id);
+        CREATE TABLE wide0 PARTITION OF wide FOR VALUES FROM (0) TO (1000);
+        CREATE TABLE wide1 PARTITION OF wide FOR VALUES FROM (1000) TO (2000);
+        CREATE TABLE turned (k int, id int); ALTER TABLE wide ATTACH PARTITION turned DEFAULT;
+        INSERT INTO wide SELECT g, nullif(g % 500, 499) FROM generate_series(0, 2999) g;
+        CREATE INDEX ON wide (k);
+        CREATE TABLE wanted (k int); INSERT INTO wanted VALUES (7), (7), (NULL), (400), (900);
+        ANALYZE"""
+    )
+    return [(n, None if n % 500 == 499 else n % 500) for n in range(3000)]
+
+
+def _plan(user: User, query: str) -> str:
+    return "\n".join(line for (line,) in user.run(f"EXPLAIN (COSTS OFF) {query}"))
+
+
+def test_partitions_are_merged_by_an_index_and_their_runs_sorted_above() -> None:
+    user = Sessions().user()
+    rows = sorted(_indexed(user), key=lambda row: (row[1] is None, row[1] or 0, -row[0]))
+    for order, expected in (("k, id DESC", rows), ("k DESC, id", rows[::-1])):
+        query = f"SELECT * FROM wide ORDER BY {order} LIMIT 9 OFFSET 4"
+        assert user.run(query) == expected[4:13]
+        plan = _plan(user, query)
+        assert plan.count("Sort\n") == 1, plan
+        assert plan.index("Incremental Sort") < plan.index("Merge Append"), plan
+
+
+@pytest.mark.parametrize(
+    "condition", ["k IN (SELECT k FROM wanted)", "EXISTS (SELECT FROM wanted w WHERE w.k = x.k)"]
+)
+def test_the_keys_of_a_subquery_are_looked_up_in_each_partition_once(condition: str) -> None:
+    user = Sessions().user()
+    expected = [row for row in _indexed(user) if row[1] in (7, 400)]
+    for statement in (
+        f"SELECT * FROM wide x WHERE {condition}",
+        f"DELETE FROM wide x WHERE {condition} RETURNING *",
+    ):
+        plan = _plan(user, statement)
+        assert (plan.count("Index Scan"), plan.count("Seq Scan")) == (3, 1), plan
+        assert sorted(user.run(statement)) == expected
+    assert user.run("SELECT count(*) FROM wide") == [(3000 - len(expected),)]
