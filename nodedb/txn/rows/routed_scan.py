@@ -271,7 +271,9 @@ class RoutedScan(BufferedScan):
             if items:
                 reached = items[0][0] + b"\0" if reverse else items[0][0]
             else:
-                reached, self._origin = bound or far_edge, origin if bound else None
+                reached = bound or far_edge
+                # The next range has an origin of its own: there may be rows between the two.
+                self._origin = origin if start < reached < end else None
             self._note_empty(written, origin, reached)
         return items, bound
 
