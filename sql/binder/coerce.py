@@ -188,9 +188,12 @@ def _read(state: BindState, literal: Const, target: SqlType, typmod: int = NO_TY
     if target in (TEXT, VARCHAR):
         return Const(literal.value, target, NO_TYPMOD, literal.span)
     try:
-        return read_literal(state.catalog, literal, target, typmod)
+        read = read_literal(state.catalog, literal, target, typmod)
     except SqlError as error:
         raise error.of_literal(literal.span) from None
+    if state.recorder is not None:
+        state.recorder.literals.append(read)
+    return read
 
 
 def _cast(

@@ -3,8 +3,8 @@
 Plans are cached, so what ``DateStyle``, ``TimeZone``, the clock or a role decides stays a cast of
 text that execution evaluates: dates and times not in full ISO form, words such as 'now', names of
 roles and schemas. Those of functions, operators, types and relations are resolved here.
-A statement that a client prepares by name reads its dates and times once all the same
-(``sql.binder.time_literals``).
+A statement that a client prepares by name, and a definition that is stored, read their dates and
+times once all the same (``sql.binder.time_literals``).
 
 Source: PostgreSQL docs, "Constants of Other Types", "Object Identifier Types".
 """
@@ -85,7 +85,7 @@ _CHECKING: Final = (
 )
 _ELSEWHERE: Final = FormatContext(time_zone="Asia/Tokyo", now=1 << 40)
 """It has another zone and another day than those."""
-TIME_RANGE_NAMES: Final = frozenset(
+_TIME_RANGE_NAMES: Final = frozenset(
     f"{bound}{kind}" for bound in ("date", "ts", "tstz") for kind in ("range", "multirange")
 )
 _SQL_STYLE: Final = FormatContext(interval_style="sql_standard")
@@ -123,7 +123,7 @@ def read_literal(
             and (target.element in _FIXED_FORMS or target.element in _SESSION_TYPES)
         )
         or (
-            (target.element or target).name in TIME_RANGE_NAMES
+            (target.element or target).name in _TIME_RANGE_NAMES
             and _depends_on_session(text, target)
         )
     ):

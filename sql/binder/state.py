@@ -77,6 +77,8 @@ class Recorder:
     """Functions in FROM with the names of all their columns: the functions may change."""
     bound: dict[int, BoundExpr] = field(default_factory=dict)
     """What conditions, and select lists that nothing is compared with, were bound to."""
+    literals: list[BoundExpr] = field(default_factory=list)
+    """What literals without a type were read as, texts apart."""
     pins: dict[int, tuple[object, int]] = field(default_factory=dict)
     """Users' routines and operators: (name, id) by the identity of the name, which copies share."""
     notations: dict[tuple[str, Span], int] = field(default_factory=dict)

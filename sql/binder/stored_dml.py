@@ -16,6 +16,7 @@ from sql.binder.collation import assign_collations
 from sql.binder.pinning import recorded_pins
 from sql.binder.rule_events import bind_unruled, columns_used
 from sql.binder.state import Recorder
+from sql.binder.time_literals import with_fixed_times
 from sql.binder.tree import walk
 from sql.binder.view import Qualifier, dependencies_of
 
@@ -26,10 +27,15 @@ if TYPE_CHECKING:
     from sql.binder.bound_items import BoundItems
     from sql.binder.state import BindState, BoundQuery
     from sql.binder.view import Analyze, Dependencies
+    from sql.types.io import FormatContext
 
 
 def qualify_statement(
-    state: BindState, node: DmlStatement, analyze: Analyze, event: BoundItems | None = None
+    state: BindState,
+    node: DmlStatement,
+    analyze: Analyze,
+    formats: FormatContext,
+    event: BoundItems | None = None,
 ) -> tuple[DmlStatement, BoundQuery, Dependencies]:
     """Bind a statement in a new state; returns it as it is stored, bound, and what it depends on.
 
@@ -42,7 +48,8 @@ def qualify_statement(
     bound = bind_unruled(state, node, None, event)
     if state.collated:
         assign_collations(state, bound.plan)
-    stored = strip_spans(_DmlQualifier(recorder, state.catalog, analyze).node(node))
+    stored = _DmlQualifier(recorder, state.catalog, analyze).node(node)
+    stored = strip_spans(with_fixed_times(stored, recorder.literals, state.catalog, formats))
     stored = replace(stored, pins=recorded_pins(node, recorder, state.catalog))
     needed = (*dependencies_of(bound, recorder, state.catalog), *_target_columns(bound, state))
     return stored, bound, tuple(dict.fromkeys(needed))

@@ -37,12 +37,14 @@ from sql.binder.naming import UNNAMED, output_name
 from sql.binder.pinning import pinned_node, recorded_pins
 from sql.binder.state import BoundQuery, Recorder
 from sql.binder.statement import new_state
+from sql.binder.time_literals import with_fixed_times
 from sql.binder.tree import children
 from sql.catalog.descriptor import PRIMARY_KEY_PLACE, Table, View
 from sql.catalog.types import pinned_type, stored_type_name
 from sql.errors import FeatureNotSupported, InvalidObjectDefinition
 from sql.functions.builtin import REGISTRY
 from sql.span import NO_SPAN
+from sql.types.io import DEFAULT_CONTEXT, FormatContext
 
 if TYPE_CHECKING:
     from sql.ast.query import Expression
@@ -62,12 +64,14 @@ def qualify_view_query(
     *,
     registry: Registry = REGISTRY,
     analyze: Analyze | None = None,
+    formats: FormatContext = DEFAULT_CONTEXT,
 ) -> tuple[Query, tuple[OutputColumn, ...], Dependencies]:
     """Return (query to store, its output columns, dependencies) for CREATE VIEW.
 
     In the stored query every TableRef has its schema and ``relation_id``, columns have the FROM
     entry they belong to, and stars are spelled out.
-    ``analyze`` writes the types that binding found into an expression.
+    ``analyze`` writes the types that binding found into an expression. Literals of dates and
+    times are read by ``formats``.
     Dependencies are (relation id, column position), position -1 for the relation as a whole,
     ``PRIMARY_KEY_PLACE`` for its primary key.
     """
@@ -82,6 +86,7 @@ def qualify_view_query(
     if analyze is None:
         recorder.bound.clear()
     stored: Query = Qualifier(recorder, catalog, analyze).node(query)
+    stored = with_fixed_times(stored, recorder.literals, catalog, formats)
     stored = msgspec.structs.replace(stored, pins=recorded_pins(query, recorder, catalog))
     return stored, columns, dependencies_of(bound, recorder, catalog)
 

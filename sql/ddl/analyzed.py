@@ -103,7 +103,7 @@ def _string(node: q.StringLiteral, bound: b.BoundExpr) -> q.Expression:
             return q.IntegerLiteral(bound.value)
         if sql_type is NUMERIC and text[0].isdecimal() and "." in text:
             return q.NumericLiteral(text)
-    return q.TypeCast(q.StringLiteral(text), stored_type_name(sql_type))
+    return q.TypeCast(q.StringLiteral(text, node.span), stored_type_name(sql_type))
 
 
 def _integer(node: q.IntegerLiteral, _bound: b.BoundExpr) -> q.Expression:
@@ -133,6 +133,8 @@ def _cast(node: q.TypeCast, bound: b.BoundExpr) -> q.Expression:
     operand = node.operand
     if isinstance(bound, b.CastExpr):
         inner = bound.operand
+        if bound.method == "text" and isinstance(operand, q.StringLiteral):
+            return node  # A literal that is read only when it is used, and has a modifier.
         while bound.type.kind == "d" and isinstance(inner, b.CastExpr) and inner.span == bound.span:
             inner = inner.operand  # The way to the domain's base type is not shown.
         return msgspec.structs.replace(node, operand=analyzed_in_statement(operand, inner))

@@ -77,7 +77,7 @@ def _columns(env: DdlEnvironment, columns: tuple[OutputColumn, ...]) -> tuple[Vi
 def bind_view(env: DdlEnvironment, query: Query) -> BoundView:
     """Bind a view's query and make it fit for storing."""
     stored, columns, depends_on = qualify_view_query(
-        query, env.catalog, analyze=analyzed_in_statement
+        query, env.catalog, analyze=analyzed_in_statement, formats=env.formats
     )
     stored = transformed(stored, lambda node: pinned_regclass(env, node))
     return BoundView(stored, _columns(env, columns), depends_on)
@@ -89,7 +89,7 @@ def bind_stored(
     """Bind a statement of a routine's body and make it fit for storing, as a view's query."""
     state = new_state(env.catalog, REGISTRY, ())
     state.fixed_parameters, state.variables = True, variables
-    stored, _, depends_on = qualify_statement(state, statement, analyzed_in_statement)
+    stored, _, depends_on = qualify_statement(state, statement, analyzed_in_statement, env.formats)
     return strip_spans(stored), depends_on
 
 

@@ -148,7 +148,7 @@ def _stored(env: DdlEnvironment, table: Table, node: Expression | None) -> Polic
     state = new_state(env.catalog, REGISTRY, ())
     scan, _ = scan_table(state, table, None, privilege="")
     row = BoundItems(scan, [policy_item(table, scan.columns, scan)])
-    stored, _, depends_on = qualify_statement(state, query, analyzed_in_statement, row)
+    stored, _, depends_on = qualify_statement(state, query, analyzed_in_statement, env.formats, row)
     assert isinstance(stored, Select)
     condition = transformed(stored, partial(pinned_regclass, env)).where
     assert condition is not None

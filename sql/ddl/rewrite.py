@@ -26,8 +26,8 @@ from sql.ast.query import (
 from sql.ast.walk import strip_spans, transform, walk
 from sql.binder import tree
 from sql.binder.bound import ColumnVar, Const, OutputColumn
-from sql.binder.literal import TIME_RANGE_NAMES
 from sql.binder.pinning import pin_routines
+from sql.binder.time_literals import with_fixed_times
 from sql.catalog.base import FIRST_USER_ID
 from sql.catalog.trees import PINNED_REG_TYPES
 from sql.catalog.types import pinned_type
@@ -37,9 +37,7 @@ from sql.ddl.newer import PINS_VERSION
 from sql.ddl.objects import resolve_regclass
 from sql.ddl.system_names import columns_for
 from sql.functions.reg import RegResolver
-from sql.types.base import NO_TYPMOD
 from sql.types.catalog import type_by_name
-from sql.types.io import text_input, text_output
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -64,7 +62,7 @@ def storable(
     """Return an expression of one table as stored.
 
     Analyzed, with unqualified columns, the whole row as ``table.*``, sequences and users' types
-    and routines by OID, without spans.
+    and routines by OID, dates and times as this session reads them, without spans.
     """
     row = None
     if table is not None and table.name not in table.column_by_name:
@@ -79,9 +77,10 @@ def storable(
             return ColumnRef((node.field,)) if node.field in table.column_by_name else node
         if isinstance(node, TypeName):
             return pinned_type(env.catalog, node)
-        return pinned_regclass(env, _pinned_moment(env, node))
+        return pinned_regclass(env, node)
 
     named, pins = _pinned(env, expression, bound, table)
+    named = with_fixed_times(named, (bound,), env.catalog, env.formats)
     stored = transform(strip_spans(analyzed(named, bound)), change)
     return with_stored_pins(env, cast("Expression", stored), pins)
 
@@ -102,20 +101,6 @@ def with_stored_pins(env: DdlEnvironment, expression: Expression, pins: Pins | N
     """Return an expression with its pins, if all nodes can read them."""
     is_kept = pins is not None and env.has_version(PINS_VERSION)
     return with_pins(expression, pins) if is_kept else expression
-
-
-def _pinned_moment(env: DdlEnvironment, node: Node) -> Node:
-    """Return a node; dates and times are written so that every session reads the same ones."""
-    match node:
-        case TypeCast(StringLiteral(text), TypeName(name, "", array_dimensions=dimensions)) if (
-            (name in ("date", "timestamp", "timestamptz", "timetz") or name in TIME_RANGE_NAMES)
-            and (dimensions or name in TIME_RANGE_NAMES or text[:1].isdecimal())
-            and (sql_type := type_by_name(f"_{name}" if dimensions else name))
-        ):
-            moment = text_input(sql_type, env.formats)(text, NO_TYPMOD)
-            return TypeCast(StringLiteral(text_output(sql_type)(moment)), node.type_name)
-        case _:
-            return node
 
 
 def pinned_regclass(env: DdlEnvironment, node: Node) -> Node:

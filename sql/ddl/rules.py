@@ -131,7 +131,9 @@ def _stored_condition(
     for item in event.items:
         item.relation_visible = item.columns_visible = item.alias not in absent
     query = Select((), where=statement.condition)
-    stored, _, depends_on = qualify_statement(state, query, analyzed_in_statement, event)
+    stored, _, depends_on = qualify_statement(
+        state, query, analyzed_in_statement, env.formats, event
+    )
     assert isinstance(stored, Select)
     condition = transformed(stored, partial(pinned_regclass, env)).where
     assert condition is not None
@@ -155,7 +157,7 @@ def _stored_action(
     for item in event.items:
         item.columns_visible = False
     stored, bound, depends_on = qualify_statement(
-        state, with_lateral(action), analyzed_in_statement, event
+        state, with_lateral(action), analyzed_in_statement, env.formats, event
     )
     if isinstance(query, SetOperation) and statement.condition is not None:
         raise FeatureNotSupported(

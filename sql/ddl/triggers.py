@@ -16,6 +16,7 @@ from sql.ast.walk import strip_spans, walk
 from sql.binder.pinning import recorded_pins
 from sql.binder.state import Recorder
 from sql.binder.statement import new_state
+from sql.binder.time_literals import with_fixed_times
 from sql.binder.trigger_condition import bind_trigger_condition
 from sql.binder.view import Qualifier
 from sql.binder.view_target import as_table
@@ -210,6 +211,7 @@ def _stored_condition(
     for node in walk(stored):
         if isinstance(node, ColumnRef | Star):
             _check_reference(statement, table, node)
+    stored = with_fixed_times(stored, recorder.literals, env.catalog, env.formats)
     stored = transformed(strip_spans(stored), lambda node: pinned_regclass(env, node))
     return with_stored_pins(env, stored, recorded_pins(statement.condition, recorder, env.catalog))
 
