@@ -439,7 +439,7 @@ def join_nodes(
         side is not None
         and not depends_on
         and kind not in {"full", "right"}
-        and _is_better_repeated(planner, left, right, side, keys, conditions)
+        and _is_better_repeated(planner, left, right, side, keys, conditions, is_semi=semi)
     ):
         taken, logical = side.taken(conditions), side.logical
         planner.discard(right)
@@ -489,11 +489,15 @@ def _is_better_repeated(
     side: RepeatedSide,
     keys: list[JoinKey],
     conditions: list[Any],
+    *,
+    is_semi: bool,
 ) -> bool:
     lookup = None
     if keys and may_look_up(side.logical, right):
         lookup = find_lookup(side.logical, keys, planner.origins)
-    if lookup is not None and len(keys) == len(conditions):
+    if is_semi:
+        side.end_at_first_match(conditions, lookup)
+    if lookup is not None and len(keys) == len(conditions) and not side.ends_at_first_match:
         return False
     runs = _rows_read(planner, left)
     rival = join_cost(runs, right, keys, lookup)

@@ -70,7 +70,8 @@ def choose_paths(
     ``read_by`` tells which columns are looked at when a path was taken.
     """
     rows = est.table_rows(scan.table)
-    alternatives = find_alternatives(scan, readable, found)
+    # An IN that only some branches use is checked again above them: its sub-query would run twice.
+    alternatives = find_alternatives(scan, readable, [s for s in found if s.share is None])
     best: PathChoice | None = None
     for index in (None, *readable.indexes):
         pseudo = () if index is None else readable.pseudo.get(index.index_id, ())

@@ -2,7 +2,8 @@
 
 The input is planned anew, as if the conditions stood in its own WHERE and the outer row's columns
 were parameters. So whatever serves a scan serves a join: ranges, lists, prefixes, ORs and inverted
-indexes, in views and UNION ALL too. Equalities with a plain table have the cheaper index join.
+indexes, in views and UNION ALL too. Equalities with a plain table have the cheaper index join,
+unless a semi- or anti-join needs only the first of a key's many rows.
 """
 
 from __future__ import annotations
@@ -11,12 +12,17 @@ from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
+from sql.executor.scan import TableScanNode
+from sql.executor.sort import LimitNode
 from sql.planner import estimate as est
 from sql.planner.effects import may_run_ahead, reads_tables
+from sql.planner.limits import cost_of_share, push_bound
 from sql.planner.walk import has_subquery, is_volatile, used_columns, walk
+from sql.types.catalog import INT8
 
 if TYPE_CHECKING:
     from sql.executor.node import PlanNode
+    from sql.planner.join_keys import Lookup
     from sql.planner.plan import Planner, Want
 
 _START_COST: Final = 0.2
@@ -26,6 +32,8 @@ _SHARE_MAX: Final = 0.1
 """Of the cost of reading all rows, that one run may take."""
 _PAIRS_FACTOR_MAX: Final = 4
 """Or so many times the cost of comparing an outer row with all rows."""
+_MATCHES_MIN: Final = 4
+"""Fewer rows of a key are fetched faster, for many keys at once, than the first one alone."""
 
 
 class RepeatedSide:
@@ -40,6 +48,19 @@ class RepeatedSide:
         self._needed = needed
         self._want = want
         self._costs: dict[tuple[int, ...], tuple[float, list[Any]]] = {}
+        self.ends_at_first_match = False
+
+    def end_at_first_match(self, conditions: list[Any], lookup: Lookup | None) -> None:
+        """Have each run end at its first row, if that spares many and surely comes at once.
+
+        ``conditions`` are those of a semi- or anti-join, and ``lookup`` is for its equalities.
+        """
+        self.ends_at_first_match = (
+            lookup is not None
+            and lookup.rows_per_key >= _MATCHES_MIN
+            and len(lookup.columns) == len(self.taken(conditions)) == len(conditions)
+            and not self._conditions
+        )
 
     def cost(
         self, whole: PlanNode, conditions: list[Any], runs: float, rival: float, *, has_keys: bool
@@ -86,4 +107,16 @@ class RepeatedSide:
     def plan(self, taken: list[Any], want: Want | None = None) -> PlanNode:
         """Plan the input anew, with further conditions or for another want."""
         conditions = self._conditions + taken
-        return self._planner.plan(self.logical, conditions, self._needed, want or self._want)
+        node = self._planner.plan(self.logical, conditions, self._needed, want or self._want)
+        return self._first_row(node) if taken and self.ends_at_first_match else node
+
+    def _first_row(self, matches: PlanNode) -> PlanNode:
+        """Limit a plan that was made for all matches: one for the first might scan the table."""
+        planner = self._planner
+        node = LimitNode(matches, planner.value(b.Const(1, INT8)), None, None)
+        planner.inherit(node, matches)
+        node.rows = 1.0
+        if isinstance(matches, TableScanNode) and matches.spans is not None:
+            node.total_cost = cost_of_share(matches, 1 / max(1.0, matches.rows))
+        push_bound(planner, node.bounds.needed, matches)
+        return node

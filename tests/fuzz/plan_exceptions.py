@@ -16,16 +16,18 @@ def reason_for(query: PlanQuery, own_plan: str, other_plan: str, *, has_rows: bo
     is_hashed = query.kind.startswith("in_") and "hashed SubPlan" in own_plan
     if is_hashed and has_rows and re.search(r"Loop Semi Join.*Seq Scan", other_plan, re.DOTALL):
         return "PostgreSQL scans the table of an IN for each row, and happens on an early match"
-    if is_hashed and query.kind.startswith("in_table at=at") and _looks_dates_up(other_plan):
-        return "a look-up fetches all rows of a date, not only the first, so the node hashes them"
+    if re.search("Hash (Semi|Anti)|hashed", own_plan) and _probes_dates(query, other_plan):
+        return "the search for a date's first row takes the node as long as hashing fifty rows"
     if "Seq Scan" in own_plan and _later_key_scans(other_plan) > _later_key_scans(own_plan):
         return "PostgreSQL goes through a whole index for its second key, and counts only matches"
     return ""
 
 
-def _looks_dates_up(plan: str) -> bool:
+def _probes_dates(query: PlanQuery, plan: str) -> bool:
+    """Tell whether a semi- or anti-join searches an index of dates for each outer row."""
     last_scan = plan.rpartition("->")[2]
-    return "Loop Semi Join" in plan and bool(re.search(r"(?<!grp)_at(_id)?_idx", last_scan))
+    is_loop = "at=at" in query.kind and re.search("Loop (Semi|Anti) Join", plan)
+    return bool(is_loop and re.search(r"(?<!grp)_at(_id)?_idx", last_scan))
 
 
 def _later_key_scans(plan: str) -> int:

@@ -215,3 +215,21 @@ def test_not_in_of_other_types_is_hashed(
     (sub_plan,) = counted.db.plan(text).root.sub_plans
     assert sub_plan.hash_keys is not None
     assert counted.query(text) == ids
+
+
+@pytest.mark.parametrize(
+    ("test", "ids"), [("exists", range(40, 51)), ("not exists", range(51, 60))]
+)
+def test_a_semi_join_reads_only_the_first_of_many_matches(
+    counted: Counted, test: str, ids: range
+) -> None:
+    inner = "select from t y where y.grp = x.loose"
+    text = f"select id from t x where id between 40 and 59 and {test} ({inner})"
+    assert counted.query(text) == list(ids)
+    assert counted.rows_read < 100
+
+
+def test_branches_of_an_or_do_not_run_the_sub_query_of_an_in(counted: Counted) -> None:
+    text = "select id from t where (grp = 3 and n = 3 or n = 8) and grp in (select grp from t)"
+    assert counted.query(text) == [3, 8]
+    assert counted.rows_read < 100
