@@ -58,6 +58,7 @@ _ISO_ZONED: Final = re.compile(
     r"\s*\d{4}-\d\d?-\d\d?[ T]\d\d?:\d\d(:\d\d(\.\d+)?)?\s*(Z|[+-]\d\d?(:?\d\d)?)\s*"
 )
 _ISO_TIME_ZONED: Final = re.compile(r"\s*\d\d?:\d\d(:\d\d(\.\d+)?)?\s*(Z|[+-]\d\d?(:?\d\d)?)\s*")
+_INFINITIES: Final = ("infinity", "-infinity")
 _FIXED_FORMS: Final = {
     DATE: _ISO_DATE,
     TIME: _ISO_TIME,
@@ -104,7 +105,7 @@ def read_literal(
     assert isinstance(text, str)
     form = _FIXED_FORMS.get(target)
     if form is not None:
-        if form.fullmatch(text) is None:
+        if form.fullmatch(text) is None and text not in _INFINITIES:
             _check_date(text, target)
             return _at_execution(literal, target, typmod)
     elif target.descriptor_id:

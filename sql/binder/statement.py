@@ -23,6 +23,7 @@ from sql.binder.query import bind_query
 from sql.binder.resolve import Resolver, ResolverMemory
 from sql.binder.scope import Scope, item_over
 from sql.binder.state import BindState, BoundQuery, Recorder, RecordShape
+from sql.binder.time_literals import with_fixed_times
 from sql.binder.tree import location
 from sql.binder.user_routines import check_execute, user_cast
 from sql.binder.view_target import NotWritable
@@ -45,6 +46,7 @@ if TYPE_CHECKING:
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Table
     from sql.functions.registry import Registry
+    from sql.types.io import FormatContext
 
 Purpose = Literal[
     "default",
@@ -228,6 +230,7 @@ def bind_expression(
     row_type: SqlType | None = None,
     is_computed: bool = True,
     is_stored: bool = False,
+    formats: FormatContext | None = None,
 ) -> BoundExpr:
     """Bind one expression over a row of ``columns``, whose collations are in ``collations``.
 
@@ -236,6 +239,7 @@ def bind_expression(
     42803, 42P20, 42P17); ``relation`` qualifies columns. ``recorder`` is for
     ``sql.binder.pinning``. What is not ``is_computed`` keeps the shape of its text: its collations
     are checked, but not worked in. What ``is_stored`` means what it meant when it was stored.
+    With ``formats`` it need be immutable only once its dates and times are read by them.
     """
     state = new_state(catalog, registry, ())
     state.fixed_parameters = True
@@ -246,23 +250,30 @@ def bind_expression(
     names = [c.name for c in columns]
     scope.items = scope.all_items = [item_over(relation, names, tuple(columns))]
     scope.items[0].row_type = row_type
-    with state.stored(pins_of(expr)) if is_stored else nullcontext():
-        try:
-            bound = bind(state, expr, scope)
-        except RecursionError:
-            raise too_deep() from None
-        if purpose in _BOOLEAN:
-            bound = coerce_to_boolean(state, bound, _BOOLEAN[purpose])
-        elif target_type is not None:
-            bound = _to_target(state, bound, target_type, target_typmod, purpose, column)
-        else:
-            bound = resolve_unknown(state, bound)
-    if state.collated or any(collations):
-        collated = assign_to_expression(state, bound, columns, collations)
-        bound = collated if is_computed else bound
+
+    def bind_tree(tree: Expression) -> BoundExpr:
+        with state.stored(pins_of(expr)) if is_stored else nullcontext():
+            try:
+                bound = bind(state, tree, scope)
+            except RecursionError:
+                raise too_deep() from None
+            if purpose in _BOOLEAN:
+                bound = coerce_to_boolean(state, bound, _BOOLEAN[purpose])
+            elif target_type is not None:
+                bound = _to_target(state, bound, target_type, target_typmod, purpose, column)
+            else:
+                bound = resolve_unknown(state, bound)
+        if state.collated or any(collations):
+            collated = assign_to_expression(state, bound, columns, collations)
+            bound = collated if is_computed else bound
+        return bound
+
+    bound = bind_tree(expr)
     message = _IMMUTABLE.get(purpose)
     if message is not None and not is_immutable(Inliner(state).rewrite(bound)):
-        raise InvalidObjectDefinition(message)
+        fixed = expr if formats is None else with_fixed_times(expr, (bound,), catalog, formats)
+        if fixed is expr or not is_immutable(Inliner(state).rewrite(bind_tree(fixed))):
+            raise InvalidObjectDefinition(message)
     check_execute(catalog, state.routines)
     return bound
 

@@ -66,6 +66,7 @@ def bind_over(
         column="" if target is None else target.name,
         collations=[column.collation for column in columns],
         is_computed=is_computed,
+        formats=env.formats,
     )
 
 

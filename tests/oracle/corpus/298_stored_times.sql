@@ -32,3 +32,18 @@ select * from kept;
 select pg_get_viewdef('plain');
 select qual from pg_policies where tablename = 't' and schemaname = current_schema;
 select pg_get_expr(adbin, adrelid) from pg_attrdef where adrelid = 't'::regclass and adnum in (3, 4, 6, 7, 8, 11) order by adnum;
+-- So such literals are immutable.
+set timezone = 'Asia/Tokyo';
+create table spans (id int, until timestamptz, is_late bool generated always as (until > '2020-01-01 08:00') stored);
+create unique index late_spans on spans (id) where until > '2020-01-01';
+create unique index open_spans on spans ((id % 10)) where until = 'infinity';
+create index on spans (greatest(until, 'Jan 5 2020'));
+create index on spans (id) where until > '2020-01-01'::text::timestamptz;
+create index on spans (id) where until > '2020-01-01' and until < now();
+set timezone = 'UTC';
+insert into spans values (1, '2019-12-31 23:30'), (2, 'infinity'), (1, '2019-12-31 14:00') returning *;
+insert into spans values (1, '2019-12-31 16:00');
+insert into spans values (12, 'infinity');
+select pg_get_indexdef(indexrelid) from pg_index where indrelid = 'spans'::regclass order by 1;
+alter table spans alter id type bigint;
+insert into spans values (12, 'infinity');
