@@ -42,6 +42,7 @@ from sql.ddl.objects import (
     require_owner,
 )
 from sql.ddl.options import CHECK_OPTION, check_options
+from sql.ddl.places import without_position
 from sql.ddl.rewrite import storable
 from sql.errors import (
     DuplicateColumn,
@@ -178,8 +179,11 @@ def _with_default(
             position=position,
             number=position + 1,
         )
-        expression = strip_spans(action.expression)  # PostgreSQL gives errors no place here.
-        bound = bind_over(env, expression, (), relation=view.name, purpose="default", target=target)
+        expression = action.expression
+        with without_position():
+            bound = bind_over(
+                env, expression, (), relation=view.name, purpose="default", target=target
+            )
         stored = storable(env, expression, bound)
         default = None if isinstance(stored, NullLiteral) else stored
     changed = msgspec.structs.replace(column, default=default)

@@ -13,6 +13,8 @@ create function given(at timestamptz default '2020-01-01') returns timestamptz l
 create view plain as select '2020-01-01 10:00:00.6'::timestamptz(0) as short, date '01/02/2020' as day, '[2020-01-01,)'::tstzrange as since from t where at in ('2020-01-05 10:00', '2020-01-02');
 create view grouped as select at > '2020-01-05 09:00' as is_later, count(*) from t group by at > '2020-01-05 09:00';
 create view nested as select at from t union select '2020-01-01' union select * from (values (timestamptz '2020-01-02'), ('2020-01-03')) v union select generate_series('2020-01-05 09:00', at, '1 day') from t;
+create view through as select at from noted;
+alter view through alter at set default '2020-02-02';
 create view begun as select timestamptz 'now' as at;
 create materialized view kept as select timestamptz '2020-01-01' as at;
 set timezone = 'UTC';
@@ -22,7 +24,8 @@ insert into t (id) values (2);
 insert into t (id, at) values (3, '2020-01-05 15:00');
 select id, at, day, short, clock, start, never, span, pair, late from t order by id;
 select count(distinct made), max(made) < min(begun.at), max(begun.at) < now() from t, begun;
-select distinct at from noted;
+insert into through default values;
+select distinct at from noted order by 1;
 select fixed(), given();
 select * from plain;
 select * from grouped;
