@@ -3,6 +3,8 @@
 Plans are cached, so what ``DateStyle``, ``TimeZone``, the clock or a role decides stays a cast of
 text that execution evaluates: dates and times not in full ISO form, words such as 'now', names of
 roles and schemas. Those of functions, operators, types and relations are resolved here.
+A statement that a client prepares by name, and a definition that is stored, read their dates and
+times once all the same (``sql.binder.time_literals``).
 
 Source: PostgreSQL docs, "Constants of Other Types", "Object Identifier Types".
 """
@@ -56,6 +58,7 @@ _ISO_ZONED: Final = re.compile(
     r"\s*\d{4}-\d\d?-\d\d?[ T]\d\d?:\d\d(:\d\d(\.\d+)?)?\s*(Z|[+-]\d\d?(:?\d\d)?)\s*"
 )
 _ISO_TIME_ZONED: Final = re.compile(r"\s*\d\d?:\d\d(:\d\d(\.\d+)?)?\s*(Z|[+-]\d\d?(:?\d\d)?)\s*")
+_INFINITIES: Final = ("infinity", "-infinity")
 _FIXED_FORMS: Final = {
     DATE: _ISO_DATE,
     TIME: _ISO_TIME,
@@ -81,6 +84,11 @@ _CHECKING: Final = (
     *(_checking(f"ISO, {order}") for order in ("MDY", "DMY", "YMD")),
     _checking("ISO, MDY", "Australia"),
 )
+_ELSEWHERE: Final = FormatContext(time_zone="Asia/Tokyo", now=1 << 40)
+"""It has another zone and another day than those."""
+_TIME_RANGE_NAMES: Final = frozenset(
+    f"{bound}{kind}" for bound in ("date", "ts", "tstz") for kind in ("range", "multirange")
+)
 _SQL_STYLE: Final = FormatContext(interval_style="sql_standard")
 """In it a leading minus is that of all fields."""
 _NAME_PART: Final = re.compile(r'\s*(?:"((?:[^"]|"")+)"|([^\s".]+))\s*')
@@ -97,7 +105,7 @@ def read_literal(
     assert isinstance(text, str)
     form = _FIXED_FORMS.get(target)
     if form is not None:
-        if form.fullmatch(text) is None:
+        if form.fullmatch(text) is None and text not in _INFINITIES:
             _check_date(text, target)
             return _at_execution(literal, target, typmod)
     elif target.descriptor_id:
@@ -109,9 +117,16 @@ def read_literal(
     elif target in (REGROLE, REGNAMESPACE, REGCOLLATION):
         RegResolver(catalog).input(target, text)  # Fails here, where the place is known.
         return _at_execution(literal, target, typmod)
-    elif target in _SESSION_TYPES or (
-        target.element is not None
-        and (target.element in _FIXED_FORMS or target.element in _SESSION_TYPES)
+    elif (
+        target in _SESSION_TYPES
+        or (
+            target.element is not None
+            and (target.element in _FIXED_FORMS or target.element in _SESSION_TYPES)
+        )
+        or (
+            (target.element or target).name in _TIME_RANGE_NAMES
+            and _depends_on_session(text, target)
+        )
     ):
         return _at_execution(literal, target, typmod)
     value = text_input(target)(text, typmod)
@@ -159,6 +174,17 @@ def _check_date(text: str, target: SqlType) -> None:
             return
     if first is not None:
         raise first
+
+
+def _depends_on_session(text: str, target: SqlType) -> bool:
+    """Tell whether sessions may read a text differently; not if all of them refuse it."""
+    values = []
+    for context in (*_CHECKING, _ELSEWHERE):
+        try:
+            values.append(text_input(target, context)(text, NO_TYPMOD))
+        except SqlError:
+            values.append(None)
+    return any(value != values[0] for value in values)
 
 
 def _at_execution(literal: Const, target: SqlType, typmod: int) -> CastExpr:

@@ -16,7 +16,7 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, TypeGuard
 
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
-from sql.errors import DatatypeMismatch
+from sql.errors import DatatypeMismatch, SqlError
 from sql.executor.node import (
     BATCH_ROWS,
     FEW_ROWS,
@@ -29,6 +29,7 @@ from sql.executor.node import (
     chunks,
     row_bytes,
 )
+from sql.executor.row_errors import can_wait
 from sql.executor.scan_counts import INDEX_ENTRIES, Scanned, by_index, whole_table
 from sql.executor.store import ColumnUse, OrderedSpans
 from sql.executor.subqueries_ahead import SubqueriesAhead
@@ -234,6 +235,8 @@ class TableScanNode(StagedNode):
         self.spans = spans
         self.spans_async = spans_async
         self.reverse = reverse
+        self.is_contradictory: Callable[[ExecutionContext], bool] | None = None
+        """Tells that with an execution's values no row can pass the filter."""
         self.columns: frozenset[int] | None = None
         """Positions of the columns that the plan reads; None: all."""
         self.limit_hint: Callable[[ExecutionContext], Any] | None = None
@@ -334,6 +337,8 @@ class TableScanNode(StagedNode):
 
     async def run(self, context: ExecutionContext) -> Batches:
         """Yield rows as the storage gives them, through the stage."""
+        if self.is_contradictory is not None and self.is_contradictory(context):
+            return
         spans = None if self.spans is None else await self.find_spans(context)
         if not spans and spans is not None:
             return
@@ -637,7 +642,12 @@ class ProjectSetNode(StagedNode):
             while rows := await operator.next_batch():
                 out: list[Row] = []
                 for row in rows:
-                    iterators = [await call.start(context, row) for call in self.calls]
+                    try:
+                        iterators = [await call.start(context, row) for call in self.calls]
+                    except SqlError as error:
+                        if out and can_wait(error) and (out := await self.staged(out, context)):
+                            yield out
+                        raise
                     while (more := lockstep(iterators, widths)) is not None:
                         out.append(row + more)
                         if len(out) >= self.batch_rows:

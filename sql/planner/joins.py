@@ -8,12 +8,13 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field, replace
 from functools import cache, partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
 from sql.binder.strictness import refused_nulls
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.errors import FeatureNotSupported
+from sql.executor.cte import CteScanNode
 from sql.executor.hash_join import HashJoinNode, JoinKeys
 from sql.executor.join import (
     DependentJoinNode,
@@ -23,9 +24,12 @@ from sql.executor.join import (
     StoredRowFinder,
     VirtualRowFinder,
 )
+from sql.executor.node import BATCH_ROWS, FEW_ROWS
 from sql.executor.scan import TableScanNode, VirtualScanNode
 from sql.planner import estimate as est
+from sql.planner.different_values import different_values
 from sql.planner.effects import may_run_ahead, reads_tables
+from sql.planner.emptiness import empty_node, joins_nothing
 from sql.planner.foreign import plan_narrowing
 from sql.planner.hierarchy_joins import plan_looked_up
 from sql.planner.implied import implied_equalities
@@ -70,6 +74,11 @@ from sql.types.catalog import ANY
 if TYPE_CHECKING:
     from sql.executor.node import PlanNode
     from sql.planner.loops import JoinKind
+
+_LEFT_FIRST: Final = 4
+"""A semi-join begins with its left side unless that costs so many times as much as the right."""
+_LONG_READ_COST: Final = 40.0
+"""About that of scanning a few batches."""
 
 
 @dataclass(slots=True)
@@ -407,6 +416,9 @@ def join_nodes(
     output = [c for c in left.layout if c in needed or semi]
     if not semi:
         output += [c for c in right.layout if c in needed]
+    if joins_nothing(kind, left, right, conditions):
+        planner.nodes += (left, right)
+        return planner.sealed(empty_node(output))
     rows = _join_rows(planner, kind, left, right, conditions)
     node: PlanNode
     if planner.searchable and not keys and not depends_on and kind not in {"full", "right"}:
@@ -427,7 +439,7 @@ def join_nodes(
         side is not None
         and not depends_on
         and kind not in {"full", "right"}
-        and _is_better_repeated(planner, left, right, side, keys, conditions)
+        and _is_better_repeated(planner, left, right, side, keys, conditions, is_semi=semi)
     ):
         taken, logical = side.taken(conditions), side.logical
         planner.discard(right)
@@ -477,11 +489,15 @@ def _is_better_repeated(
     side: RepeatedSide,
     keys: list[JoinKey],
     conditions: list[Any],
+    *,
+    is_semi: bool,
 ) -> bool:
     lookup = None
     if keys and may_look_up(side.logical, right):
         lookup = find_lookup(side.logical, keys, planner.origins)
-    if lookup is not None and len(keys) == len(conditions):
+    if is_semi:
+        side.end_at_first_match(conditions, lookup)
+    if lookup is not None and len(keys) == len(conditions) and not side.ends_at_first_match:
         return False
     runs = _rows_read(planner, left)
     rival = join_cost(runs, right, keys, lookup)
@@ -557,16 +573,20 @@ def _hash_or_loop(
             make_keys=cache(partial(_join_keys, keys, left.layout, right.layout)),
         )
         node.narrowing = plan_narrowing(planner, kind, (left, right), keys, conditions)
-        node.reads_left_first = (
-            kind in {"left", "semi", "anti"}
-            and node.narrowing is None
-            and left.total_cost < right.total_cost
+        node.reads_left_first = node.narrowing is None and _reads_left_first(kind, left, right)
+        node.ends_when_matched = (
+            node.reads_left_first
+            and kind in {"semi", "anti"}
+            and left.rows <= FEW_ROWS
+            and (right.rows > BATCH_ROWS or right.total_cost > _LONG_READ_COST)
+            and not (residual or any(key.null_safe for key in keys) or planner.calls.open_limits)
         )
         node.details.append(("Hash Cond", conditions))
         node.startup_cost = right.total_cost + right.rows * est.CPU_TUPLE
         node.total_cost = node.startup_cost + left.total_cost + left.rows * est.CPU_TUPLE
     else:
         node = NestedLoopNode(output, left, right, kind, code(probe), unmatched)
+        node.reads_left_first = _reads_left_first(kind, left, right)
         pairs = left.rows * right.rows
         node.startup_cost = right.total_cost
         node.total_cost = left.total_cost + right.total_cost + pairs * est.CPU_OPERATOR
@@ -575,6 +595,18 @@ def _hash_or_loop(
         node.order = left.order
         planner.constants[id(node)] = planner.constants.get(id(left), frozenset())
     return node
+
+
+def _reads_left_first(kind: JoinKind, left: PlanNode, right: PlanNode) -> bool:
+    """Tell whether a join asks for left rows before it reads the right side, as PostgreSQL does.
+
+    Where an empty right side would spare the left one, that is done only if the left one is cheap.
+    """
+    if kind == "semi":
+        return left.total_cost < right.total_cost * _LEFT_FIRST
+    if kind == "inner":
+        return type(left) is CteScanNode or left.total_cost < right.total_cost
+    return kind in {"left", "anti"}
 
 
 def _join_keys(
@@ -681,7 +713,10 @@ def _try_index_join(
     if found is None:
         return None
     runs = _rows_read(planner, left)
-    if found.cost(runs) > hash_cost(runs, right) and not planner.avoids("hashjoin"):
+    searches = left.rows
+    if len(keys) == 1 and found.rows_per_key > 1:
+        searches = different_values(planner, keys[0].left, left.rows)
+    if found.cost(min(runs, searches)) > hash_cost(runs, right) and not planner.avoids("hashjoin"):
         return None
     assert isinstance(right, TableScanNode)
     index, columns = found.index, found.columns
@@ -697,7 +732,7 @@ def _try_index_join(
     node = IndexJoinNode(output, left, right, kind, code(probe), finder=finder, keys=code(compiled))
     right.index_join_name = index.name if index is not None else right.clustering_name()
     right.details.insert(0, ("Index Cond", [c for c in conditions if _mentions(c, set(columns))]))
-    node.total_cost = left.total_cost + found.cost(left.rows)
+    node.total_cost = left.total_cost + found.cost(searches)
     node.order = left.order
     node.sub_plans += probe.sub_plans
     planner.constants[id(node)] = planner.constants.get(id(left), frozenset())

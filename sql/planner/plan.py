@@ -23,7 +23,6 @@ from sql.executor.node import OrderKey, PlanNode
 from sql.executor.ordering import SortSpec
 from sql.executor.presorted import IncrementalSortNode
 from sql.executor.scan import (
-    EmptyNode,
     OneRowNode,
     OneTimeFilterNode,
     StagedNode,
@@ -44,6 +43,9 @@ from sql.planner.codegen import (
 from sql.planner.collated import column_of, plain_column
 from sql.planner.draining import mark_drained
 from sql.planner.effects import CallRules
+from sql.planner.emptiness import empty_node, is_never_true
+from sql.planner.empty_scans import compares_with_null
+from sql.planner.hashable_in import hashable
 from sql.planner.loops import key_rows_function
 from sql.planner.portable import ScanPushdown
 from sql.planner.subplan import SubPlan
@@ -112,6 +114,14 @@ class ScanRequest(NamedTuple):
     needed: set[int]
 
 
+class NodeSource(NamedTuple):
+    """What a node was planned of, so that a sub-query's values can have it planned anew."""
+
+    logical: Any
+    conditions: list[Any]
+    needed: set[int]
+
+
 class HierarchyFacts(NamedTuple):
     """A hierarchy's scan as it was asked for, and what a join wants to know of its members.
 
@@ -141,7 +151,9 @@ def code(compiled: Compiled) -> LoopCode:
 
 
 Handler = Callable[["Planner", Any, list[Any], set[int], Want], PlanNode]
-SemiJoins = Callable[["Planner", PlanNode, list[Any]], tuple[PlanNode, list[Any]]]
+SemiJoins = Callable[
+    ["Planner", PlanNode, list[Any], NodeSource | None], tuple[PlanNode, list[Any]]
+]
 
 _ALL_ROWS: Final = ("array", "all")
 """The kinds of sub-query that usually read all their rows."""
@@ -278,12 +290,14 @@ class Planner:
                 stage.expressions = None
             if stage.expressions is None and not stage.conditions:
                 continue
+            stage.node.stage_mark = object()
             compiled = batch_function(
                 stage.conditions,
                 stage.expressions,
                 stage.layout,
                 self.plan_subquery,
                 self.non_null.get(id(stage.node), frozenset()),
+                stage.node.stage_mark,
             )
             call = compiled.call
             if compiled.is_async:
@@ -312,22 +326,33 @@ class Planner:
 
     # Stages.
 
-    def finish(self, node: PlanNode, conditions: list[Any]) -> PlanNode:
+    def finish(
+        self, node: PlanNode, conditions: list[Any], source: NodeSource | None = None
+    ) -> PlanNode:
         """Apply conditions on top of a node.
 
-        Constant ones once, sub-queries as semi-joins, the rest as a filter.
+        Constant ones once, sub-queries as semi-joins, the rest as a filter. The ``source`` has
+        these conditions among its own.
         """
         if not conditions:
             return node
         own = set(node.layout)
         once = [c for c in conditions if not (used_columns(c) & own) and not is_volatile(c)]
         rest = [c for c in conditions if c not in once]
+        if node.rows > est.DEFAULT_ROWS and compares_with_null(self.origins, rest):
+            return empty_node(node.layout)
         if joinable := list(filter(_may_be_joined, rest)):
             # A row that fails by itself need not be joined.
             own_conditions = [c for c in rest if c not in joinable]
             if own_conditions:
                 node = self.filter(node, own_conditions)
-            node, rest = self._semi_joins(self, node, joinable)
+            if source is not None:
+                source = NodeSource(
+                    source.logical,
+                    [c for c in source.conditions if c not in joinable],
+                    source.needed | used_columns(tuple(conditions)) & own,
+                )
+            node, rest = self._semi_joins(self, node, joinable, source)
         if rest:
             node = self.filter(node, rest)
         if once:
@@ -336,6 +361,7 @@ class Planner:
 
     def filter(self, node: PlanNode, conditions: list[Any]) -> PlanNode:
         """Add a filter stage."""
+        conditions = [hashable(each, self.new_column_id) for each in conditions]
         conditions = self.calls.cheapest_first(conditions)
         noticed = [c for c in conditions if self.calls.goes_row_by_row((c,))]
         if not noticed:
@@ -374,11 +400,8 @@ class Planner:
 
     def filter_once(self, node: PlanNode, conditions: list[Any]) -> PlanNode:
         """Evaluate conditions without columns once."""
-        if any(isinstance(c, b.Const) and c.value is not True for c in conditions):
-            empty: PlanNode = EmptyNode(node.layout)
-            empty.rows = 0.0
-            empty.details.append(("One-Time Filter", [b.Const(False, conditions[0].type)]))  # noqa: FBT003
-            return empty
+        if is_never_true(conditions):
+            return empty_node(node.layout)
         conditions = [c for c in conditions if not isinstance(c, b.Const)]
         if not conditions:
             return node
