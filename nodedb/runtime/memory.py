@@ -1,10 +1,10 @@
 """The node's memory: its limit, its usage, and the return of unused memory to the system.
 
 What the process may take is the least of its resource limits (``setrlimit(2)``: RLIMIT_AS,
-RLIMIT_DATA), of its control groups' and of the machine's memory. Beyond that the system ends it, or
-some C library does that takes no refusal. So code that is about to hold much asks first
-(``NodeMemory.ensure``), and a statement is refused with 53200 while the node still has a reserve:
-for commits under way, and for the others.
+RLIMIT_DATA), of its share of its control groups' limits (``share_of_container``), and of the
+machine's memory. Beyond that the system ends it, or some C library does that takes no refusal. So
+code that is about to hold much asks first (``NodeMemory.ensure``), and a statement is refused with
+53200 while the node still has a reserve: for commits under way, and for the others.
 
 Asking measures the process, a few microseconds. So transactions and queries ask for a step at a
 time and count in between; the first step, ``free_bytes``, is theirs without asking, unless the last
@@ -51,6 +51,8 @@ RESERVE_SHARE: Final = 8
 RESERVE_BYTES_MAX: Final = 512 << 20
 TRANSACTION_SHARE: Final = 4
 TRANSACTION_BYTES_MAX: Final = 1 << 30
+COLUMN_WORKERS_FROM_BYTES: Final = 1 << 30
+"""A process with a lower limit starts no column worker."""
 CGROUPS: Final = Path("/sys/fs/cgroup")
 _CGROUP_FILES: Final = ("memory.max", "memory.high", "memory.limit_in_bytes")
 UNLIMITED_BYTES: Final = 1 << 62
@@ -96,10 +98,22 @@ def process_limits(
     Several nodes on one machine need one each: nothing else tells them of each other.
     """
     physical = os.sysconf("SC_PHYS_PAGES") * _PAGE_BYTES
-    bounds = [physical, *cgroup_limits(cgroups, own)]
-    if configured_bytes:
-        bounds.append(configured_bytes)
-    return Usage(_soft_limit(resource.RLIMIT_AS), _soft_limit(resource.RLIMIT_DATA), min(bounds))
+    limits = list(cgroup_limits(cgroups, own))
+    bounds = [configured_bytes, *limits] if configured_bytes else map(share_of_container, limits)
+    return Usage(
+        _soft_limit(resource.RLIMIT_AS), _soft_limit(resource.RLIMIT_DATA), min((physical, *bounds))
+    )
+
+
+def share_of_container(limit_bytes: int) -> int:
+    """Return what a node's own processes may take of a control group's limit.
+
+    Version 2 may kill the whole group when it is over its limit, so the node's workers must fit in
+    too. Column workers and vector graphs each get a quarter on top of the result. A sixteenth of
+    the limit is left for the supervisor and for short-lived children.
+    """
+    without_columns = min(limit_bytes * 3 // 4, COLUMN_WORKERS_FROM_BYTES - 1)
+    return max(limit_bytes * 5 // 8, without_columns)
 
 
 def _soft_limit(kind: int) -> int:

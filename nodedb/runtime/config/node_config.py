@@ -174,7 +174,8 @@ class NodeConfig:
     memory_bytes: int = _setting(
         0,
         "most memory the node may take; `0`: what resource limits (`ulimit`), control groups "
-        "and the machine leave it; several nodes on one machine each need their part. "
+        "(less a share for workers) and the machine leave it; "
+        "several nodes on one machine each need their part. "
         "Statements that would go beyond it get 53200",
     )
     column_workers: int = _setting(

@@ -3,9 +3,12 @@
 import mmap
 import resource
 from pathlib import Path
+from typing import Any
 
 import pytest
 
+from nodedb.derived.columns import pool
+from nodedb.derived.vectors.graphs import VectorGraphs
 from nodedb.runtime.memory import (
     NO_LIMITS,
     PERIOD_SECONDS,
@@ -183,3 +186,25 @@ def write(root: Path, files: dict[str, str]) -> Path:
 def test_control_groups(tmp_path: Path, files: dict[str, str], least: int | None) -> None:
     write(tmp_path, files)
     assert min(cgroup_limits(tmp_path / "cg", tmp_path / "own"), default=None) == least
+
+
+@pytest.mark.parametrize("process_count", [1, 2, 4])
+@pytest.mark.parametrize("limit_mib", [256, 1024, 1400, 1700, 2048, 4096, 65536])
+def test_a_node_and_its_workers_fit_their_container(
+    tmp_path: Path, limit_mib: int, process_count: int
+) -> None:
+    write(tmp_path, {"own": "0::/\n", "cg/memory.max": f"{limit_mib * MIB}\n"})
+    found = process_limits(cgroups=tmp_path / "cg", own=tmp_path / "own")
+    own = found.resident // process_count
+    nothing: Any = None
+    columns = pool.ColumnWorkers(nothing, count_max=2, node_memory_bytes=own, start=nothing)
+    graphs = VectorGraphs(nothing, node_memory_bytes=own, start=nothing, catalog=nothing)
+    of_columns = columns.count_max * (columns._settings.memory_bytes + pool.LIBRARY_BYTES)
+    assert process_count * (own + of_columns + graphs.bytes_max) <= limit_mib * MIB * 15 // 16
+
+
+def test_an_operators_limit_is_not_cut_down_for_workers(tmp_path: Path) -> None:
+    write(tmp_path, {"own": "0::/\n", "cg/memory.max": f"{400 * MIB}\n"})
+    for given, expected in ((0, 300), (350, 350), (500, 400)):
+        found = process_limits(given * MIB, cgroups=tmp_path / "cg", own=tmp_path / "own")
+        assert found.resident == expected * MIB
