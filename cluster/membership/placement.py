@@ -6,9 +6,10 @@ applied, and every few seconds; a new leader asks and goes on where the old one 
 **Voters.** The metadata group has one on the first 1, 3 or 5 nodes in the order of their joining, a
 data group on the first ``replication_factor``; the number is odd, the largest that there are nodes
 for. Nodes of role replica never vote; nodes that leave give way. Voters that are there stay: a node
-that returns does not take its old place back. Where nodes name their locality, a new voter goes
-where the fewest are. Statements run where one node leads both the metadata group and the first data
-group, so most voters of that one vote in the other too: any of them may be lost.
+that returns does not take its old place back. But a voter gives way to a node that spreads the
+group better over the localities (``localities``). Statements run where one node leads both the
+metadata group and the first data group, so most voters of that one vote in the other too: any of
+them may be lost.
 
 Only the first process of a machine is chosen here. Where groups are spread over the processes
 (``spreading``), the target of each data group but the first is given instead.
@@ -33,11 +34,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
+from cluster.membership.localities import Locality, Misfit, SpreadGoal, main_region
 from cluster.raft.configuration import apply_change, quorum_size
 from cluster.raft.message import ConfChange
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterable, Mapping
 
     from cluster.raft.message import Configuration
 
@@ -133,7 +135,7 @@ def target_of(view: GroupView, nodes: tuple[PlacementNode, ...]) -> TargetPlacem
     able = [node for node in staying if node.role != "replica" and node.machine == node.node_id]
     copies = METADATA_VOTERS_MAX if view.group_id == METADATA_GROUP else view.replication_factor
     copies = min(copies, len(able))
-    voters = _choose_voters(view, able, odd(copies))
+    voters = _choose_voters(view, able, SpreadGoal(odd(copies), main_region_of(nodes)))
     held = {node.node_id for node in voters}
     others = [node for node in staying if node.node_id not in held]
     if view.group_id != METADATA_GROUP and not view.has_learners_everywhere:
@@ -157,31 +159,69 @@ def may_hold(node: PlacementNode) -> bool:
     return not node.is_lost and node.state in ("learner", "active")
 
 
+def main_region_of(nodes: Iterable[PlacementNode]) -> Locality:
+    """Return the region that is to have every group's majority, or () for none."""
+    machines = {
+        node.machine: node.locality
+        for node in sorted(nodes, key=lambda node: node.join_order)
+        if node.state in ("learner", "active") and node.role != "replica"
+    }
+    return main_region(list(machines.values()))
+
+
 def _leaves_with_data(node: PlacementNode) -> bool:
     return node.state == "draining" and node.has_data and not node.is_lost
 
 
-def _choose_voters(view: GroupView, able: list[PlacementNode], count: int) -> list[PlacementNode]:
+def _choose_voters(
+    view: GroupView, able: list[PlacementNode], goal: SpreadGoal
+) -> list[PlacementNode]:
     """Return the voters in join order: those there are, then the first ones that are not."""
+    count = goal.voter_count
     present = [node for node in able if node.node_id in view.configuration.voters]
     # An even number of live voters is kept until there is a node to make it odd again; only
     # voters beyond what the group may have at most go.
     most = METADATA_VOTERS_MAX if view.group_id == METADATA_GROUP else view.replication_factor
+    if (
+        any(node.locality for node in able)
+        and count >= _VOTERS_KEPT_AFTER_LOSS
+        and all(node.is_live for node in present)
+    ):
+        most = count  # An even number may be split in half, and a swap must not end at one.
     chosen = present[: max(count, min(len(present), max(odd(most), 1)))]
     candidates = [node for node in able if node not in chosen]
     while len(chosen) < count and candidates:
         # min takes the first of equals, which is the one that joined first.
-        following = min(candidates, key=lambda node: _reluctance(view, node, chosen))
+        following = min(candidates, key=lambda node: _reluctance(view, node, chosen, goal))
         chosen.append(following)
         candidates.remove(following)
     is_shrinking = len(view.configuration.voters) > len(chosen) + 1
     if view.group_id == FIRST_DATA_GROUP and not is_shrinking:
-        _share_voters(view, chosen, candidates)
+        _share_voters(view, chosen, candidates, goal)
+    if not is_shrinking and all(node.is_live for node in chosen):
+        _spread_voters(view, chosen, able, goal)
     return sorted(chosen, key=lambda node: (node.join_order, node.node_id))
 
 
+def _spread_voters(
+    view: GroupView, chosen: list[PlacementNode], able: list[PlacementNode], goal: SpreadGoal
+) -> None:
+    """Replace voters for as long as that spreads the group better over the localities."""
+    voters = view.configuration.voters
+    takers = [
+        n for n in able if n.is_live and (n.is_metadata_voter or view.group_id != FIRST_DATA_GROUP)
+    ]
+    takers.sort(key=lambda node: node.node_id not in voters)
+    while True:
+        chosen.sort(key=lambda n: (n.node_id in voters, n.node_id == view.leader_id, -n.join_order))
+        others = [node for node in takers if node not in chosen]
+        if (swap := goal.best_swap(chosen, others)) is None:
+            return
+        chosen[swap[0]] = others[swap[1]]
+
+
 def _share_voters(
-    view: GroupView, chosen: list[PlacementNode], candidates: list[PlacementNode]
+    view: GroupView, chosen: list[PlacementNode], candidates: list[PlacementNode], goal: SpreadGoal
 ) -> None:
     """Have a majority of the voters vote in the metadata group too, if there are nodes for it."""
     able = [node for node in candidates if node.is_metadata_voter and node.is_live]
@@ -191,22 +231,22 @@ def _share_voters(
         leaving = max(others, key=lambda node: (node.node_id != view.leader_id, node.join_order))
         others.remove(leaving)
         chosen.remove(leaving)
-        coming = min(able, key=lambda node: _reluctance(view, node, chosen))
+        coming = min(able, key=lambda node: _reluctance(view, node, chosen, goal))
         able.remove(coming)
         chosen.append(coming)
 
 
 def _reluctance(
-    view: GroupView, node: PlacementNode, chosen: list[PlacementNode]
-) -> tuple[bool, bool, int, bool]:
+    view: GroupView, node: PlacementNode, chosen: list[PlacementNode], goal: SpreadGoal
+) -> tuple[bool, bool, Misfit, bool]:
     """Order candidates.
 
     Live ones, for the first data group those that vote in the metadata group, those in less crowded
     places, those that have data.
     """
-    crowd = sum(bool(node.locality) and other.locality == node.locality for other in chosen)
+    misfit = goal.misfit((*chosen, node))
     is_apart = view.group_id == FIRST_DATA_GROUP and not node.is_metadata_voter
-    return not node.is_live, is_apart, crowd, node.node_id not in view.configuration.learners
+    return not node.is_live, is_apart, misfit, node.node_id not in view.configuration.learners
 
 
 def has_caught_up(view: GroupView, node_id: int) -> bool:

@@ -8,6 +8,9 @@ each machine of role replica. An odd number vote. A process that is merely down 
 Shares are counted in groups that have rows: that those are alike in size and load is the matter of
 ``cluster.rebalance``. The first data group is not placed here, for every process has it.
 
+**Localities** count more than shares (``localities``). A reserved group has replicas only where its
+constraint allows, if need be fewer, and is led in its leader locality while a voter there is fit.
+
 **Leaders** are evened out among the voters, by a chain of hand-overs where no single one helps.
 The groups with busy homes come first (``BusyHomes``): each gets a process of its own, if possible
 at the machine of its clients, and the busiest shares its process with the oracle. While one machine
@@ -21,7 +24,15 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from cluster.ids import FIRST_DATA_GROUP
 from cluster.membership.gossiped_status import NO_BUSY_HOMES, BusyHomes
-from cluster.membership.placement import PlacementNode, TargetPlacement, may_hold, odd
+from cluster.membership.localities import Locality, Misfit, SpreadGoal
+from cluster.membership.placement import (
+    PlacementNode,
+    TargetPlacement,
+    main_region_of,
+    may_hold,
+    odd,
+)
+from cluster.metadata.reservations import ANYWHERE, LocalityConstraint
 from cluster.metadata.settings import value_of
 
 if TYPE_CHECKING:
@@ -49,6 +60,7 @@ class GroupFacts(NamedTuple):
     learners: tuple[int, ...] = ()
     leader_id: int = 0
     has_rows: bool = True
+    constraint: LocalityConstraint = ANYWHERE
 
     @property
     def replicas(self) -> set[int]:
@@ -88,18 +100,21 @@ def groups_with_rows(cluster: ClusterState) -> set[int]:
     return {cluster.wanted.get(*placed) for placed in enumerate(cluster.vshard_groups())}
 
 
-def initial_voters_for(cluster: ClusterState, absent: Collection[int] = ()) -> tuple[int, ...]:
+def initial_voters_for(
+    cluster: ClusterState, absent: Collection[int] = (), constraint: LocalityConstraint = ANYWHERE
+) -> tuple[int, ...]:
     """Return the voters of a new group; those ``absent`` only for want of others."""
     nodes = [node._replace(is_live=node.node_id not in absent) for node in _active(cluster)]
     with_rows = groups_with_rows(cluster)
     had_rows = {moved.group_id for moved in cluster.moved}
-    shares = _Shares(nodes)
+    shares = _Shares(nodes, main_region_of(nodes))
     for group_id, record in cluster.groups.items():
         # One that never had rows was created to get some.
         if group_id > FIRST_DATA_GROUP and (group_id in with_rows or group_id not in had_rows):
             shares.counts.update(record.voters)
     voters: list[int] = []
-    shares.fill(GroupFacts(0, ()), voters, odd(copies_wanted(cluster)))
+    group = GroupFacts(0, (), constraint=constraint)
+    shares.fill(group, voters, odd(min(copies_wanted(cluster), shares.machines_for(group))))
     return tuple(sorted(voters))
 
 
@@ -124,11 +139,11 @@ def spread_replicas(
 ) -> dict[int, TargetPlacement]:
     """Return where each data group but the first should be; ``before`` is the last answer."""
     staying = [node for node in nodes if may_hold(node)]
-    shares = _Shares([node for node in staying if node.role != "replica"])
-    copies = min(factor, shares.machine_count)
+    shares = _Shares([node for node in staying if node.role != "replica"], main_region_of(nodes))
+    copies = {group.group_id: min(factor, shares.machines_for(group)) for group in groups}
     placed = []
     for group in groups:
-        if group.group_id != FIRST_DATA_GROUP and group.leader_id and copies:
+        if group.group_id != FIRST_DATA_GROUP and group.leader_id and copies[group.group_id]:
             placed.append(group)
         elif group.has_rows:
             shares.counts.update(group.voters)  # Nobody could move it.
@@ -138,10 +153,12 @@ def spread_replicas(
     }
     had_votes = {group_id: target.voters for group_id, target in last.items()}
     had = {group_id: target.learners for group_id, target in last.items()}
-    voters = shares.deal(placed, had_votes, {}, least=odd(copies), most=odd(factor))
-    spares = shares.deal(placed, had, voters, least=copies, most=copies)
+    votes = {group_id: odd(count) for group_id, count in copies.items()}
+    voters = shares.deal(placed, had_votes, {}, least=votes, most=odd(factor))
+    spares = shares.deal(placed, had, voters, least=copies, most=factor)
     readers = _Shares([node for node in staying if node.role == "replica"])
-    read = readers.deal(placed, had, {}, least=readers.machine_count, most=readers.machine_count)
+    everywhere = {group.group_id: readers.machines_for(group) for group in placed}
+    read = readers.deal(placed, had, {}, least=everywhere, most=len(staying))
     targets = {
         group_id: TargetPlacement(
             tuple(sorted(chosen)), tuple(sorted(spares[group_id] + read[group_id]))
@@ -154,10 +171,15 @@ def spread_replicas(
 class _Shares:
     """How many groups with rows each of some processes is to hold."""
 
-    def __init__(self, nodes: Sequence[PlacementNode]) -> None:
+    def __init__(self, nodes: Sequence[PlacementNode], main: Locality = ()) -> None:
         self.counts: Counter[int] = Counter()
-        self.machine_count = len({node.machine for node in nodes})
         self._nodes = {node.node_id: node for node in nodes}
+        self._main = main
+        self._has_localities = any(node.locality for node in nodes)
+
+    def machines_for(self, group: GroupFacts) -> int:
+        """Count the machines that may hold a group."""
+        return len({node.machine for node in self._nodes.values() if self._fits(node, group, ())})
 
     def deal(
         self,
@@ -165,7 +187,7 @@ class _Shares:
         had: Mapping[int, Sequence[int]],
         beside: Mapping[int, Sequence[int]],
         *,
-        least: int,
+        least: Mapping[int, int],
         most: int,
     ) -> dict[int, list[int]]:
         """Choose holders of each group; the bounds include those that it has ``beside`` them."""
@@ -174,7 +196,10 @@ class _Shares:
             others = beside.get(group.group_id, ())
             chosen[group.group_id] = self._keep(group, had[group.group_id], most, others)
         for group in groups:
-            self.fill(group, chosen[group.group_id], least, beside.get(group.group_id, ()))
+            group_id = group.group_id
+            self.fill(group, chosen[group_id], least[group_id], beside.get(group_id, ()))
+        if self._has_localities and not beside:
+            self._spread_out(groups, chosen)
         while self._even_out(groups, chosen, beside):
             pass
         return chosen
@@ -187,7 +212,8 @@ class _Shares:
         kept: list[int] = []
         for node in nodes:
             is_of_use = node.is_live or node.node_id in group.replicas
-            if is_of_use and len(kept) + len(others) < most and self._fits(node, (*kept, *others)):
+            holders = *kept, *others
+            if is_of_use and len(holders) < most and self._fits(node, group, holders):
                 kept.append(node.node_id)
                 self.counts[node.node_id] += group.has_rows
         return kept
@@ -196,18 +222,46 @@ class _Shares:
         self, group: GroupFacts, chosen: list[int], count: int, others: Sequence[int] = ()
     ) -> None:
         """Add to a group's holders until there are so many, or every machine has one."""
+        goal = self._goal(group, count, others)
 
-        def reluctance(node: PlacementNode) -> tuple[int, ...]:
+        def reluctance(node: PlacementNode) -> tuple[bool, bool, Misfit, bool, int, int]:
             is_new = node.node_id not in group.replicas
-            crowd = self._crowd(node, (*chosen, *others))
-            return not node.is_live, node.lacks_space, crowd, is_new, *self._rank(node)
+            misfit = goal.misfit(self._named(node.node_id, *chosen, *others))
+            return not node.is_live, node.lacks_space, misfit, is_new, *self._rank(node)
 
         while len(chosen) + len(others) < count:
-            free = [node for node in self._nodes.values() if self._fits(node, (*chosen, *others))]
+            free = [n for n in self._nodes.values() if self._fits(n, group, (*chosen, *others))]
             if not free:
                 return
             chosen.append(min(free, key=reluctance).node_id)
             self.counts[chosen[-1]] += group.has_rows
+
+    def _spread_out(self, groups: Sequence[GroupFacts], chosen: dict[int, list[int]]) -> None:
+        """Replace voters for as long as that spreads their group better over the localities."""
+        moving = {g.group_id for g in groups if not g.replicas.issuperset(chosen[g.group_id])}
+        for group in groups:
+            voters = chosen[group.group_id]
+            if len(moving - {group.group_id}) < MOVING_GROUPS_MAX:
+                while self._swap(group, voters):
+                    moving.add(group.group_id)
+
+    def _swap(self, group: GroupFacts, voters: list[int]) -> bool:
+        holders = self._named(*voters)
+        if not all(node.is_live for node in holders):
+            return False
+        holders.sort(key=lambda n: (n.node_id == group.leader_id, -self.counts[n.node_id]))
+        takers = [
+            node
+            for node in self._nodes.values()
+            if node.is_live and not node.lacks_space and self._fits(node, group, voters)
+        ]
+        takers.sort(key=lambda node: (node.node_id not in group.replicas, self._rank(node)))
+        if (swap := self._goal(group, len(voters)).best_swap(holders, takers)) is None:
+            return False
+        giver, taker = holders[swap[0]].node_id, takers[swap[1]].node_id
+        voters[voters.index(giver)] = taker
+        self.counts.update({giver: -group.has_rows, taker: +group.has_rows})
+        return True
 
     def _even_out(
         self,
@@ -232,9 +286,11 @@ class _Shares:
             held = [group for group in movable if giver.node_id in chosen[group.group_id]]
             for group in sorted(held, key=lambda g: _cost_of_move(g, giver, taker)):
                 staying = [n for n in chosen[group.group_id] if n != giver.node_id]
-                others = (*staying, *beside.get(group.group_id, ()))
-                is_as_apart = self._crowd(taker, others) <= self._crowd(giver, others)
-                if self._fits(taker, others) and is_as_apart:
+                voters = beside.get(group.group_id, ())
+                others = self._named(*staying, *voters)
+                misfit = self._goal(group, len(others) + 1, voters).misfit
+                is_free = self._fits(taker, group, (*staying, *voters))
+                if is_free and misfit((*others, taker)) <= misfit((*others, giver)):
                     chosen[group.group_id] = [*staying, taker.node_id]
                     self.counts.update({giver.node_id: -1, taker.node_id: 1})
                     return True
@@ -243,13 +299,16 @@ class _Shares:
     def _rank(self, node: PlacementNode) -> tuple[int, int]:
         return self.counts[node.node_id], node.join_order
 
-    def _fits(self, node: PlacementNode, holders: Iterable[int]) -> bool:
-        return all(self._nodes[holder].machine != node.machine for holder in holders)
+    def _fits(self, node: PlacementNode, group: GroupFacts, holders: Iterable[int]) -> bool:
+        is_apart = all(self._nodes[holder].machine != node.machine for holder in holders)
+        return is_apart and group.constraint.may_hold(node.locality)
 
-    def _crowd(self, node: PlacementNode, holders: Iterable[int]) -> int:
-        return sum(
-            bool(node.locality) and self._nodes[h].locality == node.locality for h in holders
-        )
+    def _named(self, *node_ids: int) -> list[PlacementNode]:
+        return [self._nodes[node_id] for node_id in node_ids]
+
+    def _goal(self, group: GroupFacts, count: int, voters: Sequence[int] = ()) -> SpreadGoal:
+        """Return the goal for ``count`` voters, or for learners if ``voters`` are chosen."""
+        return SpreadGoal() if voters else SpreadGoal(count, self._main, group.constraint)
 
 
 def _cost_of_move(group: GroupFacts, giver: PlacementNode, taker: PlacementNode) -> tuple[int, ...]:
@@ -289,6 +348,7 @@ def spread_leaders(
                 for voter in group.voters
                 if voter in willing and (not is_first or willing[voter].is_metadata_voter)
             ]
+    _keep_in_localities(willing, groups, leaders, options)
     placed = _lead_busy(willing, leaders, options, busy)
     counts = dict.fromkeys(willing, 0.0)
     for group in groups:
@@ -309,6 +369,22 @@ def spread_leaders(
         for group in groups
         if leaders.get(group.group_id, group.leader_id) != group.leader_id
     }
+
+
+def _keep_in_localities(
+    willing: Mapping[int, PlacementNode],
+    groups: Sequence[GroupFacts],
+    leaders: dict[int, int],
+    options: dict[int, list[int]],
+) -> None:
+    """Leave each group only the leaders that its constraint names, if any of them can lead."""
+    for group in groups:
+        able = options.get(group.group_id, ())
+        wanted = [voter for voter in able if group.constraint.may_lead(willing[voter].locality)]
+        if wanted and group.constraint != ANYWHERE:
+            options[group.group_id] = wanted
+            if group.leader_id not in wanted:
+                leaders[group.group_id] = wanted[0]
 
 
 def _lead_busy(

@@ -60,9 +60,15 @@ class Stores(NamedTuple):
 
 
 class Fullness:
-    """Of the stores under some groups, which have so many bytes of rows."""
+    """Of the stores under some groups, which have so many bytes of rows.
 
-    def __init__(self, sizes: Mapping[int, int], stores: Stores) -> None:
+    The rows of ``reserved`` groups count, but these groups neither give nor take any for relief.
+    """
+
+    def __init__(
+        self, sizes: Mapping[int, int], stores: Stores, reserved: Collection[int] = ()
+    ) -> None:
+        self._reserved = reserved
         self._capacities = stores.capacities
         self._full = frozenset(stores.full)
         self._nodes = {
@@ -76,7 +82,7 @@ class Fullness:
         self.of_group = {
             group_id: max(self.of_node[node_id] for node_id in nodes)
             for group_id, nodes in self._nodes.items()
-            if nodes and self._full.isdisjoint(nodes)
+            if nodes and self._full.isdisjoint(nodes) and group_id not in reserved
         }
         """Of those that can take rows."""
         least = min(self.of_group.values(), default=0.0)
@@ -91,7 +97,9 @@ class Fullness:
         smallest = min(self._capacities[each] for each in self._nodes[target])
         gap = self.of_node[node_id] - self.of_group[target]
         evening = gap / (1 / self._capacities[node_id] + 1 / smallest)
-        sources = tuple(group_id for group_id, nodes in self._nodes.items() if node_id in nodes)
+        sources = tuple(
+            g for g, nodes in self._nodes.items() if node_id in nodes and g not in self._reserved
+        )
         # Half of it, for the rows that are still to come go with their vshards.
         return Relief(node_id, sources, target, int(evening / 2))
 

@@ -16,6 +16,9 @@ become one if together they take less than a quarter of that, and have no more t
 ``Limits.cold_rate`` requests a second: a group that was split because it is hot stays so. What is
 left without vshards then takes no part: it is kept for a split.
 
+Groups that are reserved for a locality (``cluster.rebalance.reserved``) only exchange homes, and
+only with groups of the same reservation.
+
 Before all that, a store that is much fuller than others gives rows away, and none is made so
 (``cluster.rebalance.free_space``).
 
@@ -35,6 +38,8 @@ from cluster.rebalance.load import MIB, Groups, Move, VshardLoad, bytes_of, in_m
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
+    from cluster.metadata.reservations import LocalityConstraint
+
 
 class Limits(NamedTuple):
     """``cpu_max`` is a share of one core, ``threshold`` one of the mean load."""
@@ -49,6 +54,7 @@ class Limits(NamedTuple):
     cold_rate: float = 100.0
     first_group: int = 1
     """Groups below it get no vshards (``cluster.rebalance.spread``)."""
+    reserved: Mapping[int, LocalityConstraint] = {}
 
 
 DEFAULT_LIMITS: Final = Limits()
@@ -82,15 +88,19 @@ def plan(
     """
     if gate := _gate(leaders, moving_count):
         return Plan((), (gate,))
-    groups: Groups = {group_id: [] for group_id in _in_use(vshards, leaders, limits)}
+    groups: Groups = {g: [] for g in (*_in_use(vshards, leaders, limits), *limits.reserved)}
     for each in vshards:
         groups[each.group_id].append(each)
-    fullness = Fullness({group_id: bytes_of(held) for group_id, held in groups.items()}, stores)
+    sizes = {group_id: bytes_of(held) for group_id, held in groups.items()}
+    fullness = Fullness(sizes, stores, limits.reserved)
+    alike: dict[LocalityConstraint, Groups] = {}
+    for group_id, constraint in sorted(limits.reserved.items()):
+        alike.setdefault(constraint, {})[group_id] = groups.pop(group_id)
     if relieving := _relieved(groups, fullness, limits):
         return Plan((relieving,), ())
     if is_for_space:
         return Plan((), ())
-    if moves := home_moves(groups, fullness):
+    if moves := tuple(m for each in (groups, *alike.values()) for m in home_moves(each, fullness)):
         return Plan(moves, ())
     planned = _for_hashed(groups, fullness, cpu, limits)
     return planned._replace(notes=planned.notes + why_homes_stay(groups))
@@ -118,7 +128,7 @@ def _relieved(groups: Groups, fullness: Fullness, limits: Limits) -> Move | None
     # A home that is larger than a round's bytes goes alone.
     homes = (each for source in relief.sources for each in groups[source] if each.is_home)
     offers += [[home] for home in homes if byte_count < home.byte_count <= relief.byte_count]
-    if not (chosen := max(offers, key=bytes_of)):
+    if not (chosen := max(offers, key=bytes_of, default=[])):
         return None
     reason = (
         f"rows fill {fullness.of_node[relief.node_id]:.0%} of the store of node {relief.node_id}, "
@@ -180,9 +190,11 @@ def _evened(groups: Groups, fullness: Fullness, limits: Limits) -> Plan:
 
 
 def _in_use(vshards: Sequence[VshardLoad], leaders: Mapping[int, int], limits: Limits) -> list[int]:
-    """Return the groups that have vshards, and the first others up to the least number."""
-    used = {each.group_id for each in vshards}
-    spare = sorted(each for each in leaders.keys() - used if each >= limits.first_group)
+    """Return the unreserved groups that have vshards, and others up to the least number."""
+    used = {each.group_id for each in vshards} - limits.reserved.keys()
+    spare = sorted(
+        g for g in leaders.keys() - used - limits.reserved.keys() if g >= limits.first_group
+    )
     return sorted(used) + spare[: max(limits.groups_min - len(used), 0)]
 
 

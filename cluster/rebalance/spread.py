@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from cluster.ids import FIRST_DATA_GROUP, VSHARD_COUNT
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Collection, Sequence
 
 
 class GroupGoal(NamedTuple):
@@ -37,15 +37,19 @@ def goal_for(num_groups: int, *, process_count: int, copy_count: int) -> GroupGo
 
 
 def spread(
-    owners: Sequence[int], goal: GroupGoal, order: Sequence[int] = ()
+    owners: Sequence[int],
+    goal: GroupGoal,
+    order: Sequence[int] = (),
+    reserved: Collection[int] = (),
 ) -> dict[int, tuple[int, ...]]:
     """Return the vshards that groups are to get, which may have to be created; {}: it is reached.
 
     ``owners`` has the group of each vshard. Every beginning of ``order`` ends up evenly spread.
+    The ``reserved`` groups get none.
     """
     counts = Counter(owners)
     free = counts.pop(FIRST_DATA_GROUP, 0) if goal.first_group > FIRST_DATA_GROUP else 0
-    unused = (group_id for group_id in count(goal.first_group) if group_id not in counts)
+    unused = (g for g in count(goal.first_group) if g not in counts and g not in reserved)
     new = list(islice(unused, max(goal.group_count - len(counts), 0)))
     while free < len(new) * (len(owners) // goal.group_count):
         counts[max(counts, key=counts.__getitem__)] -= 1

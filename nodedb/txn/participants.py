@@ -207,7 +207,7 @@ class Participants:
         """For each key, when its row got another key and which, as the leaders reported."""
         self.vshards: dict[bytes, int] = {}
         self.homes: dict[bytes, int] = {}
-        """The vshards of the storages at home that it has used, by their prefixes."""
+        """The homes of the storages that it has used, by their prefixes; 0 for a hashed one."""
         self.distributions: dict[bytes, Callable[[bytes], int]] = {}
         """Where the distribution key ends in a row's key, by the table's prefix."""
         self.vshards_locked: set[int] = set()

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Protocol
 
-from cluster.ids import FIRST_DATA_GROUP
+from cluster.ids import FIRST_DATA_GROUP, VSHARD_COUNT
+from cluster.metadata.reservations import reservations
 from cluster.metadata.slots import needed_above
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, TIMESTAMP_MAX
 
@@ -32,6 +33,8 @@ class Routing:
         self._in_use: tuple[int, ...] = ()
         self._owners: tuple[int, ...] = ()
         """The groups that have vshards."""
+        self._only_homes: tuple[int, set[int]] = -1, set()
+        """A version, and the reserved groups that have never had a hashed vshard."""
         self._last_cutover = 0
 
     @property
@@ -129,6 +132,19 @@ class Routing:
                 self._owners if is_known and self._metadata.cluster.is_distributed else self.groups
             )
         return sorted({self.group_at(vshard, timestamp) for vshard in vshards})
+
+    def with_hashed_rows(self, groups: Sequence[int]) -> Sequence[int]:
+        """Leave out the groups of a locality, so that hashed tables do not depend on it."""
+        cluster = self._metadata.cluster
+        version, only_homes = self._only_homes
+        if version != cluster.routing_version:
+            if only_homes := set(reservations(cluster)):
+                only_homes -= {*cluster.hashed_groups(), *cluster.groups_for_homes()}
+                only_homes -= {
+                    each.group_id for each in cluster.moved if each.vshard < VSHARD_COUNT
+                }
+            self._only_homes = cluster.routing_version, only_homes
+        return [g for g in groups if g not in only_homes] if only_homes else groups
 
     def _read(self) -> None:
         cluster = self._metadata.cluster

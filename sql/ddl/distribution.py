@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from sql.ddl.localities import refuse_hashing
 from sql.ddl.newer import DISTRIBUTIONS_VERSION
 from sql.ddl.options import DISTRIBUTE_BY, DISTRIBUTION
 from sql.errors import InvalidParameterValue
@@ -27,6 +28,8 @@ async def distributed(env: DdlEnvironment, table: Table) -> Table:
     home = 0
     if chosen != "hash" and table.foreign is None:
         home = await env.home_for(table.schema_id, is_required=given == "home")
+    if not home and table.foreign is None:
+        refuse_hashing(env.overlay.snapshot.get(env.catalog.database_id), f'table "{table.name}"')
     is_as_chosen = chosen == ("home" if home else "hash")
     return replace(
         table,

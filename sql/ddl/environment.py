@@ -160,6 +160,9 @@ class DdlEnvironment(Protocol):
     def make_scram_secret(self, password: str) -> str:
         """Return pg_authid.rolpassword text for a password in clear."""
 
+    def check_locality(self, database: Database, name: str) -> None:
+        """Raise 22023 or 55000 unless the cluster can meet a database's new setting ``name``."""
+
     def stored_setting(self, name: str, values: tuple[OptionValue, ...] | None) -> tuple[str, str]:
         """Check ALTER ROLE or DATABASE ... SET; return the variable's proper name and its text.
 

@@ -12,6 +12,7 @@ from sql.ast.ddl import AlterOwner, Comment, DdlStatement, Drop, Grant, Rename
 from sql.catalog.descriptor import Database, LargeObject
 from sql.catalog.large_objects import STORE_SCHEMA, find_store, new_store
 from sql.ddl.grants import changed_acl, checked_grantees, require_grantor
+from sql.ddl.localities import refuse_hashing
 from sql.ddl.objects import role_id
 from sql.ddl.owner import handed_over
 from sql.errors import InsufficientPrivilege, InvalidGrantOperation
@@ -30,6 +31,7 @@ async def create_store(env: DdlEnvironment) -> str:
     """Make the relations of the database's large objects, unless another session just has."""
     database_id = env.catalog.database_id
     if find_store(env.overlay.snapshot, database_id) is None:
+        refuse_hashing(env.overlay.snapshot.get(database_id), "large objects")
         schema, tables = new_store(database_id, env.overlay.allocate_id)
         for descriptor in (schema, *tables):
             env.overlay.put(descriptor)

@@ -13,7 +13,9 @@ from msgspec.structs import replace
 
 from sql.ast.ddl import ResetOptions, SetOptions
 from sql.catalog.descriptor import FormerStorage, Table
+from sql.catalog.localities import is_confined
 from sql.ddl.inheritance_tree import descendant_ids
+from sql.ddl.localities import refuse_hashing
 from sql.ddl.newer import DISTRIBUTIONS_VERSION
 from sql.ddl.objects import require_owner
 from sql.ddl.options import DISTRIBUTE_BY, DISTRIBUTION, check_options
@@ -55,8 +57,15 @@ async def wanted_home(env: DdlEnvironment, table: Table, wanted: str, *, is_onli
     """Return the home that a table is to have, 0 for hashed. Raises 22023, 55000.
 
     ``auto`` leaves a table where it is between half the size limit and the limit, so that no table
-    goes back and forth. It hashes a table only online.
+    goes back and forth. It hashes a table only online, and never out of a replica locality.
     """
+    if is_confined(env.overlay.snapshot, table):
+        if wanted == "hash" or (wanted == "auto" and DISTRIBUTE_BY in dict(table.options)):
+            refuse_hashing(
+                env.overlay.snapshot.get(env.catalog.database_id), f'table "{table.name}"'
+            )
+        if wanted == "auto":
+            return table.home or await env.home_for(table.schema_id, is_required=True)
     if DISTRIBUTE_BY in dict(table.options):
         if wanted == "home":
             raise InvalidParameterValue(

@@ -23,6 +23,7 @@ from sql.catalog.descriptor import (
     View,
 )
 from sql.catalog.groups import WITH_DEFAULT_PRIVILEGES, naming_role
+from sql.catalog.localities import LOCALITY_SETTINGS
 from sql.catalog.user_types import Multirange
 from sql.ddl.address import ObjectAddress
 from sql.ddl.dependency import drop_objects
@@ -31,6 +32,7 @@ from sql.ddl.large_objects import (
     objects_of_role,
     reassign_large_objects,
 )
+from sql.ddl.localities import set_locality
 from sql.ddl.objects import describe, named_role, role_id, skip_missing
 from sql.ddl.owner import give, require_create_schema
 from sql.ddl.policies import leave_policies
@@ -445,6 +447,9 @@ async def alter_settings(env: DdlEnvironment, statement: AlterSettings) -> str:
         assert database is not None
         if not env.catalog.owns(database):
             raise InsufficientPrivilege(f"must be owner of database {database.name}")
+        if statement.values and statement.name.lower() in LOCALITY_SETTINGS:
+            set_locality(env, database, statement.name.lower(), statement.values)
+            return "ALTER DATABASE"
         changed = _changed_setting(env, statement)
         kept = tuple(s for s in database.settings if _survives(env, s[0], statement))
         env.overlay.put(msgspec.structs.replace(database, settings=(*kept, *changed)))

@@ -326,6 +326,24 @@ INTERNAL_VIEWS: Final[dict[str, Columns]] = {
         ("vshard_id", INT8),
         ("group_id", INT8),
     ),
+    "database_localities": (
+        ("database", TEXT),
+        ("leader_locality", TEXT),
+        ("replica_locality", TEXT),
+        ("groups", TEXT),
+        ("leaders_in", TEXT),
+        ("replicas_in", TEXT),
+        ("is_met", BOOL),
+        ("problem", TEXT),
+    ),
+    "localities": (
+        ("locality", TEXT),
+        ("nodes", INT8),
+        ("stops_catalog", BOOL),
+        ("stopped_groups", TEXT),
+        ("stopped_vshard_share", FLOAT8),
+        ("stopped_databases", TEXT),
+    ),
 }
 """By name; the order gives the OIDs, so new views come last."""
 

@@ -186,7 +186,8 @@ def test_a_node_behind_a_slow_line(cluster: ClusterProcess, doctor: Doctor) -> N
     doctor.misses("replica-behind")
 
 
-@causes("majority-in-one-place")
+@pytest.mark.distribution("auto")
+@causes("majority-in-one-place", "loss-of-locality", "locality-not-met")
 def test_voters_in_two_places(tmp_path: Path, doctor: Doctor) -> None:
     cluster = ClusterProcess(tmp_path)
     for node, zone in zip(cluster.nodes, "aab", strict=True):
@@ -194,6 +195,13 @@ def test_voters_in_two_places(tmp_path: Path, doctor: Doctor) -> None:
     try:
         doctor.at("--url", url(cluster.start().nodes[0]))
         doctor.names("majority-in-one-place", "2 of 3 voters are in zone=a")
+        doctor.names("loss-of-locality", "the loss of zone=b would stop nothing")
+        first = cluster.nodes[0]
+        query(first, "ALTER DATABASE nodedb SET nodedb.leader_locality = 'zone=b'")
+        query(first, "CREATE TABLE t (id int PRIMARY KEY)")
+        doctor.misses("locality-not-met")
+        cluster.nodes[2].kill()
+        doctor.names("locality-not-met", "from outside its locality")
     finally:
         cluster.close()
 

@@ -31,6 +31,7 @@ from tests.simulation.move_canaries import RestlessWorld
 from tests.simulation.moves import MovingWorld, StandaloneWorld
 from tests.simulation.placement import PlacementWorld
 from tests.simulation.read_modify_write import EditingWorld, HastyEditingWorld
+from tests.simulation.regions import RegionsWorld
 from tests.simulation.spreading import SpreadingWorld
 from tests.simulation.staged_commits import HastyStagedWorld, StagedWorld
 from tests.simulation.transactions import HastyWorld, TransactionWorld
@@ -57,6 +58,7 @@ WORLDS: Final[dict[str, type[World]]] = {
     "moving-homes": MovingHomesWorld,
     "spreading": SpreadingWorld,
     "unfit": UnfitWorld,
+    "regions": RegionsWorld,
     "moves": MovingWorld,
     "lone": StandaloneWorld,
 }

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.lib.raft_checks import Violation
+from tests.simulation.regions import RegionsWorld
 from tests.simulation.spreading import (
     KeepsClosedWorld,
     OwnReplicasOnlyWorld,
@@ -34,3 +35,11 @@ def test_no_checker_fires(seed: int) -> None:
 def test_the_mistake_is_caught(world: type[SpreadingWorld], words: str) -> None:
     with pytest.raises(Violation, match=words):
         [world(seed).run() for seed in range(5, 45)]
+
+
+@pytest.mark.sample(1)
+@pytest.mark.parametrize("seed", [1, 2, 3])
+def test_majorities_and_constraints_settle_in_two_regions(seed: int) -> None:
+    world = RegionsWorld(seed)
+    world.run()
+    assert world.counts["removed"]

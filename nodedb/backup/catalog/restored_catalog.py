@@ -40,6 +40,7 @@ from sql.catalog.descriptor import (
     Table,
     View,
 )
+from sql.catalog.localities import LOCALITY_SETTINGS
 from sql.catalog.renumber import renumbered
 from sql.catalog.routines import UserCast, UserOperator
 from sql.catalog.text_search import DEFAULT_PARSER_ID, TextSearchConfiguration, TextSearchDictionary
@@ -222,7 +223,10 @@ class RestoredCatalog:
     def _moved(self, old: AnyDescriptor) -> AnyDescriptor:
         match old:
             case Database():
-                return self._placed(old, name=self._databases[old.id])
+                name = self._databases[old.id]
+                return self._placed(
+                    old, name=name, settings=_settings(old, self._target.database(name))
+                )
             case Table():
                 loaded = self._loaded[old.id]
                 return self._placed(old.stored_in(loaded.home), storage_id=loaded.storage_id)
@@ -312,6 +316,12 @@ class RestoredCatalog:
 def with_row_arrays(ids: Mapping[int, int]) -> dict[int, int]:
     """Return new ids by old ones, with those that arrays of their rows would have."""
     return {**ids, **{old + ROW_ARRAY_OFFSET: new + ROW_ARRAY_OFFSET for old, new in ids.items()}}
+
+
+def _settings(old: Database, there: Database | None) -> tuple[tuple[str, str], ...]:
+    """Return a restored database's settings. An empty one that is there keeps its locality."""
+    own = [each for each in there.settings if each[0] in LOCALITY_SETTINGS] if there else []
+    return (*(each for each in old.settings if not own or each[0] not in LOCALITY_SETTINGS), *own)
 
 
 def staging_home(name: str, allocate: Callable[[], int]) -> tuple[Database, Schema]:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import msgspec
 
-from cluster.metadata.data import HOMES_VERSION
+from cluster.metadata.data import HOMES_VERSION, REPAIR_VERSION
 from nodedb.cli.doctor import facts as f
 
 if TYPE_CHECKING:
@@ -117,6 +117,12 @@ def gather_by_sql(ask: Ask, unseen: list[str]) -> f.ClusterFacts:
     }
     cluster.alerts = asker.view("alerts", "alerts", f.ExaminedAlert)
     cluster.transactions = asker.rows("transactions", _TRANSACTIONS, f.OpenTransaction)
+    if any(node.locality for node in cluster.nodes):
+        cluster.localities = asker.view("localities", "localities", f.ExaminedLocality)
+    if cluster.cluster_version >= REPAIR_VERSION or len(cluster.nodes) == 1:
+        cluster.database_localities = asker.view(
+            "localities of databases", "database_localities", f.ExaminedPlacement
+        )
     if not cluster.has_quorum:
         unseen.append("locks, slots, backups and the databases' objects: there is no quorum")
         return cluster

@@ -5,7 +5,16 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.cli.doctor.checks import maintenance, members, reach, resources, settings, start, work
+from nodedb.cli.doctor.checks import (
+    localities,
+    maintenance,
+    members,
+    reach,
+    resources,
+    settings,
+    start,
+    work,
+)
 from nodedb.cli.doctor.findings import FindingWeight
 
 if TYPE_CHECKING:
@@ -18,7 +27,7 @@ EXIT_STATUS: Final = {FindingWeight.NOTE: 0, FindingWeight.WARNING: 3, FindingWe
 """1 and 2 mean what they mean for every command."""
 SHOWN_MAX: Final = 5
 """Findings of one check in the text; a hundred alike would hide the others."""
-_OF_CLUSTER: Final = (members, resources, maintenance, work, settings)
+_OF_CLUSTER: Final = (members, localities, resources, maintenance, work, settings)
 
 
 def _lists(facts: GatheredFacts | None) -> Iterator[tuple[CheckList[Any], object]]:

@@ -163,6 +163,24 @@ class ExaminedDatabase(msgspec.Struct, kw_only=True):
     hashed_tables: list[HashedTable] = []
 
 
+class ExaminedLocality(msgspec.Struct, frozen=True, kw_only=True):
+    """A locality with so many voting nodes, and what its loss would stop."""
+
+    locality: str
+    nodes: int
+    stops_catalog: bool = False
+    stopped_groups: str | None = None
+    stopped_vshard_share: float = 0.0
+    stopped_databases: str | None = None
+
+
+class ExaminedPlacement(msgspec.Struct, frozen=True, kw_only=True):
+    """A database, and why it is not in the locality that it asks for."""
+
+    database: str
+    problem: str | None = None
+
+
 class ClusterFacts(msgspec.Struct, kw_only=True):
     """A running node or cluster, as seen from node ``asked_id``."""
 
@@ -181,6 +199,8 @@ class ClusterFacts(msgspec.Struct, kw_only=True):
     slots: list[ExaminedSlot] = []
     jobs: list[ExaminedJob] = []
     databases: list[ExaminedDatabase] = []
+    localities: list[ExaminedLocality] = []
+    database_localities: list[ExaminedPlacement] = []
 
 
 class PortTrouble(msgspec.Struct, frozen=True):

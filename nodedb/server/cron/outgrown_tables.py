@@ -20,6 +20,7 @@ from nodedb.session.statements.views.sizes import groups_led
 from nodedb.storage.long_values import CHUNKS_INDEX_ID
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, SUPERUSER_ID, Table
+from sql.catalog.localities import is_confined
 from sql.errors import AdminShutdown, SqlError
 
 if TYPE_CHECKING:
@@ -96,6 +97,7 @@ class OutgrownTables:
 
     def _may_be_hashed(self, table: Table) -> bool:
         is_left_alone = table.has_fixed_distribution or table.id in self._tried_at
+        is_left_alone |= is_confined(self._node.metadata.catalog, table)
         return not (is_left_alone or table.temporary_session or table.next_storage_id)
 
     async def _size(self, group: DataGroup, table: Table) -> int:

@@ -22,6 +22,7 @@ from cluster.membership.spreading import (
     spread_leaders,
     spread_replicas,
 )
+from cluster.metadata.reservations import ANYWHERE, reservations
 from cluster.metadata.settings import value_of
 
 if TYPE_CHECKING:
@@ -85,6 +86,7 @@ class PlacementPlanner:
         if self._with_rows[0] != cluster.routing_version:
             self._with_rows = cluster.routing_version, groups_with_rows(cluster)
         live = {node.node_id for node in nodes if node.is_live}
+        reserved = reservations(cluster)
         groups = []
         for group_id in sorted(cluster.groups.keys() - {METADATA_GROUP}):
             members, leader_id = directory.configuration_of(group_id), directory.leader_of(group_id)
@@ -95,6 +97,7 @@ class PlacementPlanner:
                     members.learners,
                     leader_id if leader_id in live else 0,
                     has_rows=group_id in self._with_rows[1],
+                    constraint=reserved.get(group_id, ANYWHERE),
                 )
             )
         return groups

@@ -10,8 +10,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from cluster.metadata.data import HOMES_VERSION
+from cluster.metadata.data import HOMES_VERSION, REPAIR_VERSION
 from nodedb.session.variables.settings import BY_NAME
+from sql.catalog.localities import LOCALITY_SETTINGS
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -55,6 +56,7 @@ _SINCE: Final = {
     "nodedb.run_as_owner": 10,
     "nodedb.compiled_plans": HOMES_VERSION,
     **dict.fromkeys(("nodedb.distribution", "nodedb.forwarding", "nodedb.home"), HOMES_VERSION),
+    **dict.fromkeys(LOCALITY_SETTINGS, REPAIR_VERSION),
 }
 """The cluster version from which all nodes know a variable."""
 

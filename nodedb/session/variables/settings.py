@@ -24,6 +24,7 @@ from nodedb.session.variables.variable_values import (
 )
 from sql.ast.deparse_names import quoting_all
 from sql.catalog.extension_variables import EXTENSION_VARIABLES
+from sql.catalog.localities import LOCALITY_SETTINGS
 from sql.errors import (
     CantChangeRuntimeParam,
     InsufficientPrivilege,
@@ -402,7 +403,7 @@ class Settings:
         42704, 22023, 55P02 for what nobody sets.
         """
         variable = self._variable(name)
-        if variable.context == "internal":
+        if variable.context == "internal" or variable.name in LOCALITY_SETTINGS:
             self._check_context(variable)
         self._checked(variable, value, name)
 
@@ -442,6 +443,11 @@ class Settings:
 
     def _check_context(self, variable: Variable) -> None:
         name = variable.name
+        if name in LOCALITY_SETTINGS:
+            raise CantChangeRuntimeParam(
+                f'parameter "{name}" can be set only for a database',
+                hint=f"Use ALTER DATABASE ... SET {name}.",
+            )
         if variable.context in ("internal", "postmaster", "sighup"):
             why = {
                 "internal": "cannot be changed",

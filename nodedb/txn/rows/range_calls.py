@@ -57,6 +57,8 @@ class RangeCalls:
         home = self._keys.participants.homes.get(start[:4])
         if home or self.key_vshards is None:
             groups = routing.groups_of(start, (home,) if home else self.vshards, timestamp)
+            if home == 0:
+                groups = routing.with_hashed_rows(groups)
             return dict.fromkeys(groups, tuple(ranges))
         found: dict[int, list[Range]] = {}
         for each in ranges:

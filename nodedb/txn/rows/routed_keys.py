@@ -115,7 +115,7 @@ class RoutedKeys:
     # Places
 
     def note_home(self, codec: TableCodec) -> None:
-        """Remember the vshard of a storage that is at home, because its keys do not tell it."""
+        """Remember a storage's home, or 0 if it is hashed, because its keys do not tell it."""
         self.participants.homes[codec.rows.prefix[:4]] = codec.home
 
     def home_rows(self, key: bytes) -> HomeRows | None:

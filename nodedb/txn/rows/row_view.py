@@ -153,7 +153,7 @@ class RowView:
     def codec_of(self, table: Table) -> TableCodec:
         """Return a table's codec, and let the transaction route the table's keys from now on."""
         codec = codec_of(table)
-        if self.routed is not None and codec.home:
+        if self.routed is not None:
             self.routed.note_home(codec)
         return codec
 

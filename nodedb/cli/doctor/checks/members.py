@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from statistics import median_low
 from typing import TYPE_CHECKING, Final
 
@@ -164,21 +163,6 @@ def replication_factor(
         "Replicas are made or dropped while clients go on.",
         sql_command(facts, f"ALTER CLUSTER SET replication_factor = {better}"),
     )
-
-
-@CHECKS.add
-def majority_in_one_place(
-    cluster: ClusterFacts, _facts: GatheredFacts, _limits: DoctorThresholds
-) -> Iterator[DoctorFinding]:
-    """Find voters that are spread over too few localities to survive the loss of one."""
-    places = Counter(node.locality for node in _voters(cluster))
-    if len(places) == 2 and "" not in places:
-        place, count = places.most_common(1)[0]
-        yield DoctorFinding(
-            FindingWeight.NOTE,
-            f"{count} of {places.total()} voters are in {place}: the cluster stops with that place",
-            "A third --locality lets it survive the loss of any one.",
-        )
 
 
 @CHECKS.add

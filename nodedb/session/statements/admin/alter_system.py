@@ -19,6 +19,7 @@ from nodedb.session.context.cluster_version import require_version
 from nodedb.session.context.system_defaults import written_defaults
 from nodedb.session.variables.settings import BY_NAME, CHARACTERISTICS
 from nodedb.session.variables.variable_values import join_values
+from sql.catalog.localities import LOCALITY_SETTINGS
 from sql.ddl.newer import TOOLS_VERSION
 from sql.errors import (
     ActiveSqlTransaction,
@@ -91,6 +92,8 @@ def _checked_value(session: SessionContext, statement: AlterSystem) -> str | Non
         settings.get(statement.name)  # A custom variable must be one that the session knows.
     if variable is not None and (variable.context == "internal" or name in _OF_ONE_SESSION):
         raise CantChangeRuntimeParam(f'parameter "{statement.name}" cannot be changed')
+    if name in LOCALITY_SETTINGS:
+        settings.check_node_default(name, "")  # It says where they can be set.
     if statement.values is None:
         return None
     text = join_values(name, statement.values)

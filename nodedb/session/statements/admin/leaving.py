@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Final
 from cluster.metadata.command import Batch, NodeLeave, Recommission, StartDecommission
 from cluster.metadata.topology import check_decommission, processes_of
 from nodedb.session.context.api import Result
+from nodedb.session.statements.admin.localities import refuse_last_node
 from sql.errors import (
     ActiveSqlTransaction,
     InsufficientPrivilege,
@@ -75,6 +76,7 @@ async def go_or_stay(node: NodeContext, statement: MoveNode) -> str:
         return ""
     await _await_newcomers(node, node_id)
     cluster = node.metadata.cluster
+    refuse_last_node(node, node_id)
     if not statement.is_dry_run:
         await _order(node, [StartDecommission(each) for each in meant])
         return ""

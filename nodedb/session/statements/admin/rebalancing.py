@@ -5,7 +5,7 @@ All of them only say where vshards are wanted, in the metadata group; its leader
 
 A data group that is split gives half of its load to one without vshards; if there is none, one is
 bootstrapped first. A group that is merged into another one stays, empty and asleep, for the next
-split.
+split. A group that is reserved for a locality takes only the homes that ask for that locality.
 """
 
 from __future__ import annotations
@@ -21,6 +21,7 @@ from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP, VSHARD_COUNT
 from cluster.membership.spreading import copies_wanted, groups_with_rows, initial_voters_for
 from cluster.metadata.command import Batch, BootstrapGroup, WantVshards
 from cluster.metadata.data import DISTRIBUTED_VERSION
+from cluster.metadata.reservations import ANYWHERE, LocalityConstraint, reservations, reserve
 from cluster.metadata.settings import value_of
 from cluster.rebalance.free_space import FULL_SHARE, Stores, StoreUse, capacity_of
 from cluster.rebalance.homes import least_loaded, rehoused
@@ -34,6 +35,12 @@ from nodedb.session.context.api import Result, ResultColumn
 from nodedb.session.context.cluster_version import require_version
 from nodedb.session.context.reports import LoadReport
 from nodedb.session.statements.admin.home_names import UNUSED
+from nodedb.session.statements.admin.localities import (
+    can_reserve,
+    constrained_databases,
+    constrained_vshards,
+    constraint_of,
+)
 from nodedb.session.statements.admin.node_reports import may_monitor, quick_reports, reports
 from nodedb.session.statements.admin.range_rows import report_load, rows_of
 from nodedb.txn.coordination.one_log import StandaloneCoordination
@@ -87,6 +94,8 @@ async def move_vshards(
         raise UndefinedObject(f"data group {statement.group_id} does not exist")
     if not statement.group_id:
         vshards &= cluster.wanted.keys()
+    else:
+        _check_fit(session.node, vshards, statement.group_id)
     if vshards:
         await _order(session.node, WantVshards(statement.group_id, tuple(sorted(vshards))))
         await _until_known(session)
@@ -111,6 +120,7 @@ async def resize_group(
     if not target:
         await split(node, group_id, await reports(session, "load", report_load))
     elif group_id != target and (vshards := _vshards_of(node, group_id)):
+        _check_fit(node, vshards, target)
         await _order(node, WantVshards(target, vshards))
     else:
         raise ObjectNotInPrerequisiteState(f"group {group_id} has nothing to give to {target}")
@@ -118,15 +128,30 @@ async def resize_group(
     return Result(tag)
 
 
+def _check_fit(node: NodeContext, vshards: Collection[int], group_id: int) -> None:
+    """Refuse to move vshards into or out of the groups of a locality. Raises 55000."""
+    placed = constrained_vshards(node)
+    for vshard in sorted(vshards):
+        if vshard < len(placed.owners) and not placed.fits(vshard, group_id):
+            raise ObjectNotInPrerequisiteState(
+                f"vshard {vshard} asks for {placed.constraints[vshard]}, but group {group_id} is "
+                f"for {placed.reserved.get(group_id, ANYWHERE)}"
+            )
+
+
 async def split(node: NodeContext, group_id: int, found: list[LoadReport]) -> None:
     """Give half of a group's load to an empty group, bootstrapped if need be. Raises 55000."""
     cluster = node.metadata.cluster
     if not cluster.has_several_groups:
         _check_second_group(node)
+    if group_id in (reserved := reservations(cluster)):
+        raise ObjectNotInPrerequisiteState(
+            f"group {group_id} is reserved for {reserved[group_id]}, and is not split"
+        )
     chosen = half([each for each in _loads(node, found) if each.group_id == group_id])
     if not chosen or len(_vshards_of(node, group_id)) < 2:
         raise ObjectNotInPrerequisiteState(f"group {group_id} has no two vshards to part")
-    taken = {METADATA_GROUP, *cluster.vshard_groups(), *cluster.wanted.values()}
+    taken = {METADATA_GROUP, *cluster.vshard_groups(), *cluster.wanted.values(), *reserved}
     target = next(each for each in count(_goal(node).first_group) if each not in taken)
     await _give(node, {target: chosen}, like=group_id)
 
@@ -140,17 +165,51 @@ async def _give(node: NodeContext, shares: dict[int, tuple[int, ...]], *, like: 
         cluster = node.metadata.cluster
         voters = cluster.groups[like].voters
         if cluster.cluster_version >= DISTRIBUTED_VERSION:
-            absent = {each.node_id for each in node.cluster.nodes() if each.liveness != "alive"}
-            voters = initial_voters_for(cluster, absent)
+            voters = initial_voters_for(cluster, _absent(node))
         await _order(node, BootstrapGroup(target, voters))
-    # Statements ask every group that may have rows: not one that has no leader yet.
+    await _until_led(node, shares)
+    for target, vshards in shares.items():
+        _check_fit(node, vshards, target)
+    await _order(node, Batch(tuple(WantVshards(*share) for share in shares.items())))
+
+
+async def reserved_groups(node: NodeContext, constraint: LocalityConstraint) -> set[int]:
+    """Return the groups for a constraint's new homes, and create the first. Raises 55000."""
+    while not (groups := constrained_vshards(node).groups_for(constraint)):
+        await _reserve_group(node, constraint)
+    await _until_led(node, () if any(map(node.cluster.leader_of_group, groups)) else groups[:1])
+    return set(filter(node.cluster.leader_of_group, groups)) or set(groups)
+
+
+async def _reserve_group(node: NodeContext, constraint: LocalityConstraint) -> None:
+    """Create a group for a constraint, unless another process takes its id first. Raises 55000.
+
+    An empty group is not reused: it may have old row versions that must stay where they are.
+    """
+    cluster = node.metadata.cluster
+    group_id, voters = (
+        max(cluster.groups) + 1,
+        initial_voters_for(cluster, _absent(node), constraint),
+    )
+    try:
+        await _order(node, Batch((BootstrapGroup(group_id, voters), reserve(group_id, constraint))))
+    except ObjectNotInPrerequisiteState:
+        if group_id not in node.metadata.cluster.groups:
+            raise
+
+
+def _absent(node: NodeContext) -> set[int]:
+    return {each.node_id for each in node.cluster.nodes() if each.liveness != "alive"}
+
+
+async def _until_led(node: NodeContext, group_ids: Collection[int]) -> None:
+    """Wait for groups' leaders: statements ask every group that may have rows. Raises 55000."""
     deadline = node.clock.monotonic() + LEADER_SECONDS
-    for target in shares:
+    for target in group_ids:
         while not node.cluster.leader_of_group(target):
             if node.clock.monotonic() > deadline:
                 raise ObjectNotInPrerequisiteState(f"group {target} has no leader yet")
             await node.transactions.pause(PAUSE_SECONDS)
-    await _order(node, Batch(tuple(WantVshards(*share) for share in shares.items())))
 
 
 def _goal(node: NodeContext) -> GroupGoal:
@@ -243,13 +302,18 @@ class Rebalancer:
         self._used_percents: dict[int, int] = {}
         """The most that each store has taken since the last round that came with its interval."""
         self._is_planning = False
+        self._settled: object = None
+        """The state in which no home had to move for its locality."""
 
     def step(self) -> None:
         """Begin what is due; called every ``STEP_SECONDS``."""
         node = self._node
         cluster, now = node.metadata.cluster, node.clock.monotonic()
         seconds = value_of("rebalance_interval", cluster.setting("rebalance_interval"))
-        if not seconds or self._is_planning or not node.transactions.leader_term:
+        if self._is_planning or not node.transactions.leader_term:
+            return
+        self._follow_localities()
+        if not seconds or self._is_planning:
             return
         before, self._goal = self._goal, _goal(node)
         if self._goal != self._reached and cluster.cluster_version >= DISTRIBUTED_VERSION:
@@ -264,6 +328,38 @@ class Rebalancer:
         elif cluster.has_several_groups and not cluster.wanted and (grown := self._grown_stores()):
             self._used_percents |= grown
             self._begin(self._plan(is_for_space=True))
+
+    def _follow_localities(self) -> None:
+        """Bring homes into groups that are reserved for them, also with rebalancing turned off."""
+        cluster, catalog = self._node.metadata.cluster, self._node.metadata.catalog
+        versions = cluster.topology_version, cluster.routing_version, cluster.settings_version
+        state = versions, cluster.cluster_version, cluster.homes, catalog.schema_version
+        if state == self._settled:
+            return
+        if reservations(cluster) or constrained_databases(catalog):
+            self._begin(self._place_homes(state))
+        else:
+            self._settled = state
+
+    async def _place_homes(self, state: object) -> None:
+        node, cluster = self._node, self._node.metadata.cluster
+        placed = constrained_vshards(node)
+        asked = set(map(constraint_of, constrained_databases(node.metadata.catalog)))
+        for group_id, constraint in placed.reserved.items():
+            # Its replicas would keep the last nodes of a locality from being decommissioned.
+            if constraint not in asked and not can_reserve(node, constraint):
+                await _order(node, Batch((reserve(group_id, ANYWHERE),)))
+                return
+        members = [n for n in cluster.nodes.values() if n.state == "active" and n.role != "replica"]
+        if lacking := placed.lacking([member.locality for member in members]):
+            await _reserve_group(node, lacking[0])
+            return
+        able = {*placed.reserved, *cluster.groups_for_homes()}
+        ready = set(filter(node.cluster.leader_of_group, able))
+        if moves := placed.moves(ready):
+            await _carry_out(node, Plan(moves, ()))
+        elif ready == able:
+            self._settled = state
 
     def _grown_stores(self) -> dict[int, int]:
         return {
@@ -290,7 +386,7 @@ class Rebalancer:
     async def _spread(self, goal: GroupGoal) -> None:
         cluster = self._node.metadata.cluster
         owners = [cluster.wanted.get(*sited) for sited in enumerate(cluster.vshard_groups())]
-        if shares := spread(owners[:VSHARD_COUNT], goal, counting_order()):
+        if shares := spread(owners[:VSHARD_COUNT], goal, counting_order(), reservations(cluster)):
             names = ", ".join(map(str, shares))
             self._note(f"{goal.group_count} data groups are to have rows: some move to {names}")
             await _give(self._node, shares, like=FIRST_DATA_GROUP)
@@ -300,9 +396,11 @@ class Rebalancer:
     async def _rehouse(self, goal: GroupGoal) -> None:
         """Take the homes out of the first group, if that is to have no rows."""
         cluster = self._node.metadata.cluster
-        homes = enumerate(cluster.homes, VSHARD_COUNT)
-        owners = {vshard: cluster.wanted.get(vshard, home.group_id) for vshard, home in homes}
-        groups = sorted(each for each in groups_with_rows(cluster) if each >= goal.first_group)
+        placed = constrained_vshards(self._node)
+        homes = enumerate(placed.owners[VSHARD_COUNT:], VSHARD_COUNT)
+        owners = {n: g for n, g in homes if placed.fits(n, g) and g not in placed.reserved}
+        unreserved = groups_with_rows(cluster) - placed.reserved.keys()
+        groups = sorted(each for each in unreserved if each >= goal.first_group)
         reason = f"group {FIRST_DATA_GROUP} is in every process, so its homes move to group"
         moves = tuple(
             Move(vshards, FIRST_DATA_GROUP, target, f"{reason} {target}")
@@ -337,7 +435,10 @@ def _make_plan(node: NodeContext, found: list[LoadReport], *, is_for_space: bool
     split_mib = value_of("group_size_max", cluster.setting("group_size_max"))
     goal = _goal(node)
     limits = Limits(
-        split_bytes=int(split_mib) << 20, groups_min=goal.group_count, first_group=goal.first_group
+        split_bytes=int(split_mib) << 20,
+        groups_min=goal.group_count,
+        first_group=goal.first_group,
+        reserved=reservations(cluster),
     )
     leaders = _leaders(node)
     stores = _stores(node, found) if cluster.places_replicas else Stores()

@@ -18,6 +18,7 @@ from nodedb.session.context.cluster_version import has_version
 from nodedb.session.context.roles import as_owner_of
 from nodedb.session.execution import admission, constraints, planned, preparing
 from nodedb.session.execution.large_objects import newest_rows
+from nodedb.session.statements.admin.localities import check_locality
 from nodedb.session.statements.ddl import (
     database_sessions,
     materialized,
@@ -233,6 +234,10 @@ class SessionDdlEnvironment:
     def make_scram_secret(self, password: str) -> str:
         """Return the stored form of a password."""
         return self._session.node.make_scram_secret(password)
+
+    def check_locality(self, database: Database, name: str) -> None:
+        """Raise 22023 or 55000 unless the cluster can meet a database's new setting ``name``."""
+        check_locality(self._session.node, database, name)
 
     def stored_setting(self, name: str, values: tuple[OptionValue, ...] | None) -> tuple[str, str]:
         """Check ALTER ROLE or DATABASE ...

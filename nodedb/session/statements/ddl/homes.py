@@ -13,8 +13,10 @@ from typing import TYPE_CHECKING, Final
 from cluster.ids import VSHARD_COUNT, VSHARD_LIMIT
 from cluster.metadata.command import CreateHome
 from cluster.metadata.data import HOMES_VERSION
+from cluster.metadata.reservations import ANYWHERE, LocalityConstraint
 from nodedb.session.context.cluster_version import has_version, require_version
-from nodedb.session.statements.admin.rebalancing import least_loaded_group
+from nodedb.session.statements.admin.localities import can_reserve, constraint_of
+from nodedb.session.statements.admin.rebalancing import least_loaded_group, reserved_groups
 from sql.catalog.descriptor import Database, Sequence, Table
 from sql.errors import ProgramLimitExceeded
 
@@ -49,10 +51,12 @@ async def home_for(
     *,
     is_required: bool,
     pending: Collection[int] = (),
+    restored: LocalityConstraint = ANYWHERE,
 ) -> int:
     """Return the vshard for a schema's new tables; ``planned`` is the transaction's catalog.
 
     ``pending`` are homes that the transaction is about to use, although it lacks their owners.
+    ``restored`` is the constraint of a database that is being restored, unless it has one here.
     When no home is left, a schema shares its database's. If there is still none, or the cluster
     version allows none, the result is 0, or with ``is_required`` an error (54000, 55000).
     """
@@ -60,10 +64,18 @@ async def home_for(
         require_version(session.node, HOMES_VERSION, "a table at home")
     if not has_version(session.node, HOMES_VERSION):
         return 0
+    own = constraint_of(planned.get(schema.database_id))
+    constraint = restored if own == ANYWHERE else own
+    if constraint.replicas and not can_reserve(session.node, constraint):
+        session.notice(
+            "WARNING",
+            "01000",
+            f"no voting node allows {constraint}, so the table may be stored elsewhere",
+        )
     for owner_id in dict.fromkeys((schema.home_owner_id, schema.database_id)):
-        if home := await _found_or_made(session, planned, owner_id, pending):
+        if home := await _found_or_made(session, planned, owner_id, pending, constraint):
             return home
-    if is_required:
+    if is_required or constraint.replicas:
         raise ProgramLimitExceeded(
             f"all {HOMES_MAX} homes are in use",
             hint="Drop a database or a schema that has one, or use distribution = 'hash'.",
@@ -83,7 +95,11 @@ async def hand_over(
 
 
 async def _found_or_made(
-    session: SessionContext, planned: CatalogSnapshot, owner_id: int, pending: Collection[int]
+    session: SessionContext,
+    planned: CatalogSnapshot,
+    owner_id: int,
+    pending: Collection[int],
+    constraint: LocalityConstraint,
 ) -> int:
     metadata = session.node.metadata
     for _ in range(ATTEMPTS_MAX):
@@ -91,7 +107,10 @@ async def _found_or_made(
             break
         homes = enumerate(metadata.cluster.homes, VSHARD_COUNT)
         used = {*pending, *(vshard for vshard, home in homes if planned.get(home.owner_id))}
-        group_id = await least_loaded_group(session, metadata.cluster.groups_for_homes(), used)
+        groups = metadata.cluster.groups_for_homes()
+        if can_reserve(session.node, constraint):
+            groups = await reserved_groups(session.node, constraint)
+        group_id = await least_loaded_group(session, groups, used)
         command = home_command(
             metadata.cluster, (metadata.catalog, planned), owner_id, group_id, used
         )

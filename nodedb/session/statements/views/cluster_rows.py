@@ -22,7 +22,7 @@ from nodedb.session.statements.admin.home_names import home_names
 from nodedb.session.statements.admin.node_reports import may_monitor
 from nodedb.session.statements.admin.range_rows import range_rows
 from nodedb.session.statements.admin.rebalancing import moving_rows
-from nodedb.session.statements.views import health_rows, object_rows, past_rows
+from nodedb.session.statements.views import health_rows, locality_rows, object_rows, past_rows
 from nodedb.session.statements.views.backup_rows import backup_job_rows, backup_rows
 from nodedb.session.statements.views.distribution_rows import distribution_rows
 from nodedb.session.statements.views.routing_key import (
@@ -454,6 +454,8 @@ _ROWS: Final[dict[str, Callable[[Any], list[Row]]]] = {
     "collections": object_rows.collection_rows,
     "outdated_indexes": object_rows.outdated_index_rows,
     "table_distributions": distribution_rows,
+    "database_localities": locality_rows.database_locality_rows,
+    "localities": locality_rows.locality_rows,
     "routing": _routing,
     "checks": check_rows,
     "settings": _settings,

@@ -35,7 +35,11 @@ from nodedb.session.context.roles import as_owner_of
 from nodedb.session.execution import admission
 from nodedb.session.statements.copy.backup.backup import RESTORE, require_alone
 from nodedb.session.statements.copy.backup.restore_job import shown_as_job
-from nodedb.session.statements.copy.backup.restored_homes import keep_homes, staged_at_home
+from nodedb.session.statements.copy.backup.restored_homes import (
+    keep_homes,
+    locality_faults,
+    staged_at_home,
+)
 from nodedb.session.statements.copy.backup.restored_indexes import build_indexes, unbuilt_lines
 from nodedb.session.statements.copy.backup.restored_names import follow_new_ids
 from nodedb.session.statements.copy.backup.restored_objects import renumber_roles
@@ -247,5 +251,6 @@ def _report(
     chosen = request.databases
     ids = {d.id for d in snapshot.all(Database) if chosen is None or d.name in chosen.values()}
     tables = (table for table in snapshot.all(Table) if snapshot.database_of(table) in ids)
-    report = TablesReport(faults=[*faults, *unbuilt_lines(snapshot, tables)])
+    misplaced = locality_faults(session, snapshot, ids)
+    report = TablesReport(faults=[*faults, *unbuilt_lines(snapshot, tables), *misplaced])
     session.notice("INFO", "00000", REPORT_NOTICE, msgspec.json.encode(report).decode())
