@@ -146,7 +146,7 @@ def test_a_row_that_is_damaged_everywhere_fails_alone(cluster: ClusterProcess) -
     # A replica can still be rebuilt, and the row does not vanish from it.
     rebuilt = cluster.nodes[0]
     rebuilt.kill()
-    data_file(rebuilt.store).unlink()
+    data_file(rebuilt.store).write_bytes(bytes(2 * PAGE_BYTES))
     rebuilt.start()
     settle(cluster)
     read_at_all_nodes()
