@@ -85,7 +85,7 @@ class LmdbEngine:
         self.path = path
         self.jobs = DiskJobs()
         self.damage = DamageRecord()
-        self.on_corrupted: Callable[[StoreCorrupted], None] = lambda _error: None
+        self.on_corrupted: Callable[[StorageError], None] = lambda _error: None
         """Called when damaged pages make the engine unusable, whoever has met them."""
         self._fsynced_index = fsynced_index
         self._failure: StorageError | None = None

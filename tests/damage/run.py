@@ -55,7 +55,7 @@ class Round(NamedTuple):
 def plan(chance: Random, flips: int, zeroed: int, count: int) -> list[Round]:
     """Make light rounds and heavy ones: damage that costs the whole file would mask the rest."""
     numbers = range(count)
-    flipped = Counter(chance.choices(numbers, [1 + 5 * (n % 4 >= 2) for n in numbers], k=flips))
+    flipped = Counter(chance.choices(numbers, [1 + 7 * (n % 4 >= 2) for n in numbers], k=flips))
     blanked = Counter(chance.choices(numbers, [n % 4 >= 2 or count < 3 for n in numbers], k=zeroed))
     return [Round(flipped[n], blanked[n], n % 2 == 1, n % 3 != 0) for n in numbers]
 
@@ -222,7 +222,7 @@ def main(arguments: list[str] | None = None) -> int:
     parser.add_argument("--seed", type=int, default=secrets.randbelow(1_000_000))
     parser.add_argument("--flips", type=int, default=1000)
     parser.add_argument("--zeroed", type=int, default=100)
-    parser.add_argument("--rounds", type=int, default=16)
+    parser.add_argument("--rounds", type=int, default=12)
     parser.add_argument("--keep", type=Path, help="a new folder in which the stores and logs stay")
     options = parser.parse_args(arguments)
     directory = options.keep or Path(tempfile.mkdtemp(prefix="nodedb-damage-"))

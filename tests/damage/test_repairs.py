@@ -10,6 +10,8 @@ from typing import TYPE_CHECKING, Any
 import psycopg
 import pytest
 
+from nodedb.kv.replication.withdrawal import Withdrawal, store_withdrawal
+from nodedb.storage.lmdb_engine import LmdbEngine
 from tests.lib.cluster_process import ClusterProcess, query, running_cluster, wait_for
 from tests.lib.damaged_files import PAGE_BYTES, data_file, make_lead, takes_lead
 from tests.lib.flipped_bits import flip_in_store
@@ -180,6 +182,22 @@ def test_a_member_rebuilds_a_damaged_data_file(cluster: ClusterProcess) -> None:
     settle(cluster)
     assert_whole(node, "paged")
     wait_for(lambda: not (node.store / "data.damaged").exists(), SECONDS, "removal of the old file")
+
+
+def test_a_replacement_goes_on_after_a_restart(cluster: ClusterProcess) -> None:
+    node = cluster.nodes[0]
+    fill([node], "marked")
+    node.stop()
+    engine = LmdbEngine(str(node.store / "data"))
+    for group_id in (0, 1):
+        store_withdrawal(engine, group_id, Withdrawal("it differs"))
+    engine.space("group1.rows").clear()
+    engine.space("metadata.descriptors").delete_range(b"\0" * 6 + b"\x40", None, 1000)
+    engine.close()
+    node.start()
+    settle(cluster)
+    assert_whole(node, "marked")
+    wait_for(lambda: repair_count(node, "replaced") == 2, SECONDS, "count of both repairs")
 
 
 def test_a_standalone_node_refuses_a_damaged_data_file(tmp_path: Path) -> None:

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import contextlib
 import os
+import time
 from collections import deque
+from functools import lru_cache
 from typing import TYPE_CHECKING
 
 from nodedb.runtime.errors import StoreCorrupted
@@ -13,6 +15,7 @@ from nodedb.storage.page_check import _PageCheck
 from tests.lib.cluster_process import http, query, wait_for
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
     from pathlib import Path
     from random import Random
 
@@ -21,6 +24,8 @@ if TYPE_CHECKING:
 
 PAGE_BYTES = 4096
 UNAIMED_SHARE = 0.05
+AIM_SECONDS = 2.0
+"""For so long the pages that were found in use are taken to be so."""
 
 
 def data_file(store: Path) -> Path:
@@ -89,12 +94,19 @@ class _FreePages(_PageCheck):
 
 
 def _page_start(path: Path, chance: Random) -> int | None:
-    data = path.read_bytes()
-    starts = list(range(0, len(data), PAGE_BYTES))
+    status = path.stat()
+    starts: Sequence[int] = range(0, status.st_size, PAGE_BYTES)
     if chance.random() >= UNAIMED_SHARE:
-        aimed = [start for start in starts if data[start : start + PAGE_BYTES].strip(b"\0")]
-        starts = (path.name == "data.mdb" and _used_pages(path, aimed)) or aimed or starts
+        starts = _aims(path, status.st_ino, int(time.monotonic() / AIM_SECONDS)) or starts
     return chance.choice(starts) if starts else None
+
+
+@lru_cache(maxsize=16)
+def _aims(path: Path, _inode: int, _period: int) -> list[int]:
+    """Return where the pages in use begin."""
+    data, blank = path.read_bytes(), bytes(PAGE_BYTES)
+    starts = [at for at in range(0, len(data), PAGE_BYTES) if not data.startswith(blank, at)]
+    return _used_pages(path, starts) if path.name == "data.mdb" else starts
 
 
 def _used_pages(path: Path, starts: list[int]) -> list[int]:

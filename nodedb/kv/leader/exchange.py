@@ -23,6 +23,7 @@ import msgspec
 from cluster.transport.config import FRAME_BYTES_MAX
 from nodedb.kv import request as r
 from nodedb.kv.request import OnAnswer
+from nodedb.runtime.errors import StoreCorrupted
 
 if TYPE_CHECKING:
     from cluster.transport.api import Duplex
@@ -198,6 +199,6 @@ class Exchange:
 
 
 def note_failure(error: BaseException | None) -> None:
-    """Log why a request has no answer, unless the cause is another node's silence."""
-    if not isinstance(error, r.Unanswered):
+    """Log why a request has no answer, unless another node is silent or this one is stopping."""
+    if not isinstance(error, r.Unanswered | StoreCorrupted):
         _LOGGER.error("a request for a data group failed", exc_info=error)

@@ -75,6 +75,8 @@ class Repairs:
         self.reports = RepairReports(replicator.node_id)
         self.on_suspicion: Callable[[], None] = lambda: None
         """Called for damage that may lie in the pages of the data file."""
+        self.on_damage_outside: Callable[[DamagedValue], None] = lambda _damage: None
+        """Called for damage in the process's own records, or in a replica that is being opened."""
         self.on_all_repaired: Callable[[], None] = lambda: None
         """Called after the start and after a repair, once no replica is withdrawn."""
         self._replicator = replicator
@@ -138,7 +140,7 @@ class Repairs:
         """Withdraw the replica in which a read has met damage, and return the read's error."""
         group_id, place = group_of_space(damage.space), (damage.space, damage.key)
         if group_id is None or group_id not in self._replicator.replicas:
-            self.on_suspicion()
+            self.on_damage_outside(damage)
             return damage
         replica = self._replicator.replicas[group_id]
         if self._is_lost(damage):

@@ -21,6 +21,7 @@ from nodedb.runtime.clock import (
     LineClock,
     boot_seconds,
 )
+from nodedb.runtime.errors import DamagedValue
 from nodedb.runtime.memory import (
     node_memory,
 )
@@ -75,6 +76,7 @@ class NodeData:
         self._clock = clock
         self._timers = timers
         self._started = started
+        self._on_fatal = on_fatal
         self._collection_of: dict[int, GarbageCollector] = {}
         self.metadata = MetadataState(engine)
         self.replicator = Replicator(
@@ -185,7 +187,11 @@ class NodeData:
         """Have a group's state machine read its state again: a snapshot has replaced it."""
         machine = self.replicator.replicas[group_id].machine
         assert isinstance(machine, (MetadataState, DataGroup))
-        machine.reload()
+        try:
+            machine.reload()
+        except DamagedValue as damage:
+            self._on_fatal(damage)  # Half of the state machine is loaded.
+            raise
 
     def collect_in(self, leader: GroupLeader) -> None:
         """Collect garbage in a group as far as nobody reads it; the first one has that already."""

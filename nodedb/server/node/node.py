@@ -498,6 +498,7 @@ class NodeServer:
         member.leadership.on_begin.append(timekeeping.step)
         watch = DataFileWatch(self.store, self.engine, member.tasks, self._on_fatal)
         member.repairs.on_suspicion = watch.begin_check
+        member.repairs.on_damage_outside = self.engine.on_corrupted
         member.repairs.on_all_repaired = partial(remove_damaged_file, self.store)
         groups = DataGroups(
             member,
