@@ -36,6 +36,10 @@ lease, confirms no read, hands the lead over, and may ask the leader for a raft 
 campaigns only if nobody else gets elected, since it may be the only one with the whole log, and it
 then leads just long enough to pass that log on.
 
+**Amnesia.** A replica whose store has forgotten votes or acknowledgements abstains until its peers'
+standings bound them: ``amnesia``. One whose leader lacks what it has committed drops out for good,
+and its driver replaces it.
+
 Layers, each a class on top of the one before: ``state``, ``authority``, ``replication``,
 ``election``, ``following``, and here the dispatch. Source: Ongaro, Ousterhout, "In Search of an
 Understandable Consensus Algorithm" (2014, extended), cited as §n; Ongaro's thesis (2014).

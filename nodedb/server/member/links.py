@@ -1,6 +1,7 @@
 """Carries Raft messages between peers: node ids become addresses, and batches become frames.
 
 A message that cannot be sent is dropped. Raft retries, and is told which peers are unreachable.
+In a running node the batches pass ``meetings``, which adds and checks the stores' marks.
 """
 
 from __future__ import annotations
