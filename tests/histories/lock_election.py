@@ -23,12 +23,12 @@ if TYPE_CHECKING:
     from tests.histories.clients import Client
     from tests.serializability.checker import Level
 
-KEYS: Final = 3
+KEYS: Final = 5
 PING_SECONDS: Final = 0.03
 SHORT_PINGS: Final = 4
-LONG_PINGS: Final = 150
-"""A long reign outlasts the fencing of its node, since pings are slow during a fault."""
-LONG_SHARE: Final = 0.15
+LONG_PINGS: Final = 200
+"""A long reign outlasts the fencing of its node."""
+LONG_SHARE: Final = 0.3
 READ: Final = "SELECT count(*) FROM elections"
 PINGS: Final = ("SELECT 1", ";", "SHOW search_path", "SELECT pg_sleep(0.05)")
 """None of them needs another node."""

@@ -25,6 +25,7 @@ from tests.histories.run import (
     run_alone,
 )
 from tests.lib.cluster_process import ClusterProcess, wait_for
+from tests.lib.repository import ROOT
 from tests.serializability.checker import FORBIDDEN
 
 if TYPE_CHECKING:
@@ -37,6 +38,10 @@ SHORT_SECONDS = 4.0
 LONG_SECONDS = 150.0
 WRITES_MIN = 20
 KILL = Strike("kill", 1, 0, 1, "isolated", is_everywhere=False, hold_seconds=1, calm_seconds=1)
+WITHOUT_GUARD = """
+from nodedb.pgwire.answer_guard import AnswerGuard
+AnswerGuard.arm = lambda *_: None
+"""
 CANARIES: dict[str, Level] = {
     "looks_again": "read committed",
     "first_committer_wins": "repeatable read",
@@ -138,3 +143,25 @@ def test_a_cluster_without_a_check_is_caught(check: str, level: Level) -> None:
     print(report)
     names = {finding.partition("\n")[0] for finding in report.findings}
     assert names & FORBIDDEN[level], str(report)
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(180)
+@pytest.mark.parametrize("is_guarded", [True, False])
+def test_two_holders_get_answers_only_without_the_guard(tmp_path: Path, is_guarded: bool) -> None:
+    plan = Plan(workload="lock-election", level="read committed", seconds=30, seed=1, num_groups=3)
+    cluster = make_cluster(tmp_path, plan)
+    if not is_guarded:
+        (tmp_path / "sitecustomize.py").write_text(WITHOUT_GUARD)
+        for node in cluster.nodes:
+            node.environment = node.environment | {"PYTHONPATH": f"{tmp_path}:{ROOT}"}
+    cut = replace(KILL, kind="partition", group=0, hold_seconds=7)
+    try:
+        cluster.start()
+        wait_for(cluster.is_whole, READY_SECONDS, "voter on every node")
+        report = run(cluster, plan, (replace(cut, place=n % 3) for n in range(6)))
+    finally:
+        cluster.close()
+    print(report)
+    expected = set() if is_guarded else {"two holders both got answers:"}
+    assert {finding.partition("\n")[0] for finding in report.findings} == expected
