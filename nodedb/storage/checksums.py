@@ -39,7 +39,7 @@ class Mismatch(lmdb.Error):
     """
 
     def __init__(self, key: bytes, *, is_in_key: bool = False) -> None:
-        super().__init__(key)
+        super().__init__(key[:64].hex())
         self.key = key
         self.is_in_key = is_in_key
 

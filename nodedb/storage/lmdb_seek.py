@@ -24,14 +24,12 @@ def ascending(cursor: Any, start: bytes) -> Iterator[KeyValue]:
     found: bytes = cursor.key()
     if found < start:
         raise mismatch(found, cursor.value())
-    rows: Iterator[KeyValue]
-    if found != start:
-        if cursor.prev():
-            rows = cursor.iternext()
-            _verify_before(next(rows), start)
-            return rows
+    has_previous = found != start and cursor.prev()
+    if found != start and not has_previous:
         cursor.first()
-    rows = cursor.iternext()
+    rows: Iterator[KeyValue] = cursor.iternext()
+    if has_previous:
+        _verify_before(next(rows), start)
     return rows
 
 

@@ -106,6 +106,11 @@ class ReadOnlySpace:
         del key
         _refuse()
 
+    def mend(self, key: bytes, candidates: Iterable[bytes]) -> bool:
+        """Refuse."""
+        del key, candidates
+        _refuse()
+
     def put_many(self, items: Iterable[KeyValue]) -> None:
         """Refuse."""
         del items

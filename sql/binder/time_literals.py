@@ -76,7 +76,7 @@ def with_fixed_times(
             readings.setdefault(node.span, set()).add(None)
 
     def change(node: Node) -> Node:
-        if type(node) is StringLiteral and len(found := readings.get(node.span, ())) == 1:
+        if type(node) is StringLiteral and len(found := readings.get(node.span, set())) == 1:
             (reading,) = found
             if reading is not None and reading[0] == node.value:
                 return StringLiteral(reading[1], node.span)

@@ -209,6 +209,7 @@ class DependentJoinNode(JoinNode):
         ahead: list[list[Row]] = []
         matches: list[list[Row]] = []
         """The right rows of the left rows from ``start`` on, which are yet to be joined."""
+        rows: list[Row] = []
         start = 0
         try:
             while rows := await left.next_batch():

@@ -585,10 +585,10 @@ def _in_list(condition: b.ScalarArrayExpr, origins: ColumnOrigins) -> float:
         and origins.known(left)[0] is not None
         and has_one_form(left.type)
     )
-    if is_telling and element is not None and are_mixed(left.type, element):
+    if is_telling and are_mixed(left.type, element):
         listed = restated_list(left.type, element, condition.array)
         share = _listed_share(left, listed, default, origins)
-    elif is_telling and element is not None and compatible(left.type, element):
+    elif is_telling and compatible(left.type, element):
         share = _listed_share(left, condition.array, default, origins)
     elif isinstance(array, b.ArrayExpr):
         share = default

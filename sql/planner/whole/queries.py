@@ -261,7 +261,8 @@ def _hash_join(writer: PlanWriter, node: HashJoinNode) -> Iterator[Flow]:
 def _dependent_join(writer: PlanWriter, node: DependentJoinNode) -> Iterator[Flow]:
     writer.uses_slots = True
     with writer.batches(node.children[0]) as left:
-        if (scan := _first_scan(node.children[1])) is not None:
+        scan, scans = _first_scan(node.children[1]), ""
+        if scan is not None:
             assert scan.spans is not None
             spans = writer.local("[]")
             with _for_each_row(writer, node, left):

@@ -97,7 +97,8 @@ def _request(statement: Copy) -> tuple[str, LogPlace]:
             "the log is read with the option slot, and with line, start and until",
             hint="Use nodedb backup archive.",
         )
-    return given["slot"], LogPlace(given["line"], *map(int, numbers))
+    start, until = map(int, numbers)
+    return given["slot"], LogPlace(given["line"], start, until)
 
 
 class _SegmentOut:
