@@ -47,7 +47,7 @@ would wake its gateway each time."""
 _failure_decoder: Final = msgspec.msgpack.Decoder(tuple[str, str])
 
 
-class Progress(NamedTuple):
+class SessionMark(NamedTuple):
     """How far a connection had come at some moment."""
 
     pong_count: int
@@ -225,12 +225,12 @@ class PeerSession:
             self._send((f.PING, 0, self._ping_number, 0, b""))
         return ""
 
-    def progress(self) -> Progress:
+    def progress(self) -> SessionMark:
         """Return a mark of how far the connection has come."""
         unsent_bytes = 0 if self._io is None else self._io.unsent_bytes()
-        return Progress(self._pong_count, self._heard_count, unsent_bytes)
+        return SessionMark(self._pong_count, self._heard_count, unsent_bytes)
 
-    def has_answered(self, since: Progress) -> bool:
+    def has_answered(self, since: SessionMark) -> bool:
         """Tell whether a ping was answered since a mark, or a long frame is still being taken."""
         now = self.progress()
         return now.pong_count != since.pong_count or now.unsent_bytes < since.unsent_bytes

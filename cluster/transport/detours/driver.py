@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from cluster.transport.api import Peer, Stream
     from cluster.transport.config import LocalIdentity, TransportSettings
     from cluster.transport.link import Link
-    from cluster.transport.session import PeerSession, Progress
+    from cluster.transport.session import PeerSession, SessionMark
 
 _LOGGER: Final = logging.getLogger("cluster.transport")
 DETOUR_VERSION: Final = 12
@@ -87,7 +87,7 @@ class Detours:
         self._host = host
         self._links = links
         self._interval = host.settings.ping_interval_seconds
-        self._marks: dict[str, tuple[PeerSession, Progress]] = {}
+        self._marks: dict[str, tuple[PeerSession, SessionMark]] = {}
         self._searching: set[str] = set()
         self._returning: set[str] = set()
         self._search_count = 0
@@ -120,7 +120,7 @@ class Detours:
                 self._returning.add(address)
                 self._host.spawn(self._return(link))
 
-    async def _search(self, link: Link, mark: tuple[PeerSession, Progress] | None) -> None:
+    async def _search(self, link: Link, mark: tuple[PeerSession, SessionMark] | None) -> None:
         try:
             began = self._host.now()
             via = await self._find_relay(link.address)
@@ -235,7 +235,7 @@ class Detours:
         await back
 
 
-def _is_silent(link: Link, mark: tuple[PeerSession, Progress] | None) -> bool:
+def _is_silent(link: Link, mark: tuple[PeerSession, SessionMark] | None) -> bool:
     session = link.session
     if link.is_refused and (session is None or not session.is_connected):
         return False  # The peer is there, and would say the same through a relay.

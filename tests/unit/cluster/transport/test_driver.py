@@ -566,3 +566,23 @@ def test_echo_is_where_the_tests_think(run: Any) -> None:
             assert one.peers[-1].node_id == 1
 
     run(main())
+
+
+def test_a_messenger_speaks_from_another_thread_beside_its_node(tmp_path: Path) -> None:
+    async def main() -> None:
+        one, two = (Node(n, tls=make_certificates(tmp_path / f"c-{n}")) for n in (1, 2))
+
+        async def tell() -> None:
+            messenger = one.transport.messenger()
+            messenger.send(two.address, MESSAGE, b"from the thread")
+            await eventually(lambda: two.heard)
+            await messenger.close()
+
+        async with running(one, two):
+            await one.call(two)
+            await asyncio.to_thread(asyncio.run, tell())
+            one.transport.send(two.address, MESSAGE, b"from the loop")
+            await eventually(lambda: len(two.heard) == 2)
+            assert two.heard == [(0, b"from the thread"), (1, b"from the loop")]
+
+    asyncio.run(main())
