@@ -541,7 +541,7 @@ class Session:
             return may_read_key(catalog, table, positions) and not is_restricted(catalog, table)
 
         node = self.context.node
-        can_delete = node.transactions.router is None
+        can_delete = node.transactions.coordination.has_one_log
         return damage_error(damage, node.metadata.catalog, may_read, can_delete=can_delete)
 
     async def on_error(self, error: Exception) -> None:

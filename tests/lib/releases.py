@@ -19,6 +19,7 @@ LAST_COMMITS = {
     8: "ac31925",
     9: "4457c64",
     10: "e482360",
+    11: "c20bd1a",
 }
 """For each earlier wire version, the last commit that spoke no newer one."""
 
