@@ -640,8 +640,8 @@ class DataGroup:
         self._check_present(start)
         try:
             items = self.rows.scan(start, end, limit, reverse)
-        except DamagedValue:
-            if limit == 1:
+        except DamagedValue as damage:
+            if limit == 1 or not self._is_unreadable(damage.key):
                 raise
             return self.scan(start, end, timestamp, limit // 2, reverse=reverse)
         found: Iterable[Item] = items
@@ -659,6 +659,14 @@ class DataGroup:
             return visible, None
         last = items[-1][0]
         return visible, last if reverse else last + b"\0"
+
+    def _is_unreadable(self, key: bytes) -> bool:
+        """Tell whether a scan's damage is in that row. Shorter batches would hide a wrong order."""
+        try:
+            self.rows.get(key)
+        except DamagedValue:
+            return True
+        return False
 
     def _pass_over(
         self, start: bytes, end: bytes, last: bytes, timestamp: int, *, reverse: bool = False
@@ -707,8 +715,8 @@ class DataGroup:
         self._check_present(start)
         try:
             values, bound = self.rows.scan_values(start, end, limit, bytes_max)
-        except DamagedValue:
-            if limit == 1:
+        except DamagedValue as damage:
+            if limit == 1 or not self._is_unreadable(damage.key):
                 raise
             return self.scan_values(start, end, timestamp, limit // 2, bytes_max)
         if not values or _are_visible(values, timestamp):

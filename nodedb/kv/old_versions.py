@@ -107,7 +107,7 @@ def _collect_singly(
             if _version_above(rows, history, key, history_timestamp(stored_key)) <= watermark:
                 removed += history.delete(stored_key)
                 _drop_tombstone(rows, history, watermark, key)
-    return stored_keys[-1] + b"\0" if len(stored_keys) == limit else None, removed
+    return max(stored_keys) + b"\0" if len(stored_keys) == limit else None, removed
 
 
 def _collect(rows: Space, history: Space, watermark: int, items: list[KeyValue]) -> int:

@@ -14,6 +14,7 @@ Invariants:
 * Nothing that depends on an append leaves the process before its flush (PROTOCOL rule 62).
 * An engine commit stores data and applied indexes atomically, and the log is recycled only below
   the commit before the last (PROTOCOL rule 57).
+* No read returns a value whose checksum is wrong (``checksums``).
 * Applying must not fail, so work is refused for lack of space before it is proposed
   (``free_space``).
 * A received Raft snapshot is loaded beside the live spaces, and replaces them in one commit

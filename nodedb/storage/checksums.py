@@ -13,8 +13,8 @@ a damaged key, which might have been any key between its neighbours.
 """
 
 import struct
-from itertools import chain
-from operator import itemgetter
+from itertools import chain, pairwise
+from operator import itemgetter, lt
 from typing import Final
 from zlib import crc32
 
@@ -97,6 +97,12 @@ def was_made_of(key: bytes, entry: bytes, value: bytes) -> bool:
         return False
     difference = int.from_bytes(good[-4:], "big") ^ int.from_bytes(entry[-4:], "big")
     return not difference or (good[:-4] == entry[:-4] and difference.bit_count() == 1)
+
+
+def verify_order(pairs: list[KeyValue]) -> None:
+    """Raise Mismatch unless pairs ascend: a damaged page may point to one intact entry twice."""
+    if not all(map(lt, pairs, pairs[1:])):
+        raise next(Mismatch(late[0]) for early, late in pairwise(pairs) if early >= late)
 
 
 def original_key(key: bytes, entry: bytes) -> bytes | None:

@@ -1,7 +1,7 @@
 """Scanning a named database of LMDB with a fresh cursor: batches at C speed, in growing steps.
 
-A scan verifies the entries that it returns, and the keys on both sides of its range. It raises
-Mismatch for nothing else, however much more it has fetched.
+A scan verifies the entries that it returns, their order, and the keys on both sides of its range.
+It raises Mismatch for nothing else, however much more it has fetched.
 """
 
 from bisect import bisect_left
@@ -10,7 +10,7 @@ from itertools import islice
 from operator import itemgetter
 from typing import Any, Final
 
-from nodedb.storage.checksums import VALUE, are_intact, verify_all, verify_key
+from nodedb.storage.checksums import VALUE, are_intact, verify_all, verify_key, verify_order
 from nodedb.storage.engine import KeyValue, cut_values
 from nodedb.storage.lmdb_seek import ascending, descending
 from nodedb.storage.long_keys import iterate, iterate_keys
@@ -38,14 +38,18 @@ def scan_cursor(
     if has_long_keys:
         return list(islice(iterate(cursor, start, end, reverse=reverse, chunks=chunks), limit))
     scan = _scan_reverse if reverse else _scan_forward
-    return _opened(scan(cursor, start, end, limit), chunks)
+    return _opened(scan(cursor, start, end, limit), chunks, reverse=reverse)
 
 
-def _opened(entries: list[KeyValue], chunks: ValueChunkReader | None) -> list[KeyValue]:
+def _opened(
+    entries: list[KeyValue], chunks: ValueChunkReader | None, *, reverse: bool = False
+) -> list[KeyValue]:
     """Verify pairs of key and entry, and return the keys with their values."""
     if not entries:
         return entries
     verify_all(entries)
+    if len(entries) > 1:
+        verify_order(entries[::-1] if reverse else entries)
     pairs = [(key, entry[VALUE]) for key, entry in entries]
     return pairs if chunks is None else chunks.whole_pairs(pairs)
 
@@ -129,6 +133,8 @@ def scan_cursor_values(
     size = 0
     while part:
         verify_all(part)
+        if len(part) > 1:
+            verify_order(part)
         values = [entry[VALUE] for _, entry in part]
         if chunks is not None:
             values = chunks.whole_values(part, values, bytes_max - size)

@@ -6,10 +6,14 @@ functions verify the key that the search has passed; the caller verifies the one
 """
 
 from collections.abc import Iterator
-from typing import Any
+from itertools import islice
+from operator import lt
+from typing import Any, Final
 
 from nodedb.storage.checksums import Mismatch, mismatch, verify_key
 from nodedb.storage.engine import KeyValue
+
+_SIDE_KEYS: Final = 2
 
 
 def ascending(cursor: Any, start: bytes) -> Iterator[KeyValue]:
@@ -52,12 +56,32 @@ def descending(cursor: Any, end: bytes | None) -> Iterator[KeyValue]:
 
 
 def verify_absent(cursor: Any, key: bytes) -> None:
-    """Raise Mismatch if damage may be why a key was not found."""
-    for following, entry in ascending(cursor, key):
+    """Raise Mismatch if damage may be why a key was not found.
+
+    It looks at two keys on each side: a damaged page may point to an intact entry of another place.
+    """
+    before = 0
+    if not cursor.set_range(key):
+        if not cursor.last():
+            return
+        before = 1
+    while before < _SIDE_KEYS:
+        if not cursor.prev():
+            cursor.first()
+            break
+        before += 1
+    around: list[KeyValue] = list(islice(cursor.iternext(), before + _SIDE_KEYS))
+    if before:
+        _verify_before(around[before - 1], key)
+    if before < len(around):
+        following, entry = around[before]
         verify_key(following, entry)
-        if following == key:
-            raise Mismatch(key)
-        return
+        if following <= key:
+            raise Mismatch(following)
+    if not all(map(lt, around, around[1:])):
+        for each, entry in around:
+            verify_key(each, entry)
+        raise Mismatch(key)
 
 
 def _verify_before(pair: KeyValue, start: bytes) -> None:

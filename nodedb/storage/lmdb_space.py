@@ -380,9 +380,9 @@ class LmdbSpace:
             found, following = find_damage(self._txn, self._db, start, limit, self.chunks)
         except lmdb.Error as error:
             raise self._engine.fail(error) from error
-        if any(self._restore(error, start) for error in found):
+        if any(self._restore(each, start) for each in found):
             return self.find_damaged(start, limit)
-        return [self._engine.damage.found(self.name, error.key).key for error in found], following
+        return [self._engine.damage.found(self.name, each.key).key for each in found], following
 
     def delete_damaged(self, key: bytes, near: bytes) -> bool:
         """Remove what a read that began at ``near`` has named as damaged."""

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 from msgspec.structs import replace
 
 from nodedb.derived.index_build.lockers import pause_for
-from nodedb.runtime.errors import LeaderChanged
+from nodedb.runtime.errors import DamagedValue, LeaderChanged
 from nodedb.runtime.fibers import FiberRunner
 from nodedb.runtime.waiter import Interrupts
 from nodedb.txn import run_records
@@ -90,8 +90,11 @@ class ScheduledRun:
             self.record = replace(self.record, status="succeeded", ended_at=now, message=message)
             await session.sync()
         except Exception as error:
-            await session.on_error(error)
+            explained = session.explain_damage(error) if isinstance(error, DamagedValue) else None
+            await session.on_error(explained or error)
             await self._close(session)
+            if explained is not None:
+                raise explained from None
             raise
         await self._close(session)
 

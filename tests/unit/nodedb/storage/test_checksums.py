@@ -146,6 +146,28 @@ def test_a_key_that_cannot_be_restored_gives_errors_and_no_wrong_answer(engine, 
     assert rows.scan(b"", None, 1000) == [pair for pair in PAIRS if pair[0] != KEY]
 
 
+def test_a_page_that_points_to_one_entry_twice(file):
+    engine = open_engine(file)
+    rows = engine.space("rows")
+    rows.put_many(PAIRS[:10])
+    engine.commit()
+    data = file.read_bytes()
+    pointers = data.index(PAIRS[5][1]) // 4096 * 4096 + 16
+    with file.open("r+b") as opened:
+        opened.seek(pointers + 2 * 3)
+        opened.write(data[pointers + 2 * 7 :][:2])
+    for read in (
+        lambda: rows.get(PAIRS[3][0]),
+        lambda: rows.scan(b"", None, 20),
+        lambda: rows.scan(b"", None, 20, True),
+        lambda: rows.scan_values(b"", None, 20, 1 << 20),
+    ):
+        with pytest.raises(DamagedValue):
+            read()
+    assert damaged_keys(rows)
+    engine.close()
+
+
 def test_a_damaged_branch_page_gives_errors_and_no_wrong_answer(file):
     engine = open_engine(file)
     rows = engine.space("rows")
