@@ -9,8 +9,17 @@ from collections.abc import Iterator
 from itertools import islice
 from operator import itemgetter
 from typing import Any, Final
+from zlib import crc32
 
-from nodedb.storage.checksums import VALUE, are_intact, verify_all, verify_key, verify_order
+from nodedb.storage.checksums import (
+    RESIDUE,
+    VALUE,
+    are_intact,
+    mismatch,
+    verify_all,
+    verify_key,
+    verify_order,
+)
 from nodedb.storage.engine import KeyValue, cut_values
 from nodedb.storage.lmdb_seek import ascending, descending
 from nodedb.storage.long_keys import iterate, iterate_keys
@@ -127,14 +136,45 @@ def scan_cursor_values(
         pairs = iterate(cursor, start, end, reverse=False, chunks=chunks)
         return cut_values(list(islice(pairs, limit)), limit, bytes_max)
     rows = ascending(cursor, start)
-    step = min(limit, _SINGLE_ROWS)
-    part = _take_singly(rows, end, step)
     result: list[bytes] = []
     size = 0
-    while part:
+    last = b""
+    key: bytes
+    entry: bytes
+    # Most scans of short statements end in this loop, which therefore calls nothing of ours.
+    for key, entry in rows:
+        is_intact = crc32(key + entry, RESIDUE) == RESIDUE
+        if end is not None and key >= end:
+            if not is_intact:
+                verify_key(key, entry)
+            break
+        if not is_intact or key <= last:
+            raise mismatch(key, entry)
+        value = entry[VALUE] if chunks is None else chunks.whole(key, entry[VALUE])
+        result.append(value)
+        size += len(value)
+        last = key
+        if len(result) == limit or size >= bytes_max:
+            return result, key + b"\0"
+        if len(result) == _SINGLE_ROWS:
+            more, bound = _values_in_steps(rows, end, limit - len(result), bytes_max - size, chunks)
+            return result + more, bound
+    return result, None
+
+
+def _values_in_steps(
+    rows: Iterator[KeyValue],
+    end: bytes | None,
+    limit: int,
+    bytes_max: int,
+    chunks: ValueChunkReader | None,
+) -> tuple[list[bytes], bytes | None]:
+    result: list[bytes] = []
+    size = 0
+    step = min(limit, _SINGLE_ROWS)
+    while part := _take_at_once(rows, end, step):
         verify_all(part)
-        if len(part) > 1:
-            verify_order(part)
+        verify_order(part)
         values = [entry[VALUE] for _, entry in part]
         if chunks is not None:
             values = chunks.whole_values(part, values, bytes_max - size)
@@ -144,8 +184,7 @@ def scan_cursor_values(
             return result, part[len(values) - 1][0] + b"\0"
         if len(part) < step:
             break
-        step = min(step * _SCAN_STEP_FACTOR, _SCAN_STEP_MAX, limit - len(result))
-        part = _take_at_once(rows, end, step)
+        step = min(step * 2, _SCAN_STEP_MAX, limit - len(result))
     return result, None
 
 

@@ -5,15 +5,19 @@ either side of the wanted one, nothing is hidden between them, whatever else is 
 functions verify the key that the search has passed; the caller verifies the one that it gets.
 """
 
+from bisect import bisect_left, bisect_right
 from collections.abc import Iterator
 from itertools import islice
 from operator import lt
 from typing import Any, Final
+from zlib import crc32
 
-from nodedb.storage.checksums import Mismatch, mismatch, verify_key
+from nodedb.storage.checksums import RESIDUE, Mismatch, mismatch, verify_key
 from nodedb.storage.engine import KeyValue
 
 _SIDE_KEYS: Final = 2
+_GAPS_MAX: Final = 256
+_BEHIND_ALL: Final = b"\xff" * 512
 
 
 def ascending(cursor: Any, start: bytes) -> Iterator[KeyValue]:
@@ -33,7 +37,9 @@ def ascending(cursor: Any, start: bytes) -> Iterator[KeyValue]:
         cursor.first()
     rows: Iterator[KeyValue] = cursor.iternext()
     if has_previous:
-        _verify_before(next(rows), start)
+        key, entry = next(rows)
+        if not entry or key >= start or crc32(key + entry, RESIDUE) != RESIDUE:
+            _verify_before((key, entry), start)
     return rows
 
 
@@ -55,15 +61,48 @@ def descending(cursor: Any, end: bytes | None) -> Iterator[KeyValue]:
     return rows
 
 
-def verify_absent(cursor: Any, key: bytes) -> None:
-    """Raise Mismatch if damage may be why a key was not found.
+class VerifiedGaps:
+    """Gaps between keys that were found empty since the last commit.
+
+    What is put into one is in memory until that commit, out of the disk's reach. An insert misses
+    its key twice, and ascending inserts miss the same gap again and again.
+    """
+
+    def __init__(self) -> None:
+        self._starts: list[bytes] = []
+        self._ends: list[bytes] = []
+
+    def clear(self) -> None:
+        """Forget them."""
+        self._starts.clear()
+        self._ends.clear()
+
+    def verify_absent(self, txn: Any, db: Any, key: bytes) -> None:
+        """Raise Mismatch if damage may be why a key was not found."""
+        at = bisect_left(self._starts, key)
+        if at and key < self._ends[at - 1]:
+            return
+        cursor = txn.cursor(db)
+        try:
+            start, end = _verify_absent(cursor, key)
+        finally:
+            cursor.close()
+        if len(self._starts) == _GAPS_MAX:
+            self.clear()
+        at = bisect_right(self._starts, start)
+        self._starts.insert(at, start)
+        self._ends.insert(at, end)
+
+
+def _verify_absent(cursor: Any, key: bytes) -> tuple[bytes, bytes]:
+    """Return the keys between which one was not found. Raises Mismatch if damage may be why.
 
     It looks at two keys on each side: a damaged page may point to an intact entry of another place.
     """
     before = 0
     if not cursor.set_range(key):
         if not cursor.last():
-            return
+            return b"", _BEHIND_ALL
         before = 1
     while before < _SIDE_KEYS:
         if not cursor.prev():
@@ -71,8 +110,10 @@ def verify_absent(cursor: Any, key: bytes) -> None:
             break
         before += 1
     around: list[KeyValue] = list(islice(cursor.iternext(), before + _SIDE_KEYS))
+    preceding, following = b"", _BEHIND_ALL
     if before:
         _verify_before(around[before - 1], key)
+        preceding = around[before - 1][0]
     if before < len(around):
         following, entry = around[before]
         verify_key(following, entry)
@@ -82,6 +123,7 @@ def verify_absent(cursor: Any, key: bytes) -> None:
         for each, entry in around:
             verify_key(each, entry)
         raise Mismatch(key)
+    return preceding, following
 
 
 def _verify_before(pair: KeyValue, start: bytes) -> None:

@@ -34,7 +34,7 @@ from nodedb.storage.engine import KeyValue
 from nodedb.storage.lmdb_damage import find_damage, remove_key, restore_key
 from nodedb.storage.lmdb_databases import CHECKED, CHUNKS, LmdbDatabases
 from nodedb.storage.lmdb_scan import scan_cursor, scan_cursor_keys, scan_cursor_values
-from nodedb.storage.lmdb_seek import ascending, verify_absent
+from nodedb.storage.lmdb_seek import VerifiedGaps, ascending
 from nodedb.storage.lmdb_snapshot import SpaceHandle
 from nodedb.storage.lmdb_unchecked import SplitTransaction
 from nodedb.storage.long_keys import (
@@ -71,6 +71,7 @@ class LmdbSpace:
         "_database",
         "_db",
         "_engine",
+        "_gaps",
         "_txn",
         "_unchecked",
         "_value_bytes_max",
@@ -89,6 +90,7 @@ class LmdbSpace:
         self._db: Any = None
         self._unchecked: Any = None
         self._txn: Any = None
+        self._gaps = VerifiedGaps()
         self._value_bytes_max = engine.value_bytes_max - CHECKSUM_BYTES
         self.has_long_keys = False
         self.chunks: ValueChunks | None = None
@@ -104,6 +106,7 @@ class LmdbSpace:
 
     def rebind(self, txn: lmdb.Transaction) -> None:
         """Go on in the next transaction."""
+        self._gaps.clear()
         unchecked = self._unchecked
         self._txn = txn if unchecked is None else SplitTransaction(txn, self._db, unchecked)
         if self.chunks is not None:
@@ -115,6 +118,7 @@ class LmdbSpace:
         self._txn = staged._txn  # noqa: SLF001
         self._database = staged._database  # noqa: SLF001
         self._unchecked = None
+        self._gaps.clear()
         self.has_long_keys = staged.has_long_keys
         self.chunks = staged.chunks
 
@@ -130,9 +134,9 @@ class LmdbSpace:
                 return self._get_long(key)
             entry: bytes | None = self._txn.get(key, None, self._db)
             if entry is None:
-                self._verify_absent(key)
+                self._gaps.verify_absent(self._txn, self._db, key)
                 return None
-            if crc32(entry, crc32(key, RESIDUE)) != RESIDUE:
+            if crc32(key + entry, RESIDUE) != RESIDUE:
                 raise mismatch(key, entry)
             return entry[VALUE] if self.chunks is None else self.chunks.whole(key, entry[VALUE])
         except lmdb.Error as error:
@@ -147,8 +151,7 @@ class LmdbSpace:
         try:
             return [
                 entry[VALUE]
-                if (entry := get(key, None, database))
-                and crc32(entry, crc32(key, RESIDUE)) == RESIDUE
+                if (entry := get(key, None, database)) and crc32(key + entry, RESIDUE) == RESIDUE
                 else self.get(key)
                 for key in keys
             ]
@@ -460,18 +463,11 @@ class LmdbSpace:
         except Mismatch:
             return True
 
-    def _verify_absent(self, key: bytes) -> None:
-        cursor = self._txn.cursor(self._db)
-        try:
-            verify_absent(cursor, key)
-        finally:
-            cursor.close()
-
     def _get_long(self, key: bytes) -> bytes | None:
         stored = stored_key(key)
         entry = self._txn.get(stored, None, self._db)
         if entry is None:
-            self._verify_absent(stored)
+            self._gaps.verify_absent(self._txn, self._db, stored)
             return None
         verify_key(stored, entry)
         if not is_intact(stored, entry):
