@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import signal
 from functools import partial
@@ -170,6 +171,8 @@ def test_a_member_rebuilds_a_damaged_data_file(cluster: ClusterProcess) -> None:
     before = node.log_path.read_text()
     zero_page_with(node.store, note("paged", 100))
     assert_whole(cluster.nodes[1], "paged")
+    with contextlib.suppress(psycopg.Error):  # With one group, that node has read its own replica.
+        assert_whole(node, "paged")
 
     def has_rebuilt() -> bool:
         if node.has_ended:  # LMDB either reports the page or aborts.
