@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final
 import psycopg
 
 from cluster.ids import VSHARD_COUNT
+from tests.histories.partial_faults import PARTIAL_KINDS
 from tests.lib.cluster_process import query
 from tests.lib.forwarding import FORWARDED, LOST
 
@@ -35,6 +36,7 @@ OF_KINDS: Final = {
     "move": (HASHED_MOVED,),
     "rehome": (HOMES_MOVED,),
     "redistribute": (BROUGHT_HOME, HASHED, ONLINE),
+    **{kind: (kind,) for kind in PARTIAL_KINDS},
 }
 METRICS: Final = {
     "batches forwarded": FORWARDED,
@@ -57,7 +59,8 @@ class Effects:
         """By the process id and the name."""
 
     def __str__(self) -> str:
-        return ", ".join(f"{name}: {self.counts[name]}" for name in self.wanted)
+        names = dict.fromkeys((*self.wanted, *self.counts))
+        return ", ".join(f"{name}: {self.counts[name]}" for name in names)
 
     @property
     def missing(self) -> list[str]:
@@ -69,7 +72,7 @@ class Effects:
         for node in self._cluster.nodes:
             for name, metric in METRICS.items():
                 value, key = node.metric(metric), (node.process_id, name)
-                self.counts[name] += int(value - self._samples.get(key, 0))
+                self.counts[name] += max(int(value - self._samples.get(key, 0)), 0)
                 self._samples[key] = value
         with contextlib.suppress(psycopg.OperationalError):
             text = "SELECT vshard_id, group_id FROM [SHOW RANGES]"

@@ -13,6 +13,7 @@ Each kind that is asked for strikes once in a round, and the rounds are shuffled
 * ``resize``: a data group is split, or the newest one merged into it; likewise.
 * ``ddl``: tables are indexed, altered, locked and copied, while the next faults strike; likewise.
 * ``redistribute``: tables at home are hashed, and hashed ones brought home; likewise.
+* Those of ``partial_faults``: damaged files, old stores, broken links and slow disks; likewise.
 
 Of a node with several processes ``kill`` and ``pause`` strike one or all, a cut all.
 
@@ -37,6 +38,7 @@ import psycopg
 from cluster.ids import VSHARD_COUNT
 from tests.histories.definitions import change_definitions, change_distributions
 from tests.histories.effects import Effects
+from tests.histories.partial_faults import PartialFaults, PartialKind
 from tests.lib.cluster_process import ClusterProcess, http, query, wait_for
 from tests.lib.machine_process import is_running, pids, stopped
 from tests.lib.node_process import NodeFailed
@@ -47,7 +49,16 @@ if TYPE_CHECKING:
     from tests.lib.node_process import NodeProcess
 
 Kind = Literal[
-    "kill", "pause", "partition", "transfer", "move", "rehome", "resize", "ddl", "redistribute"
+    "kill",
+    "pause",
+    "partition",
+    "transfer",
+    "move",
+    "rehome",
+    "resize",
+    "ddl",
+    "redistribute",
+    PartialKind,
 ]
 KINDS: Final[tuple[Kind, ...]] = ("kill", "pause", "partition", "transfer")
 Cut = Literal["isolated", "deaf", "dumb", "one link"]
@@ -126,6 +137,8 @@ class Nemesis:
     """Those whose distribution may change."""
     effects: Effects | None = None
     """Set if the run has to show that each fault had its effect."""
+    partial: PartialFaults | None = None
+    """Set if the run has such faults."""
     _changing: dict[Kind, Thread] = field(default_factory=dict)
 
     def run(self, plan: Iterator[Strike], until: float, is_over: Event) -> None:
@@ -170,6 +183,10 @@ class Nemesis:
                         self._change(strike, victim)
                     case "redistribute":
                         self._redistribute(strike, victim)
+                    case _:
+                        assert self.partial is not None
+                        second = self.cluster.nodes[self._second(strike, victim)]
+                        self.partial.strike(strike, victim, second)
                 self._wait_until_ready()
             except (NodeFailed, AssertionError, OSError) as error:
                 self.findings.append(f"after {strike}: {error}")

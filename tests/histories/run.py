@@ -9,6 +9,9 @@ overlaps is up to the moment, so a finding may take several runs of its seed to 
 ``--homes`` runs the workloads on homes side by side, over a group for each node, under every fault
 that concerns homes. It also checks that each fault and each path of a home's leader really occurred.
 
+``--partial`` adds a bank and elections by advisory locks to those workloads. Beside kills and pauses
+it deals the faults of ``partial_faults``, and CHECK CLUSTER must find nothing at the end.
+
 Prints what was done, how long writes stood still, and the findings; with findings it ends with
 status 1 and leaves the history and the nodes' logs in a folder that it names.
 """
@@ -22,7 +25,7 @@ import sys
 import tempfile
 import threading
 import time
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Final, cast, get_args
 
@@ -38,6 +41,7 @@ from tests.histories.home_lists import HomeLists
 from tests.histories.lists import ListAppend
 from tests.histories.lock_election import LockElection
 from tests.histories.nemesis import KINDS, Kind, Nemesis, Strike, strikes
+from tests.histories.partial_faults import PARTIAL_KINDS, PartialFaults
 from tests.histories.register import Register
 from tests.histories.stalls import describe, stalls
 from tests.histories.tickets import Tickets
@@ -72,6 +76,7 @@ TOGETHER: Final[tuple[tuple[str, Level], ...]] = (
 )
 ON_HOMES: Final = (HomeLists.name, Tickets.name, ForeignKeyRace.name, UniqueRace.name)
 HOME_KINDS: Final[tuple[Kind, ...]] = (*KINDS, "move", "rehome", "redistribute")
+KINDS_OF_PARTIAL: Final[tuple[Kind, ...]] = ("kill", "pause", *PARTIAL_KINDS)
 SHOWN: Final = 10
 READY_SECONDS: Final = 60.0
 REPLICA_SECONDS_MAX: Final = 30.0
@@ -97,14 +102,17 @@ class Plan:
     """A canary: a check of ``nodedb.txn.checks`` that the nodes leave out."""
     is_on_homes: bool = False
     """It is one of ``plans_on_homes``."""
+    is_partial: bool = False
+    """It is one of ``partial_plans``."""
 
     def command(self) -> str:
         """Return the command that runs it again."""
         canary = f" --checks-off {self.checks_off}" if self.checks_off else ""
-        if self.is_on_homes:
+        if self.is_on_homes or self.is_partial:
+            option = "--partial" if self.is_partial else "--homes"
             return (
-                f"python -m tests.histories.run --homes --seconds {self.seconds:g}"
-                f" --seed {self.seed} --nemesis {','.join(self.kinds) or 'none'}{canary}"
+                f"python -m tests.histories.run {option} --seconds {self.seconds:g}"
+                f" --seed {self.seed} --nemesis '{','.join(self.kinds) or 'none'}'{canary}"
             )
         return (
             f"python -m tests.histories.run --workload {self.workload} --level '{self.level}'"
@@ -132,6 +140,16 @@ def plans_on_homes(
         )
         for name in ON_HOMES
     ]
+
+
+def partial_plans(
+    seconds: float, seed: int, kinds: tuple[Kind, ...] = KINDS_OF_PARTIAL, checks_off: str = ""
+) -> list[Plan]:
+    """Return the plans of ``--partial``, which run side by side."""
+    plans = plans_on_homes(seconds, seed, kinds, checks_off)
+    bank = replace(plans[0], workload=Bank.name, level="serializable", is_on_homes=False)
+    elections = replace(plans[0], workload=LockElection.name)
+    return [replace(plan, is_partial=True) for plan in (*plans, bank, elections)]
 
 
 @dataclass
@@ -210,6 +228,8 @@ def run_together(
     ((group_count,),) = query(cluster.nodes[0], "SELECT max(group_id) FROM [SHOW ROUTING]")
     nemesis = Nemesis(cluster, group_count, first.processes)
     nemesis.effects = Effects(cluster, first.kinds) if first.is_on_homes else None
+    if nemesis.effects is not None and first.is_partial:
+        nemesis.partial = PartialFaults(cluster, nemesis.effects.counts)
     reports = []
     for plan in plans:
         workload = WORKLOADS[plan.workload](plan.level, plan.seed)
@@ -223,6 +243,8 @@ def run_together(
     asyncio.run(_run(cluster, reports, faults))
     if "ddl" in first.kinds and not nemesis.findings:
         nemesis.findings += wrong_indexes(cluster.nodes[0], nemesis.tables)
+    if nemesis.partial is not None and not nemesis.findings:
+        reports[0].findings += nemesis.partial.finish()
     if nemesis.effects is not None and (missing := nemesis.effects.missing):
         reports[0].findings.append(f"never happened: {', '.join(missing)}")
     for report in reports:
@@ -374,17 +396,22 @@ def main() -> int:
     parser.add_argument(
         "--nemesis",
         type=_kinds,
-        help="kill,pause,partition,transfer; move,rehome,resize,ddl,redistribute",
+        help="kill,pause,partition,transfer; move,rehome,resize,ddl,redistribute;"
+        f" with --partial also {','.join(PARTIAL_KINDS)}",
     )
     parser.add_argument("--checks-off", default="", help="a canary: see nodedb/txn/checks.py")
     parser.add_argument("--together", action="store_true", help="all at once, on one cluster")
     parser.add_argument("--homes", action="store_true", help="homes and hashed tables together")
+    parser.add_argument("--partial", action="store_true", help="faults that are less than a crash")
     arguments = parser.parse_args()
     if arguments.nemesis is None:
-        arguments.nemesis = HOME_KINDS if arguments.homes else KINDS
-    if arguments.homes:
+        usual = HOME_KINDS if arguments.homes else KINDS
+        arguments.nemesis = KINDS_OF_PARTIAL if arguments.partial else usual
+    if not arguments.partial and set(arguments.nemesis) & set(PARTIAL_KINDS):
+        parser.error("these faults need --partial")
+    if arguments.homes or arguments.partial:
         wanted = arguments.seconds, arguments.seed, arguments.nemesis, arguments.checks_off
-        return _run_and_print(plans_on_homes(*wanted))
+        return _run_and_print((partial_plans if arguments.partial else plans_on_homes)(*wanted))
     chosen = [
         (name, level)
         for name in (WORKLOADS if "all" in arguments.workload else arguments.workload)

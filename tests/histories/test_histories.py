@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, get_args
 import pytest
 
 from tests.histories.nemesis import Kind, Strike
+from tests.histories.partial_faults import PARTIAL_KINDS
 from tests.histories.run import (
     READY_SECONDS,
     WORKLOADS,
@@ -20,6 +21,7 @@ from tests.histories.run import (
     describe_stalls,
     keep,
     make_cluster,
+    partial_plans,
     plans_on_homes,
     run,
     run_alone,
@@ -89,6 +91,17 @@ def test_homes_and_hashed_tables_under_every_fault(seconds: float) -> None:
 
 @pytest.mark.slow
 @pytest.mark.timeout(400)
+def test_faults_that_are_less_than_a_crash() -> None:
+    """The run lasts until each kind has struck once."""
+    reports = run_alone(*partial_plans(60, random.randrange(1 << 30), PARTIAL_KINDS))
+    print(*reports, describe_stalls(reports), sep="\n")
+    for report in reports:
+        assert not report.findings, str(report)
+        assert len(report.record.acknowledged_at) > WRITES_MIN
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(400)
 def test_a_cluster_that_takes_local_snapshots_of_any_table_is_caught() -> None:
     lists, *_ = plans_on_homes(10, 1, ("kill",), checks_off="leads_snapshot_tables")
     (report,) = run_alone(replace(lists, is_on_homes=False))
@@ -110,7 +123,7 @@ def test_every_node_coordinates_and_holds_only_its_share(workload: str) -> None:
             seed=seed,
             nodes=4,
             num_groups=0,
-            kinds=get_args(Kind),
+            kinds=tuple(kind for kind in get_args(Kind) if kind not in PARTIAL_KINDS),
         )
         for level in WORKLOADS[workload].levels
     ]
