@@ -254,17 +254,6 @@ INTERNAL_VIEWS: Final[dict[str, Columns]] = {
         ("summary", TEXT),
         ("action", TEXT),
     ),
-    "checks": (
-        ("subject", TEXT),
-        ("group_id", INT8),
-        ("node_id", INT8),
-        ("status", TEXT),
-        ("detail", TEXT),
-        ("action", TEXT),
-        ("keys", INT8),
-        ("seconds", FLOAT8),
-        ("ended_at", TIMESTAMPTZ),
-    ),
     "node_settings": (
         ("node_id", INT8),
         ("name", TEXT),
@@ -343,6 +332,17 @@ INTERNAL_VIEWS: Final[dict[str, Columns]] = {
         ("stopped_groups", TEXT),
         ("stopped_vshard_share", FLOAT8),
         ("stopped_databases", TEXT),
+    ),
+    "checks": (
+        ("subject", TEXT),
+        ("group_id", INT8),
+        ("node_id", INT8),
+        ("status", TEXT),
+        ("detail", TEXT),
+        ("action", TEXT),
+        ("keys", INT8),
+        ("seconds", FLOAT8),
+        ("ended_at", TIMESTAMPTZ),
     ),
 }
 """By name; the order gives the OIDs, so new views come last."""

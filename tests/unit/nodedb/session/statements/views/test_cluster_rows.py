@@ -255,6 +255,16 @@ OF_OBJECTS += ("database_localities", "localities")
 CLUSTER_VIEWS = {name: each for name, each in INTERNAL_VIEWS.items() if name not in OF_OBJECTS}
 
 
+def test_released_views_keep_their_oids() -> None:
+    released = (
+        "ranges routing schema_version nodes cluster raft_groups peer_health settings migrations "
+        "connections schedules schedule_history collections node_health lock_waits statements "
+        "node_history events alerts node_settings backups backup_jobs all_schedules "
+        "all_schedule_runs outdated_indexes table_distributions"
+    )
+    assert " ".join(INTERNAL_VIEWS).startswith(released)
+
+
 def test_who_may_look() -> None:
     clerk = session(FakeView(), is_superuser=False)
     for view in CLUSTER_VIEWS:
