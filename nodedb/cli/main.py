@@ -28,7 +28,7 @@ from nodedb.runtime.config import ConfigFaults, NodeConfig, load_config
 from nodedb.runtime.config.cluster_checks import idle_flags
 from nodedb.runtime.config.node_facts import idle_variables
 from nodedb.runtime.errors import StartAgain, StorageError
-from nodedb.runtime.memory import process_limits
+from nodedb.runtime.memory import UNLIMITED_BYTES, process_limits
 from nodedb.runtime.version import describe_build, release_number
 from nodedb.server.member.processor import usable_cores
 from nodedb.server.multiprocess import layout
@@ -122,8 +122,11 @@ def _start(arguments: argparse.Namespace, given: Sequence[str], *, has_http: boo
     if slot is not None:
         return _run_process(config, read_config, slot)
     logging.getLogger("nodedb").info("starting on %s", describe_build())
-    automatic = layout.automatic_count(usable_cores(), process_limits(config.memory_bytes).resident)
-    count = layout.process_count(config, automatic)
+    automatic, automatic_max = (
+        layout.automatic_count(usable_cores(), process_limits(limit).resident)
+        for limit in (config.memory_bytes, config.memory_bytes or UNLIMITED_BYTES)
+    )
+    count = layout.process_count(config, automatic, automatic_max)
     if 0 < config.memory_bytes < count * layout.IMPORTED_BYTES:
         given_bytes = f"--memory-bytes {config.memory_bytes}"
         print(f"nodedb: {given_bytes}: no node starts in so few bytes", file=sys.stderr)

@@ -42,11 +42,16 @@ class StoreFacts(NamedTuple):
     node_id: int
 
 
-def process_count(config: NodeConfig, automatic: int) -> int:
-    """Return how many processes a node has: unless it is told, as many as its store has."""
+def process_count(config: NodeConfig, automatic: int, automatic_max: int = 1) -> int:
+    """Return how many processes a node has: unless it is told, as many as its store has.
+
+    ``automatic_max`` is what ``auto`` would mean if no memory were left to workers. It retires no
+    process below that number, which earlier releases have chosen.
+    """
+    stored = max(further_numbers(config.store), default=FIRST_PROCESS) + 1
     if config.processes is None:
-        return max(further_numbers(config.store), default=FIRST_PROCESS) + 1
-    return config.processes or automatic
+        return stored
+    return config.processes or max(automatic, min(stored, automatic_max))
 
 
 def automatic_count(cores: int, memory_bytes: int) -> int:

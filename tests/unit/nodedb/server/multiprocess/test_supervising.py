@@ -169,3 +169,11 @@ def test_a_store_keeps_its_number_of_processes_unless_it_is_told(tmp_path: Path)
     for number in (1, 2):
         layout.store_of(tmp_path, number).mkdir(parents=True)
     assert [count(told) for told in (None, "1", "auto")] == [3, 1, 8]
+
+
+def test_the_share_of_workers_retires_no_process(tmp_path: Path) -> None:
+    config = load_config({"store": str(tmp_path), "processes": "auto"}, {}, None)
+    assert layout.process_count(config, automatic=1, automatic_max=4) == 1
+    for number in range(1, 6):
+        layout.store_of(tmp_path, number).mkdir(parents=True)
+    assert [layout.process_count(config, 1, most) for most in (1, 4, 8)] == [1, 4, 6]
