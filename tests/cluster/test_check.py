@@ -94,6 +94,12 @@ def test_the_minority_is_replaced(tmp_path: Path) -> None:
         lead(cluster, first)
         assert findings(check(first, "WAIT")) == [("group 1", "repaired", ids[2])]
 
+        # Two replicas with a wrong checksum each. Replacing both would leave a single copy.
+        spoil_text(second, b"row 100.")
+        spoil_text(third, b"row 4900.")
+        lead(cluster, first)
+        assert findings(check(first)) == [("group 1", "repaired", each) for each in ids[1:]]
+
         # A changed definition, which the background finds.
         query(first, "COMMENT ON TABLE t IS 'as it should be'")
         wait_until_equal(first)

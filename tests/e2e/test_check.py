@@ -105,6 +105,21 @@ def test_a_failing_expression_costs_only_its_index(own_node: NodeProcess) -> Non
     ]
 
 
+@pytest.mark.slow
+def test_an_endless_expression_costs_only_its_index(own_node: NodeProcess) -> None:
+    function = "CREATE OR REPLACE FUNCTION f(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS"
+    query(
+        own_node,
+        f"""{function} 'BEGIN RETURN $1; END';
+        CREATE TABLE t AS SELECT 1 AS v; CREATE INDEX endless ON t (f(v)); CREATE INDEX ON t (v);
+        {function} 'BEGIN LOOP PERFORM pg_sleep(1); END LOOP; END'""",
+    )
+    result, finding = query(own_node, "CHECK CLUSTER INDEXES")
+    assert (result[3], result[6], finding[3]) == ("incomplete", 1, "unchecked")
+    assert finding[4].startswith("index public.endless")
+    assert finding[4].endswith("takes too long")
+
+
 def test_who_may_check_and_how_it_is_ended(own_node: NodeProcess) -> None:
     connection, blocker = own_node.connect(), own_node.connect()
     connection.execute("CREATE ROLE watcher IN ROLE pg_monitor; CREATE TABLE t (v int UNIQUE)")

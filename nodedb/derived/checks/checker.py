@@ -42,6 +42,7 @@ TELL_SECONDS: Final = 1.0
 REPEAT_SECONDS: Final = 0.5
 """The pause before a check that waits for a repair compares the group again."""
 TABLES_AT_ONCE: Final = 100
+_REPAIRS: Final = ("replacing", "repaired")
 
 
 class ReplicaRepairs(Protocol):
@@ -120,7 +121,7 @@ class Checker:
         assert result.group_id is not None
         group_id, replaced = result.group_id, dict[int, CheckFinding]()
         while True:
-            replaced |= {each.node_id: each for each in result.findings if each.kind == "replacing"}
+            replaced |= {each.node_id: each for each in result.findings if each.kind in _REPAIRS}
             if group_id not in self.group_ids() or not any(
                 each.kind in ("replacing", "unready")
                 or (each.kind == "unchecked" and replaced and each.node_id in (0, *replaced))
@@ -130,7 +131,8 @@ class Checker:
             await pace.pause(REPEAT_SECONDS)
             result = await self._check_group(group_id, pace)
         repaired = [replace(each, kind="repaired", action="") for each in replaced.values()]
-        return replace(result, findings=(*repaired, *result.findings))
+        others = [each for each in result.findings if each.kind != "repaired"]
+        return replace(result, findings=(*repaired, *others))
 
     # Indexes
 

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 FINDINGS_MAX: Final = 20
 RETRY_SECONDS: Final = 0.05
 CONFIRM_SECONDS: Final = 0.5
-"""The pause before a stretch is read again: the catalog may not have heard of a drop yet."""
+"""The pause before a stretch is read again, in which a drop is heard of and a value is mended."""
 MARGIN_MAX: Final = 256
 _REPORT_SECONDS: Final = READING_SECONDS + 3.0
 _RAISE_VERSION: Final = (
@@ -65,6 +65,7 @@ class GroupComparison:
         self._leader_of = leader_of
         self._pace = pace
         self._skipped: set[int] = set()
+        self._mended: set[int] = set()
         self._is_first = True
 
     async def run(self) -> None:
@@ -128,8 +129,8 @@ class GroupComparison:
 
     async def _judge(self, report: StretchReport) -> Stretch | None:
         """Act on what a report shows, and return the next stretch."""
-        first = self._difference(report)
-        if first is not None or _is_damage_widespread(report):
+        first, suspects = self._difference(report), self._damage_in(report)
+        if first is not None or (suspects and len(report.voters) > 1):
             await self._pace.pause(CONFIRM_SECONDS)
             report = await self._read(report.stretch)
             if first is not None and (second := self._difference(report)) is not None:
@@ -137,11 +138,10 @@ class GroupComparison:
         stretch, digests = report.stretch, {n: r.digest for n, r in report.readings.items()}
         damaged = {node_id: digest for node_id, digest in digests.items() if digest.damage}
         has_copy = any(voter in digests and voter not in damaged for voter in report.voters)
-        for node_id, digest in damaged.items():
-            key = digest.damaged_key
-            where = place_of(self._metadata.catalog, stretch, key)
-            at_key = f", at key {key[:64].hex()}" if key else ""
-            detail = f"the replica on node {node_id} is damaged in {where}{at_key}: {digest.damage}"
+        for node_id in sorted(suspects.keys() & digests.keys() - damaged.keys() - self._mended):
+            self._mended.add(node_id)
+            self._note("repaired", node_id, suspects[node_id])
+        for node_id, detail in self._damage_in(report).items():
             if has_copy:
                 await self._replace(node_id, detail)
             else:
@@ -158,6 +158,17 @@ class GroupComparison:
         if start is not None:
             return Stretch(self._group_id, stretch.space, start)
         return Stretch(self._group_id, report.next_space) if report.next_space else None
+
+    def _damage_in(self, report: StretchReport) -> dict[int, str]:
+        """Describe the damage that each replica has met."""
+        details = {}
+        for node_id, reading in report.readings.items():
+            if damage := reading.digest.damage:
+                key = reading.digest.damaged_key
+                where = place_of(self._metadata.catalog, report.stretch, key)
+                where += f", at key {key[:64].hex()}" if key else ""
+                details[node_id] = f"the replica on node {node_id} is damaged in {where}: {damage}"
+        return details
 
     def _difference(self, report: StretchReport) -> Difference | None:
         sound = {n: each.digest for n, each in report.readings.items() if not each.digest.damage}
@@ -194,13 +205,3 @@ class GroupComparison:
         finding = CheckFinding(kind, node_id, detail, action)
         if finding not in self.findings:
             self.findings.append(finding)
-
-
-def _is_damage_widespread(report: StretchReport) -> bool:
-    """Tell whether replacing the damaged replicas would leave no majority of sound voters.
-
-    They then get time to mend single values from each other.
-    """
-    sound = {node_id for node_id, each in report.readings.items() if not each.digest.damage}
-    has_damage = len(report.voters) > 1 and len(sound) < len(report.readings)
-    return has_damage and 2 * len(sound.intersection(report.voters)) <= len(report.voters)

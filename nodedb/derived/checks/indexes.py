@@ -16,6 +16,7 @@ import msgspec
 from msgspec.msgpack import Ext
 
 from nodedb.derived.checks.findings import CheckFinding
+from nodedb.derived.checks.pace import TOO_SLOW
 from nodedb.derived.checks.verdict import named, qualified
 from nodedb.kv.keys import vshard_of_key
 from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE
@@ -175,7 +176,8 @@ class TableCheck:
             items = await store.scan_keys([(max(start, first), end)], limit=limit).next_batch()
             deadline = self._pace.now() + BATCH_SECONDS
             batch = _Batch(store, codec, dict(access.makers), indexes, deadline)
-            return items and items[: await visit(batch, items)]
+            with self._pace.impatiently():  # A user's function may never return.
+                return items and items[: await visit(batch, items)]
         finally:
             manager.rollback(transaction)
 
@@ -282,7 +284,7 @@ def _reason(error: SqlError | DamagedValue) -> str:
         return str(error)
     is_raised_by_user = error.routine == "exec_stmt_raise"
     is_cancel = error.sqlstate.startswith(_OPERATORS) and not isinstance(error, CannotConnectNow)
-    if is_cancel and not is_raised_by_user:
+    if is_cancel and not is_raised_by_user and error.message != TOO_SLOW:
         raise error
     return f"{error.message}. {error.hint}" if error.hint else error.message
 

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
 from nodedb.derived.index_build.lockers import pause_for
+from sql.errors import QueryCanceled
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator
 
     from nodedb.runtime.clock import Clock
     from nodedb.runtime.timers import Timers
@@ -15,6 +17,7 @@ if TYPE_CHECKING:
 
 COUNTED_SECONDS_MAX: Final = 0.2
 """A step that has taken longer was held up by something else."""
+TOO_SLOW: Final = "reading its entries or computing one of them takes too long"
 
 
 class CheckPace:
@@ -44,3 +47,22 @@ class CheckPace:
     async def rest_after(self, seconds: float) -> None:
         """Let others run after a step that has taken so long."""
         await self.pause(min(seconds, COUNTED_SECONDS_MAX) * (1 / self._share() - 1))
+
+    @contextmanager
+    def impatiently(self) -> Iterator[None]:
+        """Interrupt some work with ``TOO_SLOW`` (57014) each time that the patience runs out."""
+        error = QueryCanceled(TOO_SLOW)
+
+        def on_time() -> None:
+            nonlocal timer
+            timer = self._timers.later(self.patience_seconds, on_time)
+            if self.interrupts.pending is None:
+                self.interrupts.interrupt(error)
+
+        timer = self._timers.later(self.patience_seconds, on_time)
+        try:
+            yield
+        finally:
+            timer.cancel()
+            if self.interrupts.pending is error:
+                self.interrupts.clear()
