@@ -3,8 +3,8 @@
 Each start of a store begins a *run* with a random id. A *mark* names a run and the number of the
 last batch that the write-ahead log has made durable in it. Peers remember the newest mark that they
 have seen. A store whose *lineage* lacks that run, or ended it at an earlier batch, has lost
-something that it once had. No number of restarts hides that, and no crash causes it, because a mark
-only ever names what is durable.
+something that it once had. Restarts do not hide that, and no crash causes it, because a mark only
+ever names what is durable.
 
 Such a store has *amnesia* until it has a bound for every group (``cluster.raft.amnesia``). Those
 bounds cover all that it did before, so from then on it accepts every earlier mark.
@@ -23,7 +23,7 @@ from cluster.raft.amnesia import NOTHING_FORGOTTEN, Bound
 from cluster.raft.message import EntryId
 
 RUNS_MAX: Final = 256
-"""A mark of an older run counts as lost, which costs a needless rejoining at worst."""
+"""A mark of an older run is accepted, or a loop of failed starts would stop a healthy cluster."""
 ELECTED_RUNS: Final = 32
 EARLIER_RUNS: Final = 8
 INCARNATION_GAP: Final = 100
@@ -107,6 +107,8 @@ class Lineage(msgspec.Struct, frozen=True):
                 if mark.sequence <= run.sequence:
                     return ""
                 return f"batch {mark.sequence} of its log, which ends at batch {run.sequence}"
+        if len(self.runs) == RUNS_MAX and mark.incarnation < self.runs[0].incarnation:
+            return ""
         return f"a start, incarnation {mark.incarnation}, of which it knows nothing"
 
     def has_made_up_for(self, mark: StoreMark) -> bool:
@@ -117,7 +119,7 @@ class Lineage(msgspec.Struct, frozen=True):
         """Return where groups have gone on without the history that a lost mark belongs to.
 
         These are the first entries of the leaders that the store has helped to elect between going
-        back and fault that out.
+        back and finding that out.
         """
         shared = {mark.run_id, *mark.earlier}
         since = max(

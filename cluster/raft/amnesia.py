@@ -83,6 +83,11 @@ def bound_with_loss(answers: Mapping[int, Standing]) -> Bound | None:
     return Bound(bound.term + LOST_TERMS, bound.floor)
 
 
+def may_follow_loss(bound: Bound, last: EntryId) -> bool:
+    """Tell whether some replica may have accepted a loss since an entry, by the terms skipped."""
+    return bound.term - last.term > LOST_TERMS // 2
+
+
 def _furthest(answers: Mapping[int, Standing]) -> tuple[Bound, tuple[int, ...]]:
     """Return the newest term and the longest log's last entry, and that log's voters."""
     longest = max(answers.values(), key=lambda each: (each.last, bool(each.voters)))

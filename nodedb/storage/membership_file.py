@@ -59,6 +59,7 @@ class MembershipFile:
                 raise StorageError(message) from error
         self._directory = directory
         self._files = SmallFiles(directory, store.write_small)
+        self._dispensable_files = SmallFiles(directory)
 
     def load(self) -> SavedMembership:
         """Return what was saved. Raises StorageError, StoreMismatch (damaged or of two minds)."""
@@ -140,7 +141,7 @@ class MembershipFile:
             return KnownMarks()
 
     def save_known_marks(self, marks: KnownMarks) -> None:
-        """Replace the marks. Raises StorageError."""
+        """Replace the marks, but never in the space that a start needs. Raises StorageError."""
         self._replace(_MARKS, marks)
 
     def _read(self, name: str, kind: type[_Record]) -> _Record | None:
@@ -161,9 +162,12 @@ class MembershipFile:
         return record
 
     def _replace(self, name: str, record: msgspec.Struct | int) -> None:
-        data = msgspec.json.format(msgspec.json.encode(record)) + b"\n"
+        data = msgspec.json.encode(record)
+        if name != _LINEAGE:  # It is long, and has to fit into the reserve of a full disk.
+            data = msgspec.json.format(data)
+        files = self._dispensable_files if name == _MARKS else self._files
         try:
-            self._files.replace(name, data)
+            files.replace(name, data + b"\n")
         except OSError as error:
             message = f'cannot write "{os.path.join(self._directory.path, name)}": {error}'
             raise StorageError(message) from error

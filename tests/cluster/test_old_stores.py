@@ -138,6 +138,7 @@ def test_each_way_to_forget_is_noticed_and_healed(cluster: ClusterProcess) -> No
     heals("of its log, which ends at batch")
 
     write_and_stop(is_killed=False)
+    with_data = copy_store(node, "stopped")  # The first copy's data file may still be empty.
     put_back(node, copy, "log")
     heals("has lost the end of its write-ahead log")
 
@@ -151,7 +152,7 @@ def test_each_way_to_forget_is_noticed_and_healed(cluster: ClusterProcess) -> No
     heals("has lost the end of its write-ahead log")
 
     write_and_stop(is_killed=True)
-    put_back(node, copy, "data")
+    put_back(node, with_data, "data")
     heals("has a data file that is older than its write-ahead log")
 
     healthy.kill()
@@ -232,6 +233,23 @@ def test_all_stores_go_back_together_and_then_most_of_them(cluster: ClusterProce
         (restored[0].store / "accept-loss.signal").touch()
     assert rows(restored[1]) == [*range(30), *range(40, 45)]
     assert not (restored[0].store / "accept-loss.signal").exists()
+
+
+@pytest.mark.slow
+def test_damaged_logs_are_kept_after_an_accepted_loss(cluster: ClusterProcess) -> None:
+    whole, *damaged = cluster.nodes
+    for node in cluster.nodes:
+        node.kill()
+    for node in damaged:
+        damage_log(node, len(log_batches(node)) // 2)
+    with starting(whole, *damaged):
+        for node in damaged:
+            wait_for_log(node, WAITS)
+        (damaged[0].store / "accept-loss.signal").touch()
+    insert(whole, [30])
+    for node in damaged:
+        assert list(node.store.glob("diverged-*/log.damaged/*.wal"))
+    wait_for(lambda: "NodedbCommitsLost" in alerts(whole), SECONDS, "alert")
 
 
 def test_a_second_process_on_a_copy_is_refused(cluster: ClusterProcess) -> None:

@@ -14,7 +14,7 @@ import msgspec
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.membership.lineage import Amnesia
-from cluster.raft.amnesia import Bound, Standing, bound_from, bound_with_loss
+from cluster.raft.amnesia import Bound, Standing, bound_from, bound_with_loss, may_follow_loss
 from cluster.raft.message import EntryId
 from cluster.transport.api import TransportError
 from cluster.transport.methods import STANDINGS
@@ -71,6 +71,7 @@ class Rejoining:
         self._transport = transport
         self._is_member = is_member
         self._bounds: dict[int, Bound] = {}
+        self._may_have_lost = False
         self._cause = "" if memory.amnesia is None else memory.amnesia.reason
         self.trouble = self._cause and f"the store {self._cause}"
         """Why this node does not serve yet, or ""."""
@@ -163,6 +164,9 @@ class Rejoining:
                 if bound is not None:
                     _LOGGER.warning("group %d: going on with what is left of it", group_id)
             if bound is not None:
+                if group_id in replicas:
+                    last = replicas[group_id].core.standing().last
+                    self._may_have_lost |= may_follow_loss(bound, last)
                 self._bounds[group_id] = bound
                 self._replicator.end_abstention(group_id, bound)
 
@@ -175,7 +179,8 @@ class Rejoining:
 
     def _end_amnesia(self) -> None:
         """Keep the bounds. A group that the metadata lacks is newer than what was forgotten."""
-        self._memory.end_amnesia(self._bounds)
+        self._memory.end_amnesia(self._bounds, may_have_lost=self._may_have_lost)
+        self._diverged = self._memory.diverged_folders()
         for group_id in self._replicator.replicas:
             bound = self._bound_of(group_id)
             assert bound is not None
@@ -203,7 +208,7 @@ class Rejoining:
                 events.record("store rejoining", summary, subject=name, severity="error")
         for folder in list(self._diverged):
             if folder.exists():
-                summary = f"{folder} holds commits that the cluster has gone on without"
+                summary = f"{folder} may hold commits that the cluster has gone on without"
                 alerts.hold(DIVERGED_ALERT, folder.name, summary, _DIVERGED_ACTION, "page")
             else:
                 alerts.end(DIVERGED_ALERT, folder.name)

@@ -2,7 +2,7 @@
 
 ::
 
-    STORE/log.damaged/        a damaged write-ahead log, until the node has rejoined
+    STORE/log.damaged/        damaged write-ahead logs, until peers have made up for them
     STORE/diverged-N/         a log and data that the cluster has gone on without; never removed
     STORE/accept-loss.signal  made by an operator while the node waits: rejoin with what is left
 
@@ -128,20 +128,27 @@ class StoreMemory:
             return
         try:
             if amnesia.discard == "state":
-                folder = self.path / f"{_DIVERGED}{self._lineage.renewed_at}"
-                folder.mkdir(mode=0o700, exist_ok=True)
-                for name in ("data", "log"):
-                    if (self.path / name).exists() and not (folder / name).exists():
-                        (self.path / name).rename(folder / name)
-                sync_directory(str(folder))
+                self._keep_for_good("data", "log", _DAMAGED_LOG)
             elif any((self.path / "log").glob("*")):
-                shutil.rmtree(self.path / _DAMAGED_LOG, ignore_errors=True)
-                (self.path / "log").rename(self.path / _DAMAGED_LOG)
+                folder = self.path / _DAMAGED_LOG
+                if folder.exists():  # The log that was damaged first has more than this one.
+                    folder /= str(self._lineage.renewed_at)
+                (self.path / "log").rename(folder)
             (self.path / "log").mkdir(mode=0o700, exist_ok=True)
             sync_directory(str(self.path))
         except OSError as error:
             raise StorageError(f'cannot set files aside in "{self.path}": {error}') from error
         self._save(replace(self._lineage, amnesia=replace(amnesia, discard="nothing")))
+
+    def _keep_for_good(self, *names: str) -> None:
+        """Move some of the store's folders to where only an operator removes them."""
+        folder = self.path / f"{_DIVERGED}{self._lineage.renewed_at}"
+        folder.mkdir(mode=0o700, exist_ok=True)
+        for name in names:
+            if (self.path / name).exists() and not (folder / name).exists():
+                (self.path / name).rename(folder / name)
+        sync_directory(str(folder))
+        sync_directory(str(self.path))
 
     def begin_run(self, incarnation: int) -> None:
         """Record this start, durably, before any peer hears of it."""
@@ -187,8 +194,13 @@ class StoreMemory:
         """Tell whether an operator allows the node to rejoin with what is left."""
         return (self.path / ACCEPT_LOSS).exists()
 
-    def end_amnesia(self, bounds: dict[int, Bound]) -> None:
-        """Keep the bounds that make up for what the store has forgotten."""
+    def end_amnesia(self, bounds: dict[int, Bound], *, may_have_lost: bool) -> None:
+        """Keep the bounds that make up for what the store has forgotten.
+
+        After a loss, a damaged log stays: it may hold the only copy of acknowledged commits.
+        """
+        if may_have_lost and (self.path / _DAMAGED_LOG).exists():
+            self._keep_for_good(_DAMAGED_LOG)
         self._save(replace(self._lineage, amnesia=None, bounds=self._lineage.bounds | bounds))
         (self.path / ACCEPT_LOSS).unlink(missing_ok=True)
         shutil.rmtree(self.path / _DAMAGED_LOG, ignore_errors=True)

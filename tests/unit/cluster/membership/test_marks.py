@@ -5,7 +5,7 @@ import random
 import msgspec
 import pytest
 
-from cluster.membership.lineage import Amnesia, KnownMarks, Lineage
+from cluster.membership.lineage import RUNS_MAX, Amnesia, KnownMarks, Lineage
 from cluster.membership.marks import MarkBook, StoreFault
 from cluster.raft.message import EntryId
 
@@ -157,3 +157,18 @@ def test_a_copy_that_runs_beside_its_original_is_told_so() -> None:
     store.address = "elsewhere"
     store.start()
     assert meet(store, peer)[1].kind == "copied"
+
+
+@pytest.mark.parametrize("start_count", [RUNS_MAX - 1, RUNS_MAX, RUNS_MAX + 1])
+def test_a_loop_of_starts_that_meet_nobody_raises_no_alarm(start_count: int) -> None:
+    store, peer = Store(1), Store(2)
+    assert not meet(store, peer)
+    for _ in range(start_count):
+        store.start()
+        peer.start()
+    assert not meet(store, peer)
+    disk = store.copy()
+    store.start()
+    assert not meet(store, peer)
+    store.put_back(disk)
+    assert meet(store, peer)[1].kind == "went back"

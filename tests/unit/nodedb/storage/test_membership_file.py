@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import random
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -14,10 +15,18 @@ from cluster.membership.catalog import (
     bootstrap_records,
     record_membership,
 )
+from cluster.membership.lineage import (
+    RUNS_MAX,
+    KnownMarks,
+    Lineage,
+    StoreRun,
+)
 from cluster.membership.message import MemberNode
+from cluster.raft.message import EntryId
 from nodedb.runtime.errors import StorageError, StoreMismatch
 from nodedb.storage.membership_file import MembershipFile
-from nodedb.storage.store import StoreDirectory
+from nodedb.storage.small_files import RealRecordDirectory
+from nodedb.storage.store import RESERVE_BYTES, RESERVE_NAME, StoreDirectory
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -244,3 +253,28 @@ def test_a_path_that_cannot_be_used(tmp_path: Path, store: StoreDirectory) -> No
     Path(store.path, "membership").write_text("in the way")
     with pytest.raises(StorageError, match="cannot open"):
         MembershipFile(store)
+
+
+def test_the_reserve_of_a_full_disk_is_for_a_start_and_not_for_marks(store: StoreDirectory) -> None:
+    reserve = Path(store.path, RESERVE_NAME)
+
+    class FullDirectory(RealRecordDirectory):
+        left_bytes = RESERVE_BYTES
+
+        def write(self, name: str, data: bytes) -> None:
+            if reserve.exists() or len(data) > self.left_bytes:
+                raise OSError(errno.ENOSPC, "full")
+            self.left_bytes -= len(data)
+            super().write(name, data)
+
+    MembershipFile(store).raise_incarnation()
+    file = MembershipFile(store, FullDirectory(str(Path(store.path, "membership"))))
+    with pytest.raises(StorageError):
+        file.save_known_marks(KnownMarks())
+
+    lineage, elected = Lineage(), dict.fromkeys(range(32), EntryId(100, 10**8))
+    for number in range(RUNS_MAX):
+        lineage = lineage.starting(number, 2**62 + number, 10**8)
+        lineage = lineage.following(StoreRun(number, 2**62 + number, 10**8, elected))
+    file.save_lineage(lineage)
+    assert file.lineage() == lineage
