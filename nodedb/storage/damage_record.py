@@ -20,10 +20,11 @@ class DamageRecord:
         """How often a read has met a damaged key or value."""
         self.restored_count = 0
         """How many keys with a flipped bit were put back."""
-        self.listeners: list[Callable[[DamagedValue], None]] = []
-        """Called amid the read, also where its caller goes on. They must not use the engine."""
         self.judge: Callable[[DamagedValue], DamagedValue] = lambda error: error
-        """Called like a listener, and returns what the read raises. A cluster's member sets it."""
+        """Returns what the read raises. A cluster's member sets it, and begins a repair in it.
+
+        It is called amid the read, also where the reader goes on, as garbage collection does.
+        """
         self._logged: dict[tuple[str, bytes], None] = {}
 
     def found(self, space: str, key: bytes) -> DamagedValue:
@@ -35,8 +36,6 @@ class DamageRecord:
                 del self._logged[next(iter(self._logged))]
             self._logged[space, key] = None
             _LOGGER.error("the store is damaged: %s", error)
-        for listener in self.listeners:
-            listener(error)
         return self.judge(error)
 
     def restored(self, space: str, key: bytes) -> None:

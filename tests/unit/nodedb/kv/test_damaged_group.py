@@ -9,7 +9,7 @@ from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import index_prefix, prefix_range
 from nodedb.kv.log_commands import ClearStorage, CollectGarbage, RowWrites
 from nodedb.kv.sampling import Reservoir, sample_range
-from nodedb.runtime.errors import DamagedValue
+from nodedb.runtime.errors import DamagedValue, ReplicaWithdrawn
 from nodedb.storage.lmdb_engine import LmdbEngine
 from tests.lib.flipped_bits import flip_in_file
 
@@ -92,6 +92,23 @@ def test_garbage_is_collected_around_damage(engine, text, left) -> None:
     group.apply(ClearStorage([PREFIX[:4]]), 0)
     collect(group, 30)
     assert group.rows.count() == group.history.count() == 0
+
+
+@pytest.mark.parametrize("reader", ["collection", "sample"])
+def test_damage_that_a_reader_passes_over_is_reported_for_repair(engine, reader) -> None:
+    group, chance, met = damaged_group(engine, b"<150 at 30>"), random.Random(1), set()
+
+    def withdraw(damage: DamagedValue) -> DamagedValue:
+        met.add((damage.space, damage.key))
+        return ReplicaWithdrawn(damage)
+
+    engine.damage.judge = withdraw
+    if reader == "collection":
+        collect(group, 30)
+    else:
+        reservoir = Reservoir(1000, 1 << 20, chance)
+        list(sample_range(group.rows, *prefix_range(PREFIX), reservoir, chance, bool))
+    assert met == {("group1.rows", KEYS[150])}
 
 
 @pytest.mark.parametrize("number", [0, 150, 299])
