@@ -16,6 +16,7 @@ _LOGGER: Final = logging.getLogger("nodedb.storage")
 STEP_KEYS: Final = 512
 """About two milliseconds."""
 PAUSE_SECONDS: Final = 0.01
+READ_PAUSE_SECONDS: Final = 0.5
 FULL_PAUSE_SECONDS: Final = 5.0
 SPARED_BYTES: Final = 16 << 20
 """It waits while less is left for statements: freed pages are of no use for two commits."""
@@ -36,6 +37,9 @@ class ChecksumBackfill:
             self._timers.later(PAUSE_SECONDS, self._step)
 
     def _step(self) -> None:
+        if not self._engine.can_reuse_pages:  # The file would grow by all that is moved.
+            self._timers.later(READ_PAUSE_SECONDS, self._step)
+            return
         try:
             try:
                 self._engine.ensure_free_space(SPARED_BYTES)

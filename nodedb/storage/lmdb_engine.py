@@ -202,6 +202,11 @@ class LmdbEngine:
         except lmdb.Error as error:
             raise self.fail(error) from error
 
+    @property
+    def can_reuse_pages(self) -> bool:
+        """Whether pages that are freed now come back soon: nobody reads an older state."""
+        return not self._is_read
+
     def add_checksums(self, limit: int) -> int:
         """Give checksums to ``limit`` keys at most; return about their bytes, 0 when all have one.
 
