@@ -6,12 +6,14 @@ the file without LMDB, so nothing in it can crash the process. It requires that 
 to exactly one tree or to the free list, that keys are in order, and that the counts agree.
 
 The *quick* check reads no leaf of a space, and so about a hundredth of the file. The *thorough* one
-reads all pages but those of long values. A *seal* holds the checksums of the pages that the next
-commit builds on. The layout is that of LMDB 0.9 with 64-bit words.
+reads all pages but those of long values. ``check_lists`` reads no page of a space. A *seal* holds
+the checksums of the pages that the next commit builds on. The layout is that of LMDB 0.9 with
+64-bit words.
 """
 
 from __future__ import annotations
 
+import contextlib
 import os
 import struct
 from collections import deque
@@ -21,7 +23,9 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from zlib import crc32
 
 from nodedb.runtime.errors import StoreCorrupted
+from nodedb.storage.checksums import is_key_intact
 from nodedb.storage.data_file import FILE_NAME, settled_meta
+from nodedb.storage.lmdb_databases import CHECKED
 from nodedb.storage.log_file import RealLogFile
 
 if TYPE_CHECKING:
@@ -50,6 +54,9 @@ _NO_PAGE: Final = (1 << 64) - 1
 _DEPTH_MAX: Final = 32
 _UNWRITTEN_PAGES_MAX: Final = 1 << 26
 """Free pages may lie behind the file's end, but no sound file lacks so many."""
+SEALED_BYTES_MAX: Final = 256 * 1024
+"""A seal covers so much of a tree. Of the free list that is the oldest part, which LMDB uses first:
+up to 32,000 pages."""
 
 
 class _Tree(NamedTuple):
@@ -73,6 +80,11 @@ class _Node(NamedTuple):
     flags: int
     start: int
 
+    @property
+    def child(self) -> int:
+        """The page that a node of a branch leads to."""
+        return self.size | self.flags << 32
+
 
 @dataclass(slots=True)
 class _Walk:
@@ -81,6 +93,7 @@ class _Walk:
     tree: _Tree
     reads_leaves: bool
     records: list[tuple[bytes, bytes]] | None = None
+    has_checksums: bool = False
     branch_count: int = 0
     leaf_count: int = 0
     overflow_count: int = 0
@@ -93,20 +106,29 @@ def check_pages(directory: str, *, is_thorough: bool) -> Iterator[None]:
     For an open engine, take the first step right after ``read_snapshot``, and keep that snapshot
     open until the last.
     """
-    descriptor = os.open(os.path.join(directory, FILE_NAME), os.O_RDONLY | os.O_CLOEXEC)
-    file = RealLogFile(FILE_NAME, descriptor)
-    try:
+    with contextlib.closing(_open(directory)) as file:
         if file.size():
             yield from _PageCheck(file, directory).run(is_thorough=is_thorough)
-    finally:
-        file.close()
+
+
+def check_lists(directory: str) -> None:
+    """Check only the meta pages, the free list and the list of databases. Raises the same."""
+    with contextlib.closing(_open(directory)) as file:
+        if file.size():
+            deque(_PageCheck(file, directory).walk_lists([]), maxlen=0)
+
+
+def _open(directory: str) -> RealLogFile:
+    descriptor = os.open(os.path.join(directory, FILE_NAME), os.O_RDONLY | os.O_CLOEXEC)
+    return RealLogFile(FILE_NAME, descriptor)
 
 
 class Seal:
     """The checksums of a commit's meta page, free list and main tree, as they were written.
 
     LMDB reads these pages again for the next commit. If a bit of them has flipped meanwhile, that
-    commit may overwrite pages that are in use, and must not be made.
+    commit may overwrite pages that are in use, and must not be made. Every commit pays for a seal,
+    so its cost must grow neither with the file nor with the free list.
     """
 
     def __init__(self, file: LogFile, directory: str, page_bytes: int, commit: int) -> None:
@@ -127,6 +149,10 @@ def _damage(directory: str, trouble: str) -> StoreCorrupted:
     return StoreCorrupted(f'the data file in "{directory}" is damaged: {trouble}')
 
 
+def _are_in_order(keys: list[bytes], low: bytes, high: bytes | None) -> bool:
+    return low <= keys[0] and (high is None or keys[-1] < high) and all(map(lt, keys, keys[1:]))
+
+
 class _PageCheck:
     """One pass over a file."""
 
@@ -134,6 +160,7 @@ class _PageCheck:
         self._file = file
         self._directory = directory
         self._page_bytes = 0
+        self._page_count = 0
         self._is_claimed = bytearray()
         self._unread_count = 0
         """Pages of long values that only their tree's record tells of."""
@@ -146,12 +173,41 @@ class _PageCheck:
         meta_page = self._read(commit % 2, _META.size)
         self._note(commit % 2, meta_page)
         for tree in self._trees_of(meta_page):
-            deque(self._walk(_Walk(tree, reads_leaves=True, records=[])), maxlen=0)
+            if self._has_pages(tree):
+                self._seal_subtree(tree.root, tree.depth, SEALED_BYTES_MAX)
         return self._checksums
+
+    def _seal_subtree(self, number: int, depth: int, byte_count: int) -> int:
+        """Add the first ``byte_count`` bytes of a subtree to the seal, and return the rest."""
+        page = self._read(number, self._page_bytes)
+        byte_count -= len(page)
+        for node in self._nodes(number, page, _LEAF if depth == 1 else _BRANCH):
+            if byte_count <= 0:
+                break
+            if depth > 1:
+                byte_count = self._seal_subtree(node.child, depth - 1, byte_count)
+            elif node.flags == _IN_OVERFLOW:
+                (first,) = _WORD.unpack_from(page, node.start)
+                data = self._read(first, min(_PAGE.size + node.size, byte_count))
+                self._note(first, data)
+                byte_count -= len(data)
+        return byte_count
 
     def run(self, *, is_thorough: bool) -> Iterator[None]:
         """Walk the free list, the main tree and the trees that it names."""
+        spaces: list[tuple[bytes, _Tree]] = []
+        yield from self.walk_lists(spaces)
+        for name, tree in spaces:
+            has_checksums = name.startswith(CHECKED.encode())
+            yield from self._walk(_Walk(tree, is_thorough, has_checksums=has_checksums))
+        lost = self._is_claimed.count(0) - self._unread_count
+        self._require(not lost, f"the count of its pages is off by {lost}")
+
+    def walk_lists(self, spaces: list[tuple[bytes, _Tree]]) -> Iterator[None]:
+        """Walk the free list and the main tree, and add the trees that it names to ``spaces``."""
         free_tree, main_tree = self._read_meta()
+        self._is_claimed = bytearray(self._page_count)
+        self._is_claimed[:2] = b"\1\1"
         free: list[tuple[bytes, bytes]] = []
         named: list[tuple[bytes, bytes]] = []
         yield from self._walk(_Walk(free_tree, reads_leaves=True, records=free))
@@ -163,9 +219,7 @@ class _PageCheck:
             self._require(len(value) == _TREE.size, f"the record of {name!r} has a wrong size")
             tree = _Tree(*_TREE.unpack(value))
             self._require(tree[:2] == (0, 0), f"the record of {name!r} has wrong flags")
-            yield from self._walk(_Walk(tree, reads_leaves=is_thorough))
-        lost = self._is_claimed.count(0) - self._unread_count
-        self._require(not lost, f"the count of its pages is off by {lost}")
+            spaces.append((name, tree))
 
     def _read_meta(self) -> tuple[_Tree, _Tree]:
         pages = settled_meta(self._file)
@@ -183,17 +237,19 @@ class _PageCheck:
         last_max = self._file.size() // self._page_bytes + _UNWRITTEN_PAGES_MAX
         is_sound = trees[0].flags == _INTEGER_KEYS and trees[1][:2] == (0, 0)
         self._require(is_sound and 0 < last_page < last_max, "a meta page is damaged")
-        self._is_claimed = bytearray(last_page + 1)
-        self._is_claimed[:2] = b"\1\1"
+        self._page_count = last_page + 1
         return trees
 
     # Trees
 
-    def _walk(self, walk: _Walk) -> Iterator[None]:
-        tree = walk.tree
+    def _has_pages(self, tree: _Tree) -> bool:
         is_empty = tree.root == _NO_PAGE
         self._require(is_empty != (0 < tree.depth <= _DEPTH_MAX), "a tree has a wrong depth")
-        if not is_empty:
+        return not is_empty
+
+    def _walk(self, walk: _Walk) -> Iterator[None]:
+        tree = walk.tree
+        if self._has_pages(tree):
             yield from self._descend(walk, tree.root, tree.depth, b"", None)
         if not walk.reads_leaves:
             walk.overflow_count, walk.entry_count = tree.overflow_count, tree.entry_count
@@ -217,16 +273,24 @@ class _PageCheck:
         keys = [node.key[::step] for node in nodes]
         if not is_leaf:
             keys[0] = low  # LMDB ignores the first key of a branch.
-        is_inside = low <= keys[0] and (high is None or keys[-1] < high)
-        self._require(
-            is_inside and all(map(lt, keys, keys[1:])), f"page {number} has keys out of order"
-        )
+        is_ordered = _are_in_order(keys, low, high)
+        if not is_ordered and is_leaf and walk.has_checksums:
+            # A read that meets a damaged key restores it or fails, so the file can still be used.
+            intact = [node.key for node in nodes if self._is_key_intact(page, node)]
+            is_ordered = not intact or _are_in_order(intact, low, high)
+        self._require(is_ordered, f"page {number} has keys out of order")
         yield
         if is_leaf:
             self._take_values(walk, page, nodes)
             return
         for node, start, end in zip(nodes, keys, [*keys[1:], high], strict=True):
-            yield from self._descend(walk, node.size | node.flags << 32, depth - 1, start, end)
+            yield from self._descend(walk, node.child, depth - 1, start, end)
+
+    def _is_key_intact(self, page: bytes, node: _Node) -> bool:
+        entry = page[node.start :]
+        if node.flags == _IN_OVERFLOW:
+            entry = self._read(_WORD.unpack_from(entry)[0], self._page_bytes)[_PAGE.size :]
+        return is_key_intact(node.key, entry)
 
     def _nodes(self, number: int, page: bytes, kind: int) -> list[_Node]:
         """Return a page's nodes in key order. They must fill its end without gap or overlap."""
@@ -260,7 +324,6 @@ class _PageCheck:
                 walk.overflow_count += self._claim_overflow(first, size)
                 if walk.records is not None:
                     data = self._read(first, _PAGE.size + size)
-                    self._note(first, data)
                     walk.records.append((key, data[_PAGE.size :]))
             elif walk.records is not None:
                 walk.records.append((key, page[start : start + size]))
@@ -292,9 +355,10 @@ class _PageCheck:
         self._is_claimed[number] = 1
 
     def _read(self, number: int, byte_count: int) -> bytes:
+        self._require(number < max(self._page_count, 2), f"page {number} lies behind the last")
         data = self._file.read(number * self._page_bytes, byte_count)
         if len(data) < byte_count:
-            needed = len(self._is_claimed) * self._page_bytes
+            needed = self._page_count * self._page_bytes
             raise _damage(self._directory, f"it has {self._file.size()} bytes of {needed}")
         return data
 
