@@ -10,8 +10,14 @@ import os
 import sys
 from typing import Final
 
+from nodedb.runtime.errors import DamagedValue, StoreCorrupted
+
 FILE_NAME: Final = "crash"
 _READ_BYTES: Final = 4096
+
+
+def _line(error: BaseException) -> str:
+    return f"{type(error).__name__}: {error}"
 
 
 class CrashReport:
@@ -32,7 +38,16 @@ class CrashReport:
     def write(self, error: BaseException) -> None:
         """Record the failure with which this run ends."""
         with contextlib.suppress(OSError):
-            os.write(self._fd, f"{type(error).__name__}: {error}\n".encode(errors="replace"))
+            os.write(self._fd, f"{_line(error)}\n".encode(errors="replace"))
+
+    def calls_for_start(self, error: BaseException) -> bool:
+        """Tell whether a new start may cure a failure, by checking and rebuilding the data file.
+
+        It cannot if the same damaged value has ended the last run too.
+        """
+        if isinstance(error, DamagedValue):
+            return _line(error) not in self.previous.splitlines()
+        return isinstance(error, StoreCorrupted)
 
     def close(self) -> None:
         """Stop recording signals."""

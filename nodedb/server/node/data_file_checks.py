@@ -22,7 +22,7 @@ from nodedb.runtime.errors import DamagedValue, StoreCorrupted
 from nodedb.storage.data_file import FILE_NAME
 from nodedb.storage.log_file import sync_directory
 from nodedb.storage.membership_file import MembershipFile
-from nodedb.storage.page_check import check_pages
+from nodedb.storage.page_check import check_lists, check_pages
 from nodedb.storage.snapshot_format import group_of_space
 
 if TYPE_CHECKING:
@@ -38,6 +38,8 @@ if TYPE_CHECKING:
 _LOGGER: Final = logging.getLogger("nodedb")
 THOROUGH_BYTES: Final = 32 * 1024 * 1024
 """A smaller file is checked thoroughly at every start, which takes less than a second."""
+BRANCHES_BYTES: Final = 1 << 30
+"""A smaller file has its branch pages checked at every start, which takes about a second."""
 _VALUES_AT_ONCE: Final = 256
 _PAGES_AT_ONCE: Final = 32
 
@@ -78,12 +80,16 @@ def _open(
     path = os.path.join(store.engine_path, FILE_NAME)
     is_thorough = False
     if os.path.exists(path):
-        is_thorough = is_suspect or os.stat(path).st_size < THOROUGH_BYTES
-        deque(check_pages(store.engine_path, is_thorough=is_thorough), maxlen=0)
+        file_bytes = os.stat(path).st_size
+        is_thorough = is_suspect or file_bytes < THOROUGH_BYTES
+        if is_thorough or file_bytes < BRANCHES_BYTES:
+            deque(check_pages(store.engine_path, is_thorough=is_thorough), maxlen=0)
+        else:
+            check_lists(store.engine_path)
     engine = make_engine()
     try:
         if is_thorough:
-            _read_what_is_loaded(engine)
+            _read_what_is_loaded(store, engine)
         if not engine.space_names() and any(wal.first_index(g) > 1 for g in wal.groups()):
             raise StoreCorrupted(f'the data file in "{store.engine_path}" is missing or empty')
     except BaseException:
@@ -93,13 +99,20 @@ def _open(
     return engine
 
 
-def _read_what_is_loaded(engine: LmdbEngine) -> None:
+def _read_what_is_loaded(store: StoreDirectory, engine: LmdbEngine) -> None:
     """Have the checksums checked of all that a start may read, which is everything but rows."""
     for name in engine.space_names():
-        if not (group_of_space(name) and name.endswith((".rows", ".history"))):
-            space, start = engine.space(name), b"\0"
+        is_of_data = bool(group_of_space(name))
+        if is_of_data and name.endswith((".rows", ".history")):
+            continue
+        space, start = engine.space(name), b"\0"
+        try:
             while pairs := space.scan(start, None, _VALUES_AT_ONCE):
                 start = pairs[-1][0] + b"\0"
+        except DamagedValue:
+            # The only copy goes on if it can: the value may be of the journal, and never be needed.
+            if not is_of_data or _can_rebuild(store):
+                raise
 
 
 def _can_rebuild(store: StoreDirectory) -> bool:

@@ -51,12 +51,12 @@ from nodedb.runtime.clock import (
 from nodedb.runtime.config.node_config import RELOADED_SETTINGS, Address, changed_settings
 from nodedb.runtime.errors import (
     CertificateError,
-    DamagedValue,
     LogCorrupted,
+    MapFull,
     StartAgain,
     StorageError,
     StorageFull,
-    StoreCorrupted,
+    StoreMismatch,
 )
 from nodedb.runtime.file_descriptors import take_budget
 from nodedb.runtime.log import set_node
@@ -147,7 +147,14 @@ START_FAILURES: Final = (
 """What ends a start, or a node, with a sentence for the operator."""
 _NOT_OF_THE_DATA_FILE: Final = (
     OSError,
+    ValueError,
+    KeyboardInterrupt,
+    asyncio.CancelledError,
+    TransportError,
+    LogCorrupted,
+    MapFull,
     StorageFull,
+    StoreMismatch,
     StartAgain,
     StartFailed,
     CertificateError,
@@ -771,7 +778,8 @@ class NodeServer:
         _LOGGER.critical("fatal storage error, stopping: %s", error)
         self._fatal = error
         self._report_crash(error)
-        if self._member is not None and isinstance(error, StoreCorrupted | DamagedValue):
+        report = self._crash_report
+        if self._member is not None and report is not None and report.calls_for_start(error):
             self._start_again()  # The start checks the data file, and has it rebuilt.
         self._drain.stop_now()
 
