@@ -209,8 +209,9 @@ def describe_stalls(reports: list[Report]) -> str:
     """Say how long nobody's write was acknowledged after each strike, and what came of them."""
     nemesis = reports[0].nemesis
     struck = [(at, str(strike)) for at, strike in nemesis.struck]
-    acknowledged = sorted(at for report in reports for at in report.record.acknowledged_at)
-    ended_at = max(report.ended_at for report in reports)
+    ended_at = min(report.ended_at for report in reports)  # A last reign may go on for seconds.
+    times = (at for report in reports for at in report.record.acknowledged_at)
+    acknowledged = sorted(at for at in times if at <= ended_at)
     described = describe(stalls([*acknowledged, ended_at], struck, nemesis.without_majority))
     return described if nemesis.effects is None else f"{described}\n{nemesis.effects}"
 
