@@ -319,6 +319,11 @@ class Wal:
         """The number of the last durable batch, 0 if there is none. No crash lowers it."""
         return self._segments.next_sequence - 1
 
+    def number_from(self, sequence: int) -> None:
+        """Choose the number of the first batch. A log that has had one keeps its numbers."""
+        if not self._segments.live:
+            self._segments.next_sequence = sequence
+
     def groups(self) -> list[int]:
         """Return the ids of all groups that have records, sorted."""
         return sorted(self._groups)

@@ -143,9 +143,14 @@ def test_each_way_to_forget_is_noticed_and_healed(cluster: ClusterProcess) -> No
     heals("has lost the end of its write-ahead log")
 
     write_and_stop(is_killed=False)
+    long_log = copy_store(node, "long")
     damage_log(node, len(log_batches(node)) // 2)
     heals("write-ahead log is corrupt")
     assert not (node.store / "log.damaged").exists()
+
+    write_and_stop(is_killed=False)
+    put_back(node, long_log, "log")  # It has more batches than the log that replaced it.
+    heals("has lost the end of its write-ahead log")
 
     write_and_stop(is_killed=False)
     damage_log(node, -1, zeroes=True)  # It looks like a torn write.

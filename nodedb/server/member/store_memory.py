@@ -43,6 +43,7 @@ ACCEPT_LOSS: Final = "accept-loss.signal"
 NO_OTHER_COPY: Final = "No other node has a copy of this store: restore it from a backup."
 _DAMAGED_LOG: Final = "log.damaged"
 _DIVERGED: Final = "diverged-"
+_BATCHES_PER_INCARNATION: Final = 10**10
 
 
 class StoreMemory:
@@ -101,6 +102,9 @@ class StoreMemory:
                 f"and now ends at batch {wal.sequence}"
             )
             self.forget(Amnesia(reason))
+        if self.amnesia is not None:
+            # Otherwise a copy of the lost log could pass for a later state of a new one.
+            wal.number_from(self._lineage.renewed_at * _BATCHES_PER_INCARNATION)
         self._wal = wal
         return wal
 
