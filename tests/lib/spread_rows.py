@@ -49,6 +49,7 @@ class SpreadRows:
             routing_version=1,
             cluster_version=HOMES_VERSION,
             vshard_groups=self.owners.copy,
+            groups={},
             moved=[],
             wanted={},
             is_distributed=True,

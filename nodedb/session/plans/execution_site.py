@@ -65,6 +65,7 @@ _HARMLESS: Final = frozenset(
         "brin_summarize_new_values",
         "brin_summarize_range",
         "clock_timestamp",
+        "current_query",
         "gen_random_uuid",
         "gin_clean_pending_list",
         "pg_cancel_backend",

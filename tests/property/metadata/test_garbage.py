@@ -18,6 +18,8 @@ BLOBS = (b"", b"\x00", b"\xff" * 20_000)
 def value(kind: object, chance: random.Random, depth: int) -> object:
     """Return some value of a field's type."""
     origin, arguments = typing.get_origin(kind), typing.get_args(kind)
+    if origin is tuple and arguments[-1] is not ...:
+        return tuple(value(each, chance, depth + 1) for each in arguments)
     if origin is tuple:
         count = chance.choice((0, 1, 2, 5))
         return tuple(value(arguments[0], chance, depth + 1) for _ in range(count))
