@@ -235,9 +235,14 @@ class PgWireServer:
             protocol.connection.terminate(_shutdown())
 
     async def close(self) -> None:
-        """End every connection now. Idempotent."""
+        """End every connection now. Idempotent.
+
+        One that is amid a request just breaks: an error would say that nothing was committed.
+        """
         self.stop_listening()
-        self.end_sessions_now()
+        for protocol in list(self.protocols):
+            if not protocol.connection.is_busy:
+                protocol.connection.terminate(_shutdown())
         for protocol in list(self.protocols):
             protocol.abort()
         await self._wait_all_gone(1.0)

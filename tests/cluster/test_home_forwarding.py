@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from concurrent.futures import ThreadPoolExecutor
+
 import psycopg
 import pytest
 from psycopg import errors
@@ -249,6 +251,51 @@ def test_a_waiting_statement_is_seen_once_and_can_be_cancelled(nodes, gateway, c
     await_blocked(gateway, pid)
     query(gateway, f"SELECT pg_terminate_backend({held_by})")
     assert waiting.result(RECOVERY_SECONDS) == 1
+
+
+def test_a_session_that_is_terminated_gets_57p01_only_if_it_has_not_committed(nodes, gateway):
+    def terminate(client):
+        query(gateway, f"SELECT pg_terminate_backend({client.info.backend_pid})")
+
+    def count():
+        return query(gateway, READ)[0][0]
+
+    holder, client, before = nodes[0].connect(), gateway.connect(), count()
+    holder.execute(f"BEGIN; {WRITE}")
+    waiting = in_thread(client, WRITE)
+    await_blocked(gateway, client.info.backend_pid)
+    terminate(client)
+    assert waiting.result(RECOVERY_SECONDS) == "57P01"
+    holder.execute("ROLLBACK")
+    assert count() == before
+
+    client = gateway.connect()
+    begin_forwarded(gateway, client)
+    waiting = in_thread(client, "COMMIT; SELECT pg_sleep(60)")
+    wait_for(lambda: count() == before + 1, RECOVERY_SECONDS, "commit")
+    terminate(client)
+    assert waiting.result(RECOVERY_SECONDS) == "40003"
+
+
+def test_writes_that_race_with_their_termination_are_told_the_truth(gateway):
+    def write_until_ended(client, done):
+        while True:
+            try:
+                client.execute(WRITE)
+            except psycopg.Error as error:
+                return error.sqlstate
+            done.append(1)
+
+    with ThreadPoolExecutor(1) as pool:
+        for _ in range(20):
+            client, done, before = gateway.connect(), [], query(gateway, READ)[0][0]
+            pid = client.info.backend_pid
+            writing = pool.submit(write_until_ended, client, done)
+            wait_for(done.__len__, RECOVERY_SECONDS, "write")
+            query(gateway, f"SELECT pg_terminate_backend({pid})")
+            state = writing.result(RECOVERY_SECONDS)
+            unacknowledged = query(gateway, READ)[0][0] - before - len(done)
+            assert unacknowledged in {"57P01": (0,), "40003": (1,), None: (0, 1)}[state]
 
 
 def test_timeouts(gateway, client):

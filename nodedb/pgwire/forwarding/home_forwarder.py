@@ -24,7 +24,7 @@ from __future__ import annotations
 import contextlib
 from typing import TYPE_CHECKING, Final
 
-from nodedb.pgwire.errors import ConnectionLost
+from nodedb.pgwire.errors import ConnectionLost, FatalError
 from nodedb.pgwire.forwarding import home_batches, home_losses
 from nodedb.pgwire.forwarding.batch import statements_in
 from nodedb.pgwire.forwarding.home_batches import BatchSurvey
@@ -32,7 +32,7 @@ from nodedb.pgwire.forwarding.home_choice import ExecutorChoice
 from nodedb.pgwire.forwarding.home_losses import HomeBatch
 from nodedb.pgwire.forwarding.home_news import ExecutorNews
 from nodedb.pgwire.forwarding.link import ForwardingLink
-from nodedb.pgwire.forwarding.lost_batches import BLOCK_STATES, pinned_lost
+from nodedb.pgwire.forwarding.lost_batches import BLOCK_STATES, ended_in_doubt, pinned_lost
 from nodedb.pgwire.forwarding.relaying import pass_on, send_more, take_messages
 from nodedb.pgwire.templates import query_text
 from nodedb.runtime.errors import LeaderChanged
@@ -42,7 +42,7 @@ from nodedb.session.context.home_leaders import LINKS_MAX
 from nodedb.session.peers import message as f
 from nodedb.session.plans.execution_site import ExecutionSite
 from nodedb.session.plans.plan_cache import is_dml
-from sql.errors import QueryCanceled
+from sql.errors import QueryCanceled, StatementCompletionUnknown
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -55,6 +55,7 @@ if TYPE_CHECKING:
     from nodedb.session.context.prepared import PreparedStatement
     from nodedb.session.plans.plan_cache import PreparedPlan
     from nodedb.session.session import Session
+    from nodedb.txn.home_requests import HomeRequest
 
 SURVEYED_BYTES_MAX: Final = 256 * 1024
 """While more input than this waits, batches run here: they are bulk loads."""
@@ -330,11 +331,31 @@ class HomeForwarder:
             elapsed_ms = self._elapsed_ms(batch)
             home_losses.answer_first(connection, self._front, batch, answer, elapsed_ms)
             return bool(answer)
+        except FatalError as ending:
+            self.let_go()
+            is_said = isinstance(ending.error, StatementCompletionUnknown)
+            if not is_said and await self._may_have_committed(batch):
+                raise ended_in_doubt(ending.error) from ending
+            raise
         except BaseException:
             self.let_go()
             raise
         finally:
             self._forget_batch()
+
+    async def _may_have_committed(self, batch: HomeBatch) -> bool:
+        """Tell whether the batch amid which the session ends has committed, or still can."""
+        if batch.home_request is None:
+            return not batch.is_first and self._news.may_commit(batch)
+        try:
+            return bool(await self._recorded_answer(batch.home_request))
+        except StatementCompletionUnknown:
+            return True
+
+    async def _recorded_answer(self, request: HomeRequest) -> bytes:
+        # It can only have committed after what the session has seen.
+        since = max(self._session.seen_timestamp, self._linked_timestamp)
+        return await self._homes.requests.settle(request, since, self._session.process_id)
 
     async def _relay(self, link: ForwardingLink, batch: HomeBatch) -> f.Header | None:
         """Pass the answer on. Returns the batch's end, a refusal, or None for a lost executor."""
@@ -416,10 +437,8 @@ class HomeForwarder:
             self._homes.avoid(self._executor_id)
         if request is None or (type(refusal) is f.RefusalHeader and not refusal.is_open):
             return b""
-        # It can only have committed after what the session has seen.
-        since = max(session.seen_timestamp, self._linked_timestamp)
         try:
-            answer = await self._homes.requests.settle(request, since, session.process_id)
+            answer = await self._recorded_answer(request)
         except BaseException:
             session.block.forwarded_state = "idle"
             raise

@@ -58,13 +58,14 @@ class ExecutorNews:
             answer = await settling
             if answer:
                 status = COMMITTED
-            elif number and (batch.home_request is not None or not self._may_commit(batch)):
+            elif number and (batch.home_request is not None or not self.may_commit(batch)):
                 status = ABORTED
             return answer
         finally:
             self._note(number, status)
 
-    def _may_commit(self, batch: HomeBatch) -> bool:
+    def may_commit(self, batch: HomeBatch) -> bool:
+        """Tell whether a batch may commit the block that it is in."""
         if batch.statements is None:
             batch.statements = statements_in(self._front, batch)
         return batch.may_commit

@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from nodedb.pgwire.gate import Gated
     from nodedb.session.context.context import SessionContext
     from nodedb.session.session import Session
+    from sql.errors import SqlError
 
 BLOCK_STATES: Final[dict[str, Literal["idle", "open", "failed"]]] = {
     "I": "idle",
@@ -100,6 +101,16 @@ def outcome_unknown(link: ForwardingLink | None) -> StatementCompletionUnknown:
         detail=f"The leader{why} was lost before it answered.",
         hint="Look for its effects before running it again.",
     )
+
+
+def ended_in_doubt(reason: SqlError) -> FatalError:
+    """Return a session's last words as 40003, since any other error means "not committed"."""
+    error = StatementCompletionUnknown(
+        reason.message,
+        detail="The session's last transaction may have been committed.",
+        hint="Connect again, and look for its effects before running it again.",
+    )
+    return FatalError(error)
 
 
 def pinned_lost(reason: str, *, may_have_committed: bool = False) -> FatalError:

@@ -241,6 +241,19 @@ def test_drain_has_an_end(run: Callable[[Awaitable[None]], None]) -> None:
     run(main())
 
 
+def test_closing_gives_no_verdict_on_a_statement(run: Callable[[Awaitable[None]], None]) -> None:
+    async def main() -> None:
+        async with serving() as server:
+            busy, idle = await Client.login(server), await Client.login(server)
+            busy.writer.write(query("wait"))
+            await soon(lambda: bool(server.factory.sessions[0].log))
+            await server.close()
+            assert await busy.until_closed() == []
+            assert "C='57P01'" in (await idle.until_closed())[-1]
+
+    run(main())
+
+
 def test_timeouts(run: Callable[[Awaitable[None]], None]) -> None:
     async def main() -> None:
         settings = PgWireSettings(
