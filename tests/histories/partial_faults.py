@@ -191,7 +191,9 @@ class PartialFaults:
             victim.start()
         time.sleep(strike.hold_seconds)
         chance.choice((victim.kill, victim.stop))()
-        put_back(victim, chance.choice(copies), chance.choice(("", "", "", "log", "data")))
+        part = chance.choice(("", "", "", "log", "data"))
+        # An older log may be from a past that the store has left, and can then go unnoticed.
+        put_back(victim, copies[-1] if part == "log" else chance.choice(copies), part)
         victim.start(HEAL_SECONDS)
         wait_for(
             lambda: self._is_whole(victim, second, may_differ=False),
