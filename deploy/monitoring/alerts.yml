@@ -90,7 +90,7 @@ groups:
         expr: max by (job) (nodedb_check_findings{kind="wrong index"}) > 0
         labels: {severity: page}
         annotations:
-          summary: an index does not match its table; nodedb_internal.checks names it
+          summary: an index does not match its table; nodedb check names it
           action: >-
             Run REINDEX, then CHECK CLUSTER INDEXES.
       - alert: NodedbMemberDead

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from nodedb.runtime.clock import Clock
-    from nodedb.runtime.timers import Timers
+    from nodedb.runtime.timers import Timer, Timers
     from nodedb.runtime.waiter import Interrupts
 
 COUNTED_SECONDS_MAX: Final = 0.2
@@ -52,6 +52,7 @@ class CheckPace:
     def impatiently(self) -> Iterator[None]:
         """Interrupt some work with ``TOO_SLOW`` (57014) each time that the patience runs out."""
         error = QueryCanceled(TOO_SLOW)
+        timer: Timer
 
         def on_time() -> None:
             nonlocal timer
