@@ -375,7 +375,9 @@ class TcpTransport:
             # The peer is up: dial it at once. If it has restarted, our connection is dead.
             link.on_evidence(self.now())
             known = None if link.session is None else link.session.peer
-            if known is not None and known.incarnation != peer.incarnation:
+            # At another address the earlier process may live on, if its store was copied.
+            is_here = known is not None and peer.address in (link.address, known.address)
+            if known is not None and is_here and known.incarnation != peer.incarnation:
                 self._lose_link(link, _RESTARTED)
         return session
 

@@ -92,6 +92,7 @@ class Repairs:
         self._was_whole = False
         replicator.can_replace, replicator.on_torn = self.can_replace, self._on_torn
         snapshots.is_lost = lambda damage: self._has_version() and self._is_lost(damage)
+        snapshots.on_offer = self._report_withdrawn  # A small one may be installed before a step.
         engine.damage.judge = self._judge
 
     @property
@@ -227,17 +228,22 @@ class Repairs:
         replicas = self._replicator.replicas
         for group_id in list(self._repairs):
             self._settle(group_id)
+        self._report_withdrawn()
         for group_id, replica in replicas.items():
-            if replica.withdrawal is not None:
-                repair = self._begin(group_id, replica.withdrawal.reason)
-                if replica.withdrawal.is_usable:
-                    self._limit_wait(replica, repair)
+            if replica.withdrawal is not None and replica.withdrawal.is_usable:
+                self._limit_wait(replica, self._repairs[group_id])
         meta, data = replicas[METADATA_GROUP].core, replicas[FIRST_DATA_GROUP].core
         if meta.wants_snapshot and data.is_leader and meta.leader_id:
             self._replicator.transfer_leadership(FIRST_DATA_GROUP, meta.leader_id)
         if not self._repairs and not self._was_whole:
             self.on_all_repaired()
         self._was_whole = not self._repairs
+
+    def _report_withdrawn(self) -> None:
+        """Begin the repairs of replicas that were opened as withdrawn."""
+        for group_id, replica in self._replicator.replicas.items():
+            if replica.withdrawal is not None:
+                self._begin(group_id, replica.withdrawal.reason)
 
     def _settle(self, group_id: int) -> None:
         """End a repair if a snapshot has replaced the replica, or the replica is removed."""

@@ -88,6 +88,8 @@ class SnapshotTransfers:
         self._reload = reload
         self.is_lost: Callable[[DamagedValue], bool] = lambda _damage: False
         """Tells whether a snapshot may name a damaged value as lost, because no replica has it."""
+        self.on_offer: Callable[[], None] = lambda: None
+        """Called before a snapshot begins to arrive."""
         self.receiving: Counter[int] = Counter()
         """How many snapshots of each group are arriving or being installed."""
         self.sent_count = 0
@@ -202,6 +204,7 @@ class SnapshotTransfers:
             applied_index=replica.superseded_index,
             wall_now=self._clock.wall_us() / 1_000_000,
         )
+        self.on_offer()
         self.receiving[offer.group_id] += 1
         try:
             await stream.send(encode_resume_point(receiver.resume_point()))
