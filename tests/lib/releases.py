@@ -22,6 +22,7 @@ LAST_COMMITS = {
     11: "c20bd1a",
     12: "866eff5",
     13: "f797fc6",
+    14: "267f1499",
 }
 """For each earlier wire version, the last commit that spoke no newer one."""
 

@@ -9,7 +9,7 @@ from nodedb.cli.main import main
 from tests.e2e.test_backup import url_of
 from tests.lib.cluster_process import query
 from tests.lib.node_process import NodeProcess
-from tests.lib.releases import RELEASES, unpack
+from tests.lib.releases import unpack
 
 DEFINITIONS = """
 CREATE TYPE mark AS ENUM ('low', 'high');
@@ -41,7 +41,7 @@ def test_a_cast_of_a_release_is_dropped(
 ) -> None:
     node = NodeProcess(tmp_path / "store")
     try:
-        node.environment = unpack(RELEASES[-1], tmp_path / "old")
+        node.environment = unpack("4457c64", tmp_path / "old")
         query(node.start(), DEFINITIONS)
         if is_dropped_by_release:
             query(node, "DROP CAST (int AS mark)")

@@ -7,7 +7,7 @@ import psycopg
 
 from tests.lib.cluster_process import query
 from tests.lib.node_process import NodeProcess
-from tests.lib.releases import RELEASES, unpack
+from tests.lib.releases import unpack
 
 OPERATORS = """
 CREATE FUNCTION always({0}, {0}) RETURNS bool IMMUTABLE RETURN true;
@@ -46,7 +46,7 @@ def test_definitions_keep_the_operators_that_they_imply(tmp_path: Path) -> None:
     own, builtin = (*[True] * 5, False), (False,) * 6
     node = NodeProcess(tmp_path / "store")
     try:
-        node.environment = unpack(RELEASES[-1], tmp_path / "old")
+        node.environment = unpack("4457c64", tmp_path / "old")
         query(node.start(), "CREATE DOMAIN word AS text;" + OPERATORS.format("varchar"))
         query(
             node, DEFINITIONS.format("old", "varchar") + ";" + DEFINITIONS.format("plain", "word")

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 pytestmark = pytest.mark.timeout(600)
-VERSION = 14
+VERSION = 15
 NEWER = (
     (4, "CREATE TABLE hosts (address inet)", "type inet needs"),
     (5, "ALTER CLUSTER SET election_timeout_min = '800ms'", "needs cluster version 5"),

@@ -6,7 +6,7 @@ from sql.ddl.newer import STREAMS_VERSION
 from tests.fault.test_cluster_change import READY_SECONDS, is_ready
 from tests.lib.cluster_process import query, running_cluster, wait_for
 from tests.lib.node_process import NodeProcess
-from tests.lib.releases import RELEASES, unpack
+from tests.lib.releases import unpack
 from tests.lib.subscribers import next_messages, replication_cursor
 
 OPTIONS = {"proto_version": "1", "publication_names": "p"}
@@ -66,7 +66,7 @@ def check_stream(node, before, net_count):
 def test_a_standalone_node(tmp_path):
     node = NodeProcess(tmp_path / "store")
     try:
-        node.environment = unpack(RELEASES[-1], tmp_path / "old")
+        node.environment = unpack("4457c64", tmp_path / "old")
         before = begin(node.start())
         upgrade(node)
         check_stream(node, before, 2)
@@ -76,7 +76,7 @@ def test_a_standalone_node(tmp_path):
 
 @pytest.mark.slow
 def test_a_rolling_upgrade(tmp_path):
-    old = unpack(RELEASES[-1], tmp_path / "old")
+    old = unpack("4457c64", tmp_path / "old")
     with running_cluster(tmp_path, 3, "--num-groups", "3", environment=old) as cluster:
         before = begin(cluster.nodes[0])
         for step, node in enumerate(cluster.nodes):

@@ -10,7 +10,7 @@ from tests.fault.test_cluster_change import READY_SECONDS, is_ready
 from tests.lib.cluster_process import query, running_cluster, wait_for
 from tests.lib.forwarding import roles
 from tests.lib.node_process import NodeProcess, running
-from tests.lib.releases import RELEASES, unpack
+from tests.lib.releases import unpack
 from tests.upgrade.test_slots import upgrade
 
 
@@ -21,7 +21,7 @@ def check_above(node, old_id):
 def test_an_upgraded_store_and_a_restored_backup(tmp_path):
     node = NodeProcess(tmp_path / "store")
     try:
-        node.environment = unpack(RELEASES[-1], tmp_path / "old")
+        node.environment = unpack("4457c64", tmp_path / "old")
         query(node.start(), "CREATE TABLE t AS SELECT txid_current()")
         ((old_id,),) = query(node, "TABLE t")
         back_up(node, tmp_path / "backup")
@@ -36,7 +36,7 @@ def test_an_upgraded_store_and_a_restored_backup(tmp_path):
 
 @pytest.mark.slow
 def test_a_rolling_upgrade(tmp_path):
-    old = unpack(RELEASES[-1], tmp_path / "old")
+    old = unpack("4457c64", tmp_path / "old")
     with running_cluster(tmp_path, 3, "--num-groups", "3", environment=old) as cluster:
         ids = []
         for node in cluster.nodes:
