@@ -11,7 +11,7 @@ mutexes. A statement is a coroutine that awaits only ``waiter.Waiter`` objects, 
 ``fibers`` lets a statement wait in the middle of an ordinary function, and ``preemption`` uses that
 to suspend long computations. Code receives a ``clock.Clock`` and ``timers.Timers`` instead of
 asking the system, so that simulations can supply their own. docs/design/event_loop.md explains the
-rules.
+rules. Recurring background work is a ``supervised.SupervisedTask``.
 
 The other modules hold process-wide services: ``memory``, ``file_descriptors``, ``log``,
 ``tracing``, ``config``, ``certificates``, ``health`` and ``workers``. This package imports no other

@@ -8,6 +8,7 @@ import logging
 from collections.abc import Coroutine
 from typing import TYPE_CHECKING, Any, Final
 
+from nodedb.runtime.task_supervisor import TaskSupervisor
 from nodedb.runtime.waiter import Runner
 
 if TYPE_CHECKING:
@@ -21,6 +22,7 @@ class LoopTimers:
     """The event loop's timers for the layers that know no asyncio."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        self.supervisor = TaskSupervisor(loop.time)
         self._loop = loop
         self._first: list[Callable[[], None]] = []
 

@@ -3,6 +3,8 @@
 from collections.abc import Callable
 from typing import Protocol
 
+from nodedb.runtime.task_supervisor import TaskSupervisor
+
 
 class Timer(Protocol):
     """A call that has been scheduled."""
@@ -12,7 +14,11 @@ class Timer(Protocol):
 
 
 class Timers(Protocol):
-    """The two services of an event loop that need no socket."""
+    """The services of an event loop that need no socket."""
+
+    @property
+    def supervisor(self) -> TaskSupervisor:
+        """The record of the background tasks that run on these timers."""
 
     def soon(self, callback: Callable[[], None]) -> None:
         """Call at the end of this iteration."""

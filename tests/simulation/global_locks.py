@@ -41,6 +41,7 @@ from nodedb.txn.transaction import Transaction
 from nodedb.txn.waiting import LockWaits
 from sql.errors import SqlError, StatementCompletionUnknown
 from tests.lib.raft_checks import Violation
+from tests.lib.supervision import StrictSupervisor
 from tests.simulation.virtual_time import Call, VirtualTime
 
 if TYPE_CHECKING:
@@ -106,6 +107,7 @@ class LockProcess:
     """A process: its own timers, clock, liveness and running transactions."""
 
     def __init__(self, world: GlobalLockWorld, node_id: int) -> None:
+        self.supervisor = StrictSupervisor()
         self.world, self.node_id, self.timers = world, node_id, self
         self.replica = Replica()
         self.epoch = self.serving_epoch = 0

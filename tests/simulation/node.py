@@ -22,6 +22,7 @@ from nodedb.storage.disk_jobs import DiskJobs
 from nodedb.storage.wal import InlineFlusher, Wal
 from tests.fault.simulated_disk import SimulatedDisk
 from tests.lib.memory_engine import MemoryEngine
+from tests.lib.supervision import StrictSupervisor
 from tests.simulation.calls import Calls
 
 if TYPE_CHECKING:
@@ -106,6 +107,7 @@ class SimulatedMember:
     """A node of the world; implements ``Outside``, ``Timers`` and ``Errands``."""
 
     def __init__(self, world: World, node_id: int) -> None:
+        self.supervisor = StrictSupervisor()
         self.world = world
         self.node_id = node_id
         self.random = Random(world.random.random())

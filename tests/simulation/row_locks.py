@@ -35,6 +35,7 @@ from nodedb.txn.waiting import LockWaits
 from sql.errors import LockNotAvailable, QueryCanceled, SqlError
 from tests.lib.memory_engine import MemoryEngine
 from tests.lib.raft_checks import Violation
+from tests.lib.supervision import StrictSupervisor
 from tests.simulation.calls import answer_plainly
 from tests.simulation.virtual_time import Call, VirtualTime
 
@@ -53,6 +54,7 @@ class LockingProcess:
     """One epoch of a process; stands for its router, timers, clock and peers."""
 
     def __init__(self, world: LockingWorld, node_id: int) -> None:
+        self.supervisor = StrictSupervisor()
         self.world, self.node_id, self.epoch = world, node_id, next(world.numbers)
         self.paused_until = 0.0
         self.transactions: list[Transaction] = []

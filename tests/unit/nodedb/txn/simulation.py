@@ -21,6 +21,7 @@ from nodedb.txn.manager import TransactionManager
 from nodedb.txn.sequences import Sequences
 from tests.fault.simulated_disk import SimulatedDisk
 from tests.lib.memory_engine import MemoryEngine
+from tests.lib.supervision import StrictSupervisor
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
@@ -43,6 +44,7 @@ class SimulatedTimers:
     """A loop's turns and timers; ``wall_us`` and ``monotonic`` advance with ``advance`` only."""
 
     def __init__(self) -> None:
+        self.supervisor = StrictSupervisor()
         self.ready: deque[Callable[[], None]] = deque()
         self.due_timers: list[tuple[float, SimulatedTimer]] = []
         self.seconds = 0.0

@@ -16,6 +16,7 @@ from nodedb.txn.mvcc_gc import (
     TIME_SHARE,
     GarbageCollector,
 )
+from tests.lib.supervision import StrictSupervisor
 
 SECONDS = 60
 DEAR = 50e-6
@@ -31,6 +32,7 @@ class Process:
     hurried_ttl_seconds = REPLICATED_TTL_SECONDS_MIN
 
     def __init__(self, group_count, version_seconds, ttl_seconds=600):
+        self.supervisor = StrictSupervisor()
         self.group = SimpleNamespace(collection_round=0, unseen_timestamp=0, last_timestamp=0)
         self.group.rows = self.group.history = SimpleNamespace(count=lambda: 0)
         self.version_seconds = version_seconds

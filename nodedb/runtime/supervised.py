@@ -1,0 +1,194 @@
+"""Supervised background work: a task runs in rounds, and no error in a round ends the task.
+
+A round is a function or a coroutine. Two rounds of one task never overlap::
+
+    task = SupervisedTask(timers, "sweep", self._sweep, period=2.0, expected=(SqlError,))
+    task.schedule()
+
+A task without a period runs once for each ``schedule``, which a round may call itself. A round that
+raises is run again in either case.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Coroutine, Iterator
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Any, Final
+
+from nodedb.runtime.task_supervisor import FAILING_SECONDS, TaskProgress
+from nodedb.runtime.waiter import Runner, Waiter
+
+if TYPE_CHECKING:
+    from nodedb.runtime.timers import Timer, Timers
+
+_LOGGER: Final = logging.getLogger("nodedb.supervisor")
+RETRY_SECONDS: Final = 1.0
+PATIENCE_SECONDS: Final = 600.0
+Work = Coroutine[Any, Any, None]
+OnEnd = Callable[[BaseException | None], None]
+ErrorTypes = tuple[type[BaseException], ...]
+
+
+def _drive(work: Work, on_end: OnEnd) -> None:
+    Runner(work, on_end).step()
+
+
+class SupervisedTask:
+    """One recurring job of a process."""
+
+    def __init__(
+        self,
+        timers: Timers,
+        name: str,
+        run_round: Callable[[], Work | None],
+        *,
+        period: float | None = None,
+        subject: str = "",
+        expected: ErrorTypes = (),
+        patience_seconds: float = PATIENCE_SECONDS,
+        drive: Callable[[Work, OnEnd], None] = _drive,
+    ) -> None:
+        """Make a task, which does nothing before ``schedule`` or ``run_now``.
+
+        ``name`` is a label of metrics, so what varies, such as "group 3", belongs in ``subject``.
+        An ``expected`` error, such as a change of leader, is no failure, but no progress either.
+        The task is stalled after ``patience_seconds`` without progress. ``drive`` starts a round's
+        coroutine, for a task that needs a fiber or asyncio.
+        """
+        self.period = period
+        """The pause between two rounds."""
+        self.is_in_round = False
+        self.is_stopped = False
+        self._timers = timers
+        self._name = name
+        self._title = f"{name} of {subject}" if subject else name
+        self._run_round = run_round
+        self._expected = expected
+        self._patience_seconds = patience_seconds
+        self._drive = drive
+        self._timer: Timer | None = None
+        self._next_pause: float | None = None
+        self._has_error = False
+        self._progress: TaskProgress | None = None
+
+    def schedule(self, seconds: float | None = None) -> None:
+        """Have a round begin after a pause, by default the period, unless one is scheduled.
+
+        During a round, the pause counts from that round's end.
+        """
+        if self._timer is not None or self._next_pause is not None or self.is_stopped:
+            return
+        pause = (self.period or 0.0) if seconds is None else seconds
+        if self.is_in_round:
+            self._next_pause = pause
+        else:
+            self._timer = self._timers.later(pause, self._on_timer)
+
+    def reschedule(self, seconds: float | None = None) -> None:
+        """Like ``schedule``, but replace a round that is already scheduled."""
+        self._unschedule()
+        self.schedule(seconds)
+
+    def run_now(self) -> None:
+        """Begin a round in this call, unless one is under way."""
+        if self.is_in_round or self.is_stopped:
+            return
+        self._unschedule()
+        self.is_in_round, self._has_error = True, False
+        try:
+            work = self._run_round()
+        except Exception as error:  # noqa: BLE001  reported, and tried again
+            self._end_round(error)
+            return
+        if work is None:
+            self._end_round(None)
+        else:
+            self._watched()
+            self._drive(work, self._end_round)
+
+    def stop(self) -> None:
+        """Begin no further round. The owner interrupts a round that is under way."""
+        self.is_stopped = True
+        self._unschedule()
+        self._unwatch()
+
+    def note_progress(self) -> None:
+        """Tell the supervisor that a long round is getting on."""
+        progress = self._progress
+        if progress is not None and not self._has_error:
+            progress.progressed_at = self._timers.supervisor.now()
+
+    async def sleep(self, seconds: float) -> None:
+        """Pause within a round."""
+        waiter: Waiter[None] = Waiter()
+
+        def wake() -> None:
+            waiter.set_result(None)
+
+        self._timers.later(seconds, wake)
+        await waiter
+
+    @contextmanager
+    def isolated(self) -> Iterator[None]:
+        """Guard a part of a round, such as one database's: its error does not end the round."""
+        try:
+            yield
+        except Exception as error:  # noqa: BLE001  reported, and tried again
+            self._note_error(error)
+
+    def _on_timer(self) -> None:
+        self._timer = None
+        self.run_now()
+
+    def _unschedule(self) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+        self._timer = self._next_pause = None
+
+    def _end_round(self, error: BaseException | None) -> None:
+        pause = self.period if self._next_pause is None else self._next_pause
+        self.is_in_round, self._next_pause = False, None
+        if error is not None:
+            self._note_error(error)
+        if self.is_stopped or not self._has_error:
+            self._unwatch()
+        elif pause is None:
+            pause = RETRY_SECONDS
+        if pause is not None:
+            self.schedule(pause)
+
+    def _note_error(self, error: BaseException) -> None:
+        self._has_error = True
+        supervisor, progress = self._timers.supervisor, self._watched()
+        is_first, progress.reason = not progress.reason, f"{type(error).__name__}: {error}"
+        if isinstance(error, self._expected):
+            if is_first and not self.is_stopped:
+                _LOGGER.info("background task will be tried again: %s: %s", self._title, error)
+            return
+        if progress.failing_since is None:
+            progress.failing_since = supervisor.now()
+        progress.is_failing = supervisor.now() - progress.failing_since >= FAILING_SECONDS
+        supervisor.report(self._name, error, self._title)
+
+    def _watched(self) -> TaskProgress:
+        if self._progress is None:
+            supervisor = self._timers.supervisor
+            self._progress = TaskProgress(self._title, self._patience_seconds, supervisor.now())
+            supervisor.unfinished.add(self._progress)
+        return self._progress
+
+    def _unwatch(self) -> None:
+        if self._progress is not None:
+            self._timers.supervisor.unfinished.discard(self._progress)
+            self._progress = None
+
+
+def run_once(timers: Timers, name: str, work: Work, expected: ErrorTypes = ()) -> None:
+    """Start work that its owner requests again if need be. The supervisor hears of its failure."""
+
+    def on_end(error: BaseException | None) -> None:
+        if error is not None and not isinstance(error, expected):
+            timers.supervisor.report(name, error)
+
+    Runner(work, on_end).step()

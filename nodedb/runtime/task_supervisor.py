@@ -1,0 +1,65 @@
+"""The record of a process's background tasks: which have failed, and which make no progress.
+
+``nodedb.runtime.supervised`` runs the tasks. Each reaches this record through its timers, so a
+simulation can supply a supervisor that fails the run instead of logging.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections import Counter
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+_LOGGER: Final = logging.getLogger("nodedb.supervisor")
+LOG_AGAIN_SECONDS: Final = 60.0
+"""The log repeats one task's error of one type only this often."""
+FAILING_SECONDS: Final = 3.0
+"""A task whose rounds have all failed over this long counts as stalled."""
+
+
+@dataclass(slots=True, eq=False)
+class TaskProgress:
+    """The state of a task that has begun a round, and has completed none since."""
+
+    title: str
+    patience_seconds: float
+    progressed_at: float
+    failing_since: float | None = None
+    is_failing: bool = False
+    reason: str = ""
+
+
+class TaskSupervisor:
+    """Logs and counts failures, and finds the stalled tasks. ``now`` is a monotonic clock."""
+
+    def __init__(self, now: Callable[[], float]) -> None:
+        self.now = now
+        self.failure_counts: Counter[str] = Counter()
+        self.last_failure = ""
+        self.unfinished: set[TaskProgress] = set()
+        self._logged_at: dict[tuple[str, type], float] = {}
+
+    def report(self, name: str, error: BaseException, title: str = "") -> None:
+        """Count an unexpected error under a task's name, and log it under its title."""
+        self.failure_counts[name] += 1
+        self.last_failure = f"{name}: {error}"
+        kind, now = (name, type(error)), self.now()
+        if kind not in self._logged_at or now >= self._logged_at[kind] + LOG_AGAIN_SECONDS:
+            self._logged_at[kind] = now
+            count = self.failure_counts[name]
+            _LOGGER.error(
+                "background task failed (failure %d): %s", count, title or name, exc_info=error
+            )
+
+    def stalled(self) -> dict[str, str]:
+        """Return the reason why each stalled task makes no progress, by title."""
+        now = self.now()
+        return {
+            each.title: each.reason or f"it has waited for {now - each.progressed_at:.0f} s"
+            for each in self.unfinished
+            if each.is_failing or now - each.progressed_at > each.patience_seconds
+        }
