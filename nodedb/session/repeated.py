@@ -77,4 +77,5 @@ class RepeatedStatements:
         return (
             prepared.plan_snapshot is session.node.metadata.catalog
             and prepared.plan_epoch == session.settings.search_path_version
+            and not (prepared.has_older_types and not prepared.name)
         )

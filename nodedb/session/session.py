@@ -393,6 +393,7 @@ class Session:
                 prepared.plan = prepared.columns = None
         elif isinstance(statement, preparing.PARAMETRIZED):
             prepared.parameter_types = preparing.plan_carried(session, prepared)
+        prepared.settle_types()
         if name:
             holdings.grow(session, holdings.statement_bytes(prepared))
         else:

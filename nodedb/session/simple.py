@@ -135,7 +135,9 @@ class SimpleQueries:
             self._remember_normalized(template, kinds, prepared)
         assert prepared.statement is not None
         self._request.statistics_text = template
-        return ParsedSimple(prepared.statement, text, Portal("", prepared, values, ()))
+        portal = Portal("", prepared, values, ())
+        portal.written = text, prepared.parameter_types
+        return ParsedSimple(prepared.statement, text, portal)
 
     def _reads_domains(self, prepared: PreparedStatement) -> bool:
         """Tell whether a literal holds values of a domain, whose errors point to the literal."""

@@ -47,6 +47,7 @@ from nodedb.session.plans.plan_cache import is_dml
 from nodedb.session.variables.client_socket import TCP_OPTIONS
 from nodedb.session.variables.newer_variables import known_everywhere, known_here
 from sql.ast import utility as u
+from sql.binder.enum_literals import EnumLiterals
 from sql.catalog.derived import derived
 from sql.catalog.foreign import ForeignServer
 from sql.catalog.groups import written_in
@@ -228,6 +229,8 @@ def without_texts(state: SessionState | None) -> SessionState | None:
             checksum=checksum_of(each.text, each.parameter_oids),
             shape=each.shape,
             literal_settings=each.literal_settings,
+            settled_oids=each.settled_oids,
+            enum_literals=each.enum_literals,
         )
         for each in state.prepared
     )
@@ -248,6 +251,8 @@ def _prepared_state(prepared: PreparedStatement) -> PreparedState:
         *(prepared.name, prepared.text, oids, prepared.from_sql, prepared.prepared_at),
         shape=shape,
         literal_settings=prepared.literal_settings,
+        settled_oids=prepared.settled_oids,
+        enum_literals=prepared.enum_literals,
     )
 
 
@@ -268,6 +273,9 @@ def _restored(
     prepared.from_sql, prepared.shape = state.is_sql, state.shape
     if state.literal_settings is not None:
         prepared.literal_settings = LiteralSettings(*state.literal_settings)
+    prepared.settled_oids = state.settled_oids
+    if state.enum_literals is not None:
+        prepared.enum_literals = EnumLiterals(*state.enum_literals)
     prepared.prepared_at = state.prepared_at or session.query_start
     prepared.is_unplanned = statement is not None and (
         is_dml(statement) or isinstance(statement, PARAMETRIZED)

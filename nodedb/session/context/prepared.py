@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from nodedb.session.plans.plan_cache import PreparedPlan, ProgramNames
     from sql.ast.query import Query
     from sql.ast.utility import Statement
+    from sql.binder.enum_literals import EnumLiterals
     from sql.binder.procedure import BoundCall
     from sql.catalog.catalog import Catalog
     from sql.catalog.snapshot import CatalogSnapshot
@@ -60,8 +61,10 @@ class PreparedStatement:
         "call",
         "columns",
         "declared_types",
+        "enum_literals",
         "fixed_parameters",
         "from_sql",
+        "has_older_types",
         "is_shared",
         "is_unplanned",
         "length",
@@ -76,6 +79,7 @@ class PreparedStatement:
         "prepared_at",
         "reads_times_once",
         "rules",
+        "settled_oids",
         "shape",
         "statement",
         "text",
@@ -93,6 +97,10 @@ class PreparedStatement:
         self.statement = statement
         self.declared_types = declared_types
         self.parameter_types: tuple[SqlType, ...] = ()
+        self.settled_oids: tuple[int, ...] = ()
+        """The parameters' types once Parse or PREPARE has ended, if the client left any open."""
+        self.has_older_types = False
+        """Whether a new Parse of the text would give its parameters other types."""
         self.plan: PreparedPlan | None = None
         self.call: PlannedCall | None = None
         self.plan_key: object = None
@@ -103,6 +111,7 @@ class PreparedStatement:
         self.reads_times_once = False
         """Whether it keeps what it has read of its literals, although it has no name."""
         self.literal_settings: LiteralSettings | None = None
+        self.enum_literals: EnumLiterals | None = None
         self.columns: tuple[ResultColumn, ...] | None = None
         self.fixed_parameters = False
         self.names: ProgramNames | None = None
@@ -123,6 +132,11 @@ class PreparedStatement:
     def take_types(self, parameter_types: tuple[SqlType, ...]) -> None:
         """Read the parameters as these types from now on."""
         self.parameter_types, self._decoders = parameter_types, None
+
+    def settle_types(self) -> None:
+        """Keep the parameters' types through all later DDL: the client encodes values by them."""
+        if self.parameter_types != self.declared_types:
+            self.settled_oids = tuple([each.oid for each in self.parameter_types])
 
     def carrying(self, query: Statement) -> PreparedStatement:
         """Return the query inside this utility statement, with its parameters and variables."""
@@ -359,6 +373,7 @@ class Portal:
         "snapshot",
         "tag",
         "was_committed",
+        "written",
     )
 
     def __init__(
@@ -386,6 +401,8 @@ class Portal:
         self.finished = False
         """It has run as a whole, its rows handed out in one go."""
         self.is_simple_query = False
+        self.written: tuple[str, tuple[SqlType, ...]] | None = None
+        """If literals became its parameters: the client's text, and the types they were read as."""
         self.is_active = False
         """Its own utility statement runs, or its query computes rows."""
         self.is_cursor = False

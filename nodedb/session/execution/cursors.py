@@ -165,7 +165,7 @@ async def open_bound(session: SessionContext, portal: Portal) -> None:
         text = "" if source.from_sql else source.text + _WITH_KEYS
         query = replace(source.statement, keeps_keys=True)
         keyed = PreparedStatement("", text, query, source.parameter_types)
-        keyed.literal_settings = source.literal_settings
+        keyed.literal_settings, keyed.enum_literals = source.literal_settings, source.enum_literals
         if preparing.plan(session, keyed).bound.row_keys:
             source = keyed
     await _open(session, portal, source, "planned")

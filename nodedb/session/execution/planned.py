@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from nodedb.session.context.prepared import PreparedStatement
 from nodedb.session.execution import (
     admission,
     as_of,
@@ -23,7 +24,7 @@ from sql.planner.physical import DoneExecution
 if TYPE_CHECKING:
     from nodedb.session.context.api import Result
     from nodedb.session.context.context import SessionContext
-    from nodedb.session.context.prepared import ExplainedFilling, Portal, PreparedStatement
+    from nodedb.session.context.prepared import ExplainedFilling, Portal
     from nodedb.session.plans.plan_cache import PreparedPlan
     from sql.binder.bound import BoundExpr
     from sql.functions.context import ExecutionContext
@@ -35,6 +36,9 @@ async def run(session: SessionContext, portal: Portal) -> Result:
     if not portal.finished:
         prepared = portal.prepared
         plan = await enter_statement(session, prepared)
+        if portal.written is not None and portal.written[1] is not plan.bound.parameters:
+            plan = _fitting_literals(session, portal, plan)
+            prepared = portal.prepared
         is_point = (plan.plan.point or plan.plan.route) and not plan.prefers_compiled
         if is_point and session.settings.explain_min_duration_ms < 0:
             try:
@@ -48,13 +52,26 @@ async def run(session: SessionContext, portal: Portal) -> Result:
                 portal.finished = True
                 portal.position = len(result.rows) + 1
                 return result
-            preparing.plan(session, prepared)
+            _fitting_literals(session, portal, preparing.plan(session, prepared))
         context = await open_portal(session, portal, reads="planned", is_whole=True)
-        if portal.is_simple_query and prepared.plan is not None:
-            root = prepared.plan.plan.root
+        if portal.is_simple_query and portal.prepared.plan is not None:
+            root = portal.prepared.plan.plan.root
             if isinstance(root, RuleNode) and root.selected:
                 return await rows.rows_of_rules(session, portal, root, context)
     return await rows.next_rows(session, portal)
+
+
+def _fitting_literals(session: SessionContext, portal: Portal, plan: PreparedPlan) -> PreparedPlan:
+    """Return the plan, unless DDL has changed the types of literals that are already read.
+
+    A simple query may have waited for ALTER COLUMN TYPE. The portal then gets the text as written.
+    """
+    if portal.written is None or portal.written[1] == plan.bound.parameters:
+        return plan
+    text, portal.written, portal.parameters = portal.written[0], None, ()
+    portal.prepared = PreparedStatement("", text, session.node.plans.parse_one(text), ())
+    portal.prepared.fixed_parameters = True
+    return preparing.plan(session, portal.prepared)
 
 
 async def enter_statement(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan:
@@ -96,10 +113,13 @@ async def open_portal(
     if not plan.checked_privileges:
         plan.check_privileges(session.catalog())
     while await admission.lock_relations(session, plan, portal.parameters):
-        if session.portals.get(portal.name) is not portal:
+        if session.portals.get(portal.name) is not portal and not source.name:
             # A simple query: nobody was told of its columns.
             source.plan = source.columns = None
         plan = preparing.plan(session, source)
+        if portal.written is not None:
+            plan = _fitting_literals(session, portal, plan)
+            source = portal.prepared
     context = await admission.new_context(session, portal.parameters, plan, reads=reads)
     suited = preparing.suited_plan(session, plan, context)
     if session.nested is None:

@@ -1,7 +1,9 @@
 """Preparing statements: finding them by name, and planning them, or finding their plans still good.
 
 A plan is good for as long as the key stays that ``plan_key`` gives: catalog, role, search path and
-whatever else changes what a text means.
+whatever else changes what a text means. A new plan keeps the parameters' types that Parse or
+PREPARE found: after a column has become ``float8``, the client still sends the bytes of a
+``bigint``.
 
 Others run while a long statement is planned (``nodedb.runtime.preemption``), and no lock keeps them
 from changing its tables. So those are looked at again afterwards: a plan is returned in an
@@ -16,15 +18,22 @@ from typing import TYPE_CHECKING, Final
 from nodedb.derived.columns.pool import SessionEngine
 from nodedb.derived.index_build import index_visibility
 from nodedb.session.context.api import ResultColumn
-from nodedb.session.context.prepared import LiteralSettings, PlannedCall, Portal, PreparedStatement
+from nodedb.session.context.prepared import (
+    LiteralSettings,
+    PlannedCall,
+    Portal,
+    PreparedStatement,
+    declared_types,
+)
 from nodedb.session.context.statement_tracking import note_planning
 from nodedb.session.execution.older_storages import admit, older_storages, with_storages
 from nodedb.session.execution.result_shape import changed_result_type, has_same_shape, shape_of
 from nodedb.session.plans.plan_cache import TEXT_BYTES_MAX, PlanKey, PreparedPlan, as_dml, is_dml
 from sql.ast import utility as u
 from sql.ast.ddl import CreateTableAs
+from sql.binder.enum_literals import read_enum_literals
 from sql.binder.procedure import bind_call
-from sql.errors import InvalidSqlStatementName
+from sql.errors import InvalidSqlStatementName, SqlError
 from sql.executor.columnar import ENGINE
 from sql.functions.long_calls import self_contained
 from sql.planner import plan_statement
@@ -32,6 +41,8 @@ from sql.types.catalog import VOID
 from sql.types.io import FormatContext
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from nodedb.session.context.context import SessionContext
     from sql.access.session_catalog import SessionCatalog
     from sql.catalog.snapshot import CatalogSnapshot
@@ -43,6 +54,8 @@ PARAMETRIZED: Final = (u.CallProcedure, u.DeclareCursor, u.Explain)
 """Utility statements whose query may have parameters."""
 PAUSED_ATTEMPTS_MAX: Final = 3
 """After its tables were changed so often under it, a statement is planned while others wait."""
+_ANALYSIS_ERRORS: Final = ("0A", "22", "42")
+"""The classes of errors that other types of parameters may avoid."""
 
 
 def plan_key(session: SessionContext) -> tuple[object, ...] | None:
@@ -138,7 +151,6 @@ def _plan_anew(
     session: SessionContext, prepared: PreparedStatement
 ) -> tuple[PreparedPlan, PlanKey | None, CatalogSnapshot]:
     """Return a plan that fits its tables as they are, and the key and catalog it was made for."""
-    assert prepared.statement is not None
     attempts_left = 0 if prepared.is_shared else PAUSED_ATTEMPTS_MAX
     rules = session.settings.rules
     if prepared.rules is None:
@@ -147,11 +159,12 @@ def _plan_anew(
     text = prepared.text if prepared.rules == rules else ""
     while True:
         snapshot, key = session.catalog().all_databases, _cache_key(session)
-        made = session.node.plans.plan(
-            as_dml(prepared.statement),
-            text,
-            prepared.declared_types,
-            _readable_catalog(session),
+        catalog, statement = _readable_catalog(session), with_present_labels(session, prepared)
+        make = partial(
+            session.node.plans.plan,
+            as_dml(statement),
+            text if statement is prepared.statement else "",
+            catalog=catalog,
             plan_key=key,
             fixed_parameters=prepared.fixed_parameters,
             rules=rules,
@@ -159,11 +172,45 @@ def _plan_anew(
             names=prepared.names,
             may_pause=attempts_left > 0,
         )
+        made = _with_settled_types(prepared, catalog, make)
+        if prepared.name and not prepared.enum_literals and (places := made.enum_places(catalog)):
+            prepared.enum_literals = read_enum_literals(
+                statement, places, made.bound.relations, catalog, session.settings.search_path
+            )
         if prepared.name or prepared.reads_times_once or prepared.literal_settings:
             made = _with_own_times(session, prepared, made, may_pause=attempts_left > 0)
         if not attempts_left or made.is_good_in(session.catalog().all_databases, snapshot):
             return made, _if_committed(key), snapshot
         attempts_left -= 1
+
+
+def with_present_labels(session: SessionContext, prepared: PreparedStatement) -> u.Statement:
+    """Return a statement's tree, with the names that its enum values have now."""
+    assert prepared.statement is not None
+    literals = prepared.enum_literals
+    if literals is not None and literals.hold_in(session.catalog(), session.settings.search_path):
+        return literals.written_into(prepared.statement, session.catalog())
+    prepared.enum_literals = None
+    return prepared.statement
+
+
+def _with_settled_types(
+    prepared: PreparedStatement,
+    catalog: SessionCatalog,
+    make: Callable[[tuple[SqlType | None, ...]], PreparedPlan],
+) -> PreparedPlan:
+    """Plan for the parameters' settled types. Mostly the plan that a new Parse shares has them."""
+    settled = prepared.settled_oids
+    try:
+        made = make(prepared.declared_types)
+    except SqlError as error:
+        if not (settled and error.sqlstate.startswith(_ANALYSIS_ERRORS)):
+            raise
+    else:
+        if not settled or settled == tuple([each.oid for each in made.bound.parameters]):
+            return made
+    prepared.has_older_types = True
+    return make(declared_types(catalog, settled))
 
 
 def _with_own_times(
@@ -236,12 +283,14 @@ def plan_restored(session: SessionContext, prepared: PreparedStatement) -> None:
     """Plan a statement that came from another node; raises what planning it raises."""
     statement = prepared.statement
     if isinstance(statement, PARAMETRIZED):
-        prepared.parameter_types = plan_carried(session, prepared)
+        settled = declared_types(session.catalog(), prepared.settled_oids)
+        prepared.parameter_types = tuple(filter(None, settled)) or plan_carried(session, prepared)
     else:
         plan_by_itself(session, prepared)
         if prepared.shape and prepared.shape != shape_of(prepared.columns or ()):
             prepared.plan = prepared.columns = None
             raise changed_result_type()
+    prepared.settle_types()
     prepared.is_unplanned = False
 
 

@@ -126,6 +126,10 @@ class PreparedState(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """A checksum of the columns that the client expects, 0 if that is not known."""
     literal_settings: tuple[str, str, str, int, tuple[str, ...]] | None = None
     """The fields of ``nodedb.session.context.prepared.LiteralSettings``."""
+    settled_oids: tuple[int, ...] = ()
+    """The types by which the client encodes the parameters, if it has not declared them all."""
+    enum_literals: tuple[tuple[tuple[int, int, str], ...], tuple[int, ...], int] | None = None
+    """The fields of ``sql.binder.enum_literals.EnumLiterals``."""
 
 
 class SequenceState(msgspec.Struct, frozen=True, gc=False, array_like=True):

@@ -48,6 +48,7 @@ from sql.binder import bind_statement, column_privileges
 from sql.binder.bound import WithPlan
 from sql.binder.by_rules import follow_rules
 from sql.binder.column_use import reads_only_public_columns
+from sql.binder.enum_literals import enum_places
 from sql.binder.time_literals import has_unread_times, read_times
 from sql.binder.user_routines import check_execute
 from sql.catalog.descriptor import Sequence as SequenceDescriptor
@@ -74,6 +75,7 @@ if TYPE_CHECKING:
     from sql.parser.rules import Rules
     from sql.planner.physical import PointPlan
     from sql.planner.whole.plan import WholePlan
+    from sql.span import Span
     from sql.types.base import SqlType
     from sql.types.io import FormatContext
 
@@ -116,6 +118,7 @@ class PreparedPlan:
     __slots__ = (
         "_bounding",
         "_checks_by_routines",
+        "_enum_places",
         "_has_unread_times",
         "_may_be_gateway",
         "_reads_rows_and_catalog",
@@ -159,6 +162,7 @@ class PreparedPlan:
         self._site: ExecutionSite | None = None
         self._reads_rows_and_catalog: bool | None = None
         self._may_be_gateway: bool | None = None
+        self._enum_places: dict[Span, SqlType] | None = None
         self._has_unread_times: bool | None = None
         self._checks_by_routines: bool | None = None
         self._snapshot_tables: tuple[Table, ...] | Literal["unknown"] | None = "unknown"
@@ -203,6 +207,12 @@ class PreparedPlan:
         taken.columns, taken._site = self.columns, self._site
         taken._reads_rows_and_catalog = self._reads_rows_and_catalog
         return taken
+
+    def enum_places(self, catalog: SessionCatalog) -> dict[Span, SqlType]:
+        """Return the places and types of its literals that have labels of enums."""
+        if self._enum_places is None:
+            self._enum_places = enum_places(self.bound, catalog)
+        return self._enum_places
 
     def has_unread_times(self, catalog: SessionCatalog) -> bool:
         """Tell whether each execution reads literals of dates or times by the settings."""

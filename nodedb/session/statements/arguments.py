@@ -37,7 +37,7 @@ async def filled_in(session: SessionContext, statement: u.ExecutePrepared) -> Qu
     Raises 26000, and WrongObjectType (42809) if it is no query.
     """
     prepared = preparing.find(session, statement.name)
-    query = prepared.statement
+    query = prepared.statement and preparing.with_present_labels(session, prepared)
     if not isinstance(query, (Select, SetOperation, Values)):
         raise WrongObjectType("prepared statement is not a SELECT")
     values = await evaluate_arguments(session, prepared, statement)

@@ -320,6 +320,7 @@ async def _prepare(session: SessionContext, statement: u.PrepareStatement) -> Re
         if session.settings.is_snapshot:
             await admission.new_context(session, (), None)
             session.block.has_snapshot = True
+    prepared.settle_types()
     prepared.text = session.query_text
     prepared.length = statement.span.end - statement.span.start
     holdings.grow(session, holdings.statement_bytes(prepared))

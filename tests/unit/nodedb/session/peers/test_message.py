@@ -17,7 +17,7 @@ STATE = f.SessionState(
 STATE_HEX = (
     "9895"
     "81a161a131" "81a162a132" "81a163a133" "9193a164c0a134" "91a3652e66"
-    "9198a170a853454c454354203192" "1700" "c2050000c0"
+    "919aa170a853454c454354203192" "1700" "c2050000c090c0"
     "91a4676f6e65" "91a76368616e6e656c" "9281cd400007cd4000c0" "c0c0"
 )  # fmt: skip
 GOLDEN: list[tuple[int, f.Header | None, bytes, str]] = [
@@ -90,7 +90,7 @@ def test_frames_from_before_homes_are_understood() -> None:
         ("520000000693a26e6fc2c2", f.RefusalHeader("no")),
     ):
         assert f.decode_frame(bytes.fromhex(golden))[1] == header
-    state = STATE_HEX.replace("9198a170", "9196a170").replace("c2050000c0", "c20500")
+    state = STATE_HEX.replace("919aa170", "9196a170").replace("c2050000c090c0", "c20500")
     state = "95" + state[2:-6]  # Without the roles, and what follows them.
     before = bytes.fromhex(f"97cd03e80a05ab3139322e302e322e313a377b{state}a0")
     assert f.decode_prime(before) == f.Prime(1000, 10, 5, "192.0.2.1:7", 123, STATE)
@@ -116,7 +116,7 @@ def test_golden_bytes_of_a_request() -> None:
     assert f.decode_prime(payload) == prime
     # The release before has no ``server_address``.
     # Nor has it ``literal_settings``.
-    state_hex = STATE_HEX.replace("9198a170", "9197a170").replace("c2050000c0", "c2050000")
+    state_hex = STATE_HEX.replace("919aa170", "9197a170").replace("c2050000c090c0", "c2050000")
     before = bytes.fromhex(f"96cd03e80a05ab3139322e302e322e313a377b{state_hex}")
     assert f.decode_prime(before) == prime
 
