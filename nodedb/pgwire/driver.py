@@ -22,6 +22,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, cast
 
 from cluster.transport.accepting import Acceptor
+from nodedb.pgwire.client_hello import read_hello
 from nodedb.pgwire.client_socket import ClientSocket
 from nodedb.pgwire.closing import Closing
 from nodedb.pgwire.config import PgWireSettings
@@ -490,9 +491,10 @@ class _ClientProtocol(asyncio.Protocol):
         assert offer is not None
         peer = self._transport.get_extra_info("peername") or ("", 0)
         transport = None
-        # This runs when start_tls has put its layer in, and before it reads on.
-        self._loop.call_soon(replay, self._transport, hello)
         try:
+            hello = await read_hello(self._transport, hello)
+            # This runs when start_tls has put its layer in, and before it reads on.
+            self._loop.call_soon(replay, self._transport, hello)
             transport = await self._loop.start_tls(
                 self._transport, self, offer.context, server_side=True
             )

@@ -59,10 +59,9 @@ def test_a_login_is_bound_to_the_channel_and_tls_does_not_nest(with_server):
     with_server(client)
 
 
-@pytest.mark.parametrize("protocols", [(), ("http/1.1",)])
-def test_a_client_of_another_protocol_hears_nothing(with_server, protocols):
+def test_a_client_that_names_no_protocol_hears_nothing(with_server):
     async def client(server):
-        reader, writer = await connect(server, *protocols)
+        reader, writer = await connect(server)
         with contextlib.closing(writer):
             assert await reader.read() == b""
         assert server.login_failures.counts["tls"] == 1
@@ -79,5 +78,34 @@ def test_a_handshake_that_cannot_succeed_ends_the_connection(with_server, has_tl
             writer.write(b"\x16\x03\x01\x00\x08no hello")
             assert (await reader.read())[:1] in (b"", b"\x15"), "at most an alert of TLS"
         assert not server.factory.opened
+
+    with_server(client)
+
+
+@pytest.mark.parametrize("is_direct", [False, True])
+@pytest.mark.parametrize("record_bytes", [3, 16384])
+@pytest.mark.parametrize("protocols", [["h2", "postgresq"], ["h2", "postgresql"], []])
+def test_only_foreign_names_get_an_alert(with_server, is_direct, record_bytes, protocols):
+    context, sent = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), ssl.MemoryBIO()
+    context.set_alpn_protocols(protocols)
+    with pytest.raises(ssl.SSLWantReadError):
+        context.wrap_bio(ssl.MemoryBIO(), sent, server_hostname="postgresql").do_handshake()
+    header, hello = sent.read(5), sent.read()
+
+    async def client(server):
+        reader, writer = await asyncio.open_connection("127.0.0.1", server.port)
+        with contextlib.closing(writer):
+            if not is_direct:
+                writer.write(SSL_REQUEST)
+                assert await reader.readexactly(1) == b"S"
+            for start in range(0, len(hello), record_bytes):
+                piece = hello[start : start + record_bytes]
+                writer.write(header[:3] + len(piece).to_bytes(2))
+                await asyncio.sleep(0)
+                writer.write(piece)
+            if "postgresq" in protocols:
+                assert await reader.read() == bytes([21, 3, 3, 0, 2, 2, 120])
+            else:
+                assert await reader.readexactly(1) == header[:1], "the server's hello"
 
     with_server(client)
