@@ -15,6 +15,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from cluster.membership.address import MalformedAddress, parse_advertised
+from cluster.membership.advice import KEEP_THE_STORE
 from cluster.membership.message import (
     STATE_CODES,
     JoinResponse,
@@ -102,7 +103,7 @@ def decide(request: JoinRequest, data: ClusterData, view: LeaderView) -> Verdict
     if request.cluster_id and request.cluster_id != data.cluster_id:
         return Refuse(
             f"the store belongs to cluster {request.cluster_id}, not to {data.cluster_id}: "
-            "start the node with an empty store to join this cluster"
+            f"correct --join. {KEEP_THE_STORE}"
         )
     fault = _fault_of_request(request, max(WIRE_VERSION_MIN, data.cluster_version))
     if fault:
@@ -228,13 +229,13 @@ def _refusal_of_node(request: JoinRequest, data: ClusterData) -> Refuse | None:
     """Refuse ids and stores of nodes that are gone: they may have voted, and have forgotten it."""
     if request.node_id in data.removed:
         return Refuse(
-            f"node_id {request.node_id} was removed from the cluster; start the node with an empty "
-            "store and a new id"
+            f"node_id {request.node_id} was removed from the cluster; move its store aside, and "
+            "start the node with a new id"
         )
     if request.store_id in data.removed.values():
         return Refuse(
             f"store {request.store_id} is that of a node that was removed from the cluster; "
-            "start the node with an empty store"
+            "move it aside, and start the node again"
         )
     return None
 

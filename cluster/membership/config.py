@@ -12,8 +12,10 @@ _DELAY_SECONDS_MIN: Final = 0.001
 
 @dataclasses.dataclass(frozen=True, slots=True, kw_only=True)
 class StartSettings:
-    """How long and how often a new node asks. Times are seconds."""
+    """Which cluster a new node looks for, how long and how often. Times are seconds."""
 
+    pinned_cluster_id: str = ""
+    """If set, an empty store joins only this cluster, and neither bootstraps nor votes."""
     attempts_max: int = 8
     """Attempts before the back-off stays at its cap (NODEDB_JOIN_RETRY_MAX_ATTEMPTS)."""
     back_off_seconds_max: float = 32.0

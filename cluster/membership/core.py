@@ -31,9 +31,8 @@ first member of the cluster that it has been alone in, which needs no votes, for
 already; the seeds are asked so that a wrong ``--join`` is refused before anything is changed. It
 presents itself as a member from the beginning, and the others join it.
 
-What it costs: if most of the seeds were never started, and those that were cannot be reached, a
-smallest seed with a lost disk bootstraps a second cluster. The two refuse each other when they
-meet.
+Votes cannot tell new disks from lost ones: if most seeds are empty and the others are down, they
+bootstrap a second cluster. ``StartSettings.pinned_cluster_id`` prevents that (docs/adr/0140).
 
 The driver (``driver``) carries out ``effects``, reports results, wakes the core at ``due_at``, and
 stops at a ``decision``. Reasons: docs/adr/0018.
@@ -46,6 +45,7 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 import msgspec
 
 from cluster.membership.address import sort_key
+from cluster.membership.advice import HOW_TO_UNPIN, KEEP_THE_STORE
 from cluster.membership.alone import own_rows_sentence
 from cluster.membership.catalog import (
     Identity,
@@ -186,7 +186,7 @@ class StartCore:
         """When to call ``on_timer``; None while answers are outstanding."""
         self.decision: Decision | None = None
         identity = saved.identity
-        self._request = request
+        self._request = msgspec.structs.replace(request, cluster_id=settings.pinned_cluster_id)
         if identity is not None:
             self._request = msgspec.structs.replace(
                 request, cluster_id=identity.cluster_id, node_id=identity.node_id
@@ -235,6 +235,7 @@ class StartCore:
 
         ``is_static``: no name service may add to it.
         """
+        may_bootstrap = may_bootstrap and not self._settings.pinned_cluster_id
         self._seeds = tuple(seeds)
         self._seeds_are_static = is_static
         self._seeds_may_bootstrap = may_bootstrap
@@ -278,7 +279,7 @@ class StartCore:
         if reply.store_id == self._local.store_id:
             if reply.address != self._local.address:
                 self.decision = GiveUp(
-                    (f"{seed} runs on a copy of this store: give one of the two an empty one",)
+                    (f"{seed} runs on a copy of this store: stop one of the two. {KEEP_THE_STORE}",)
                 )
                 return
             # The seed is another name of this node.
@@ -386,9 +387,8 @@ class StartCore:
 
     def _is_torn(self) -> bool:
         """Tell whether members of several clusters are known, this node's own counted."""
-        own = self._saved.identity
         clusters = {each.cluster_id for each in self._known.values() if each.store == "member"}
-        return len(clusters if own is None else clusters | {own.cluster_id}) > 1
+        return len((clusters | {self._request.cluster_id}) - {""}) > 1
 
     def _member_addresses(self) -> list[str]:
         """Return whom to ask, ascending: members as the seed that named them, or as advertised."""
@@ -446,9 +446,9 @@ class StartCore:
         return f"not leader; {leader} was asked already or {REDIRECTS_MAX} redirects were followed"
 
     def _fault_of(self, response: JoinResponse) -> str:
-        own = self._saved.identity
-        if own is not None and response.cluster_id != own.cluster_id:
-            return f"it took this node into cluster {response.cluster_id}, not {own.cluster_id}"
+        own = self._request.cluster_id
+        if own and response.cluster_id != own:
+            return f"it took this node into cluster {response.cluster_id}, not {own}"
         return fault_of_response(response)
 
     def _attempt_failed(self, now: float) -> None:
@@ -475,6 +475,11 @@ class StartCore:
             return self._own_rows_sentence(self._alone)
         if self._clusters_named:
             return f"could not join cluster {min(self._clusters_named)}"
+        if pinned := self._settings.pinned_cluster_id:
+            return (
+                f"this node is pinned to cluster {pinned}, and no member of it has answered: "
+                f"start the nodes that still have their stores. {HOW_TO_UNPIN}"
+            )
         if not self._seeds:
             return "no seed address is known"
         if not self._greeter.is_own_vote:
@@ -498,7 +503,7 @@ class StartCore:
             return "not asked yet"
         if greeting.store == "member":
             return f"node {greeting.node_id} of cluster {greeting.cluster_id}"
-        waits = greeting.bootstrapper or "more seeds"
+        waits = greeting.bootstrapper or "more seeds, or for the cluster that it is pinned to"
         return f"empty store, waiting for {waits}"
 
     def _own_rows_sentence(self, alone: Identity) -> str:
@@ -515,6 +520,11 @@ class StartCore:
         if own is not None:
             return (
                 f"this store belongs to cluster {own.cluster_id}, but seeds are members of another "
-                f"one ({named}): give --join of its own cluster, or start with an empty store"
+                f"one ({named}): give --join of its own cluster. {KEEP_THE_STORE}"
+            )
+        if pinned := self._settings.pinned_cluster_id:
+            return (
+                f"this node is pinned to cluster {pinned}, but seeds are members of another one "
+                f"({named}): correct --join or the pin"
             )
         return f"the seeds belong to different clusters ({named}): correct --join"

@@ -17,6 +17,7 @@ import re
 from collections import deque
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
 
+from cluster.membership.advice import KEEP_THE_STORE
 from cluster.membership.message import Greet, Greeting, GreetReply
 
 if TYPE_CHECKING:
@@ -184,7 +185,7 @@ class Announcement:
 
     @property
     def foreign_sentence(self) -> str:
-        """Say that this store is stale: most seeds are members of one other cluster.
+        """Say that most seeds are members of one other cluster.
 
         "" while that is not so. A node that learns it stops: its cluster has been bootstrapped anew
         without it, or it was given the wrong seeds. With half of the seeds or less it might be they
@@ -196,6 +197,6 @@ class Announcement:
         named = ", ".join(sorted(self._strangers))
         return (
             f"this store belongs to cluster {self._cluster_id}, but the seeds {named} are members "
-            f"of cluster {clusters.pop()}: give --join of its own cluster, or start with an empty "
-            "store"
+            f"of cluster {clusters.pop()}: either --join is wrong, or they have lost their stores "
+            f"and created a new cluster, which clients should not use. {KEEP_THE_STORE}"
         )

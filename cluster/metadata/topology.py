@@ -48,7 +48,7 @@ def join(data: ClusterData, command: NodeJoin, index: int) -> Outcome:
     if node_id in data.removed:
         return CommandRefused(
             f"node_id {node_id} was removed from the cluster; "
-            "start the node with an empty store and another node_id",
+            "move its store aside, and start the node with another node_id",
             "conflict",
         )
     taken = _taken_addresses(data, command)

@@ -14,6 +14,7 @@ import gc
 import importlib
 import logging
 import os
+import signal
 import sys
 from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import replace
@@ -132,6 +133,8 @@ def _start(arguments: argparse.Namespace, given: Sequence[str], *, has_http: boo
     log.set_up(config.log_format, is_verbose=config.debug, process=number)
     if slot is not None:
         return _run_process(config, read_config, slot)
+    if config.idle_when_decommissioned and has_departed(config.store):
+        return _idle(config)
     run = partial(_run_node, config, read_config, given)
     return _run_under_compose(config, run) if config.container == "compose" else run()
 
@@ -141,12 +144,26 @@ def _run_under_compose(config: NodeConfig, run: Callable[[], int]) -> int:
     status = 0 if has_departed(config.store) else run()
     if not has_departed(config.store):
         return status or _STOPPED_UNDER_COMPOSE
+    _log_departure(config)
+    return 0
+
+
+def _idle(config: NodeConfig) -> int:
+    """Wait to be stopped, because ``restart: unless-stopped`` would undo an exit."""
+    with contextlib.suppress(KeyboardInterrupt):
+        signal.signal(signal.SIGTERM, signal.default_int_handler)
+        _log_departure(config)
+        while True:
+            signal.pause()
+    return 0
+
+
+def _log_departure(config: NodeConfig) -> None:
     logging.getLogger("nodedb").info(
-        "this node was decommissioned and stays down; to use its service again, delete %s and "
+        "this node was decommissioned and stays down; to use its service again, move %s aside and "
         "give it a new node id",
         config.store,
     )
-    return 0
 
 
 def _run_node(

@@ -106,11 +106,13 @@ def _look_at(
         if ready.get("node_id") != node.node_id:
             raise NotAnswered(f"another node answers at {address}")
         began_us = clock.wall_us()
-        samples = _samples(str(get(address, "/metrics")[1].get("error", "")))
+        status, body = get(address, "/metrics")
         ended_us = clock.wall_us()
     except NotAnswered as error:
         # Its HTTP port may only be closed to us: the cluster's word counts.
         return replace(node, answers=False if node.liveness == "suspect" else None), [], str(error)
+    text = str(body.get("error", ""))
+    samples, why_not = (_samples(text), "") if status == _OK else ({}, text)
     figures = _figures(samples)
     if times := samples.get("nodedb_time_seconds"):
         figures["clock_offset_ms"] = times[0].value * 1000 - (began_us + ended_us) / 2000
@@ -127,7 +129,8 @@ def _look_at(
         for each in samples.get("nodedb_alert", ())
         if each.value
     ]
-    return replace(node, answers=True, ready=not reasons, reasons=reasons, **figures), alerts, ""
+    node = replace(node, answers=True, ready=not reasons, reasons=reasons, **figures)
+    return node, alerts, why_not
 
 
 def _samples(text: str) -> dict[str, list[Sample]]:

@@ -1,6 +1,6 @@
 """Validates the settings of a node that is to be a cluster member (``--join``).
 
-None of this is looked at without ``--join``: a standalone node takes no notice of cluster settings,
+Without ``--join`` only the pin counts: a standalone node takes no notice of other cluster settings,
 and its log says so of those that it was given. Every fault is a sentence that names the flag; all
 are reported together. Files are read here once, so that a missing or unfit one stops the command
 and not, later, the node.
@@ -9,6 +9,7 @@ and not, later, the node.
 from __future__ import annotations
 
 import os
+import re
 from typing import TYPE_CHECKING, Final
 
 from cluster.membership.address import MalformedAddress, is_loopback, parse_advertised
@@ -40,6 +41,29 @@ def cluster_faults(config: NodeConfig) -> list[str]:
         *_token_faults(config),
         *config.start_settings.faults(),
     ]
+
+
+def pinned_cluster_id(config: NodeConfig) -> str:
+    """Return the id that the node is pinned to, or "". Raises ValueError if the pin is unusable."""
+    path, pins = config.cluster_id_file, {"--cluster-id": config.cluster_id or ""}
+    if path is not None:
+        flag = f"--cluster-id-file {path}"
+        if path.resolve().is_relative_to(config.store.resolve()):
+            raise ValueError(f"{flag}: it would be lost with the store; put it on another volume")
+        try:
+            pins[flag] = _read(path).decode("ascii", "replace").strip()
+        except FileNotFoundError:
+            if not path.parent.is_dir():
+                raise ValueError(f"{flag}: its directory does not exist") from None
+        except OSError as error:
+            raise ValueError(f"{flag}: {error.strerror}") from error
+    for flag, pin in pins.items():
+        if pin and not re.fullmatch("[0-9a-f]{16}", pin):
+            raise ValueError(f"{flag}: expected 16 hexadecimal digits, as SHOW CLUSTER has them")
+    named = set(pins.values()) - {""}
+    if len(named) > 1:
+        raise ValueError(f"{' and '.join(pins)} name different clusters")
+    return next(iter(named), "")
 
 
 def idle_flags(config: NodeConfig) -> list[str]:

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from cluster.membership.address import MalformedAddress, parse_advertised
-from nodedb.runtime.config.cluster_checks import cluster_faults
+from nodedb.runtime.config.cluster_checks import cluster_faults, pinned_cluster_id
 from nodedb.runtime.config.hba import rule_faults
 from nodedb.runtime.config.node_config import PROCESSES_MAX, Address, NodeConfig, field_names
 
@@ -200,6 +200,10 @@ def _check(config: NodeConfig) -> list[str]:
     if config.wal_segment_bytes < 1 << 20:
         faults.append("wal_segment_bytes must be at least 1 MiB")
     faults.extend(f"--set {item}: expected name=value" for item in config.set if "=" not in item)
+    try:
+        pinned_cluster_id(config)
+    except ValueError as error:
+        faults.append(str(error))
     if config.is_clustered:
         faults.extend(cluster_faults(config))
     return faults

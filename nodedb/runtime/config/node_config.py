@@ -78,6 +78,16 @@ class NodeConfig:
         "seeds: `HOST:PORT` or `srv:NAME`, separated by commas; the node is a member of their "
         "cluster. Without it the node is standalone",
     )
+    cluster_id: str | None = _setting(
+        None,
+        "pins the node to this cluster: an empty store only joins it and never creates one, and "
+        "a store of another cluster is refused",
+    )
+    cluster_id_file: Path | None = _setting(
+        None,
+        "file outside the store's volume that pins the node likewise; if it is missing, the node "
+        "writes its cluster's id there. Nodes may share it",
+    )
     join_token_file: Path | None = _setting(
         None, "file with a one-time token (`nodedb token create`), for clusters that require one"
     )
@@ -224,6 +234,16 @@ class NodeConfig:
         "token that lets callers from elsewhere drain, ask `/cluster/*` and make tokens; better "
         "given as `NODEDB_HTTP_ADMIN_TOKEN` or in the file, since flags are seen by all users "
         "of the machine",
+    )
+    http_metrics_token: str | None = _setting(
+        None,
+        "closes `/metrics` to all but administrators and callers with this bearer token, which "
+        "allows nothing else; better given in the environment or the file",
+    )
+    idle_when_decommissioned: bool = _setting(
+        False,
+        "started on a decommissioned store, wait for SIGTERM and do nothing; for restart "
+        "policies that restart after every exit",
     )
     container: str | None = _setting(
         None,

@@ -34,7 +34,7 @@ def shown_settings(config: NodeConfig) -> Iterator[ShownSetting]:
 def _text(name: str, value: object) -> str | None:
     if value is None:
         return None
-    if name == "http_admin_token" or (name == "otlp_endpoint" and set("@?") & set(str(value))):
+    if name.endswith("_token") or (name == "otlp_endpoint" and set("@?") & set(str(value))):
         return HIDDEN
     if isinstance(value, Path):
         return str(value.absolute())

@@ -7,6 +7,7 @@ round the browser's rules (DNS rebinding); an IP address or localhost cannot.
 
 from __future__ import annotations
 
+import hmac
 import ipaddress
 from typing import TYPE_CHECKING, Final
 
@@ -68,3 +69,15 @@ def is_own_page(host: str, headers: Mapping[str, str]) -> bool:
 def is_visit(method: str, headers: Mapping[str, str]) -> bool:
     """Tell whether a user follows a link: the page that has it does not see the answer."""
     return method == "GET" and headers.get("Sec-Fetch-Mode") == "navigate"
+
+
+def shows_token(authorization: str, token: str) -> bool:
+    """Tell whether an Authorization header has this bearer token."""
+    scheme, _, given = authorization.partition(" ")
+    shown = given.strip().encode(errors="surrogateescape")
+    return scheme.lower() == "bearer" and hmac.compare_digest(shown, token.encode())
+
+
+def may_scrape(headers: Mapping[str, str], metrics_token: str) -> bool:
+    """Tell whether a request may read ``/metrics`` without being an administrator's."""
+    return not metrics_token or shows_token(headers.get("Authorization", ""), metrics_token)

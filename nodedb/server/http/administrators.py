@@ -75,8 +75,7 @@ class Administrators:
         token = self._services.admin_token()
         match scheme.lower():
             case "bearer" if token:
-                is_right = hmac.compare_digest(given.encode(), token.encode())
-                return "" if is_right else _NOT_IT
+                return "" if access.shows_token(authorization, token) else _NOT_IT
             case "proof" if token:
                 challenge, _, proof = given.partition(":")
                 expected = proofs.token_proof(token, await _proven(request, challenge))

@@ -217,7 +217,11 @@ class HttpPort:
         return web.json_response(body | {"phase": body["status"], "status": "draining"})
 
     async def _metrics(self, request: web.Request) -> web.Response:
-        del request
+        if not access.may_scrape(request.headers, self._services.metrics_token):
+            refusal = await self._administrators.refuse(request)
+            if refusal is not None:
+                reason = f"give the bearer token of http_metrics_token; else {refusal['error']}"
+                return web.json_response(refusal | {"error": reason}, status=403)
         return web.Response(
             body=self._services.metrics.render(), content_type="text/plain", charset="utf-8"
         )

@@ -110,6 +110,8 @@ class HttpServices:
     store: str = ""
     admin_socket: str = ""
     trusts_this_machine: bool = False
+    metrics_token: str = ""
+    """The setting ``http_metrics_token``; without one, ``/metrics`` is open."""
     admin_token: Callable[[], str] = _nothing
     logins: Logins | None = None
     issue_token: IssueToken | None = None

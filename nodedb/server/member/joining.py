@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import logging
 import secrets
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -20,6 +21,7 @@ from cluster.transport.config import (
 )
 from cluster.transport.driver import TcpTransport
 from nodedb.runtime.certificates import read_secret
+from nodedb.runtime.config.cluster_checks import pinned_cluster_id
 from nodedb.runtime.config.node_config import Address
 from nodedb.server.member.first_groups import first_groups
 from nodedb.storage.membership_file import MembershipFile
@@ -165,6 +167,9 @@ class Entrance:
             wire_version_min=WIRE_VERSION_MIN,
             machine_id=config.machine_id,
         )
+        pinned = pinned_cluster_id(config)
+        if pinned and not self._store.manifest.cluster_id:
+            _LOGGER.warning("the store is empty; this node waits to join cluster %s", pinned)
         self.driver = MembershipDriver(
             transport=self.transport,
             catalog=self.file,
@@ -174,7 +179,7 @@ class Entrance:
             new_cluster_id=secrets.token_hex(8),
             group_ids=self.group_ids,
             clock=self._now,
-            settings=config.start_settings,
+            settings=dataclasses.replace(config.start_settings, pinned_cluster_id=pinned),
             on_phase=self._on_phase,
             alone=self.alone,
             wall_ms=self._wall_ms,

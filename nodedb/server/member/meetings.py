@@ -253,7 +253,7 @@ class Meetings:
             self._is_over = True
             self._refuse(
                 f'the store in "{self._memory.path}" {fault.reason}: stop one of the two, '
-                "or give this one an empty store"
+                "or move this store aside and join as a new node"
             )
         elif fault.kind == "diverged":
             self.end_run(Amnesia(fault.reason, "state"))

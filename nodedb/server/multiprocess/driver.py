@@ -75,7 +75,9 @@ class NodeSupervisor:
         self._shared_counts_fd = make_shared_counts(self._numbers[-1] + 1)
         self._shared_counts = ConnectionCounts(self._shared_counts_fd)
         self._switchboard = Switchboard(self._shared_counts)
-        self._front = HttpFront(self._process_table, self._switchboard, self._pids)
+        self._front = HttpFront(
+            self._process_table, self._switchboard, self._pids, config.http_metrics_token or ""
+        )
         self._sql = SocketAcceptor(self._take_sql)
         self._changed = asyncio.Event()
         self._closers = contextlib.ExitStack()

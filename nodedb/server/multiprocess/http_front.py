@@ -14,7 +14,7 @@ import socket
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
-from nodedb.server.http.access import is_own_page, is_visit
+from nodedb.server.http.access import is_own_page, is_visit, may_scrape
 from nodedb.server.http.connections import CONNECTIONS_MAX, ClientTimeouts
 from nodedb.server.http.health import HealthAnswer, live
 from nodedb.server.http.phases import PHASES
@@ -46,7 +46,9 @@ class HttpFront:
         process_table: ProcessTable,
         switchboard: Switchboard,
         pids: Callable[[], dict[int, int]],
+        metrics_token: str,
     ) -> None:
+        self._metrics_token = metrics_token
         self._process_table = process_table
         self._switchboard = switchboard
         self._pids = pids
@@ -116,6 +118,9 @@ class HttpFront:
         fields = (line.partition(":") for line in lines)
         headers = {name.title(): value.strip() for name, _, value in fields}
         may_read = is_own_page(headers.get("Host", ""), headers) or is_visit(method, headers)
+        if path == "/metrics":
+            # Only a process can recognize an administrator, and it answers with its own metrics.
+            may_read = may_read and may_scrape(headers, self._metrics_token)
         if path in _SUMMED_UP and method in ("GET", "HEAD") and may_read:
             return await self._sum_up(path, query)
         is_probe = path in ("/healthz", "/health/live")

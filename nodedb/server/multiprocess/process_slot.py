@@ -67,6 +67,8 @@ class ProcessSlot(msgspec.Struct, frozen=True, kw_only=True):
         return dataclasses.replace(
             own,
             node_id=None,
+            cluster_id=None,
+            cluster_id_file=None,
             join=(str(self.first_rpc),),
             join_token_file=None,
             join_token=self.join_token,

@@ -101,6 +101,7 @@ from nodedb.server.node.departure import record_departure
 from nodedb.server.node.extension_directory import ExtensionDirectory
 from nodedb.server.node.faults import NodeFaults
 from nodedb.server.node.http_port import NodeHttp
+from nodedb.server.node.identity_pin import check_pin, record_pin
 from nodedb.server.node.workers import attach_workers
 from nodedb.server.reload import Reloads, file_stamps
 from nodedb.server.subscriptions.launcher import SubscriptionLauncher
@@ -435,6 +436,7 @@ class NodeServer:
             self._bootstrap()
         if not self.store.manifest.cluster_id:
             self.store.set_cluster_id(secrets.token_hex(8))
+        record_pin(self._config, self.store.manifest.cluster_id)
 
     def _address_of(self, node_id: int) -> str | None:
         return None if self._member is None else self._member.address_of(node_id)
@@ -605,6 +607,7 @@ class NodeServer:
         self._closers += [thread.close for thread in threads]
         self.store = StoreDirectory(str(config.store))
         self._closers.append(self.store.close)
+        check_pin(config, self.store.manifest.cluster_id)
         engine_applied: list[LmdbEngine] = []
         directory: LogDirectory = self.store.log_directory()
         faulty = None if pass_place is None else FaultDirectory(directory, pass_place)
@@ -717,6 +720,7 @@ class NodeServer:
             store=str(config.store),
             trusts_this_machine=config.insecure,
             admin_token=lambda: config.http_admin_token or "",
+            metrics_token=config.http_metrics_token or "",
             faults=self._faults,
             debug_enabled=config.debug,
             raft_detail=self._raft_detail,

@@ -115,7 +115,7 @@ def store_too_new(
 ) -> Iterator[DoctorFinding]:
     """Find a store that a later release has opened."""
     if machine.too_new:
-        advice = "Run the later release. The way back is a backup, restored into an empty store."
+        advice = "Run the later release. The way back is a backup, restored into another store."
         yield DoctorFinding(_CRITICAL, machine.too_new, advice)
 
 
@@ -138,7 +138,7 @@ def store_damaged(
                 "If the others have a majority, nodedb node forget this node first: it gets its "
                 "rows from them."
                 if machine.is_member
-                else "Then nodedb restore a backup."
+                else "Remove the pin of its cluster id, if any. Then nodedb restore a backup."
             ),
             _put_aside(machine),
         )
@@ -324,7 +324,7 @@ def key_not_pinned(
             _CRITICAL,
             "node.key is not the key by which the cluster knows this node",
             "Start with the old key and its certificate, then put the new ones in place. If the "
-            "old one is gone: nodedb node forget this node, and let it join with an empty store.",
+            "old one is gone: nodedb node forget this node, move its store aside, and start it.",
         )
 
 

@@ -398,8 +398,8 @@ class SimNode:
         if method == GREET:
             greet = decode_message(payload, Greet)
             reply = self.greeter.on_greet(greet)
-            self.core.on_greeting(greet, self.world.now)
             if self.core.decision is None:
+                self.core.on_greeting(greet, self.world.now)
                 self.pump()
             return encode_message(reply)
         request = decode_message(payload, JoinRequest)

@@ -111,8 +111,8 @@ def test_without_a_leader_the_node_asks_again(view: LeaderView) -> None:
     [
         (
             {"cluster_id": "c2"},
-            "the store belongs to cluster c2, not to c1: start the node with an empty store to "
-            "join this cluster",
+            "the store belongs to cluster c2, not to c1: correct --join. Do not delete this store: "
+            "it may hold the only copy of its rows",
         ),
         ({"address": ""}, "invalid listen_addr '': \"\": expected HOST:PORT"),
         (
@@ -127,10 +127,10 @@ def test_without_a_leader_the_node_asks_again(view: LeaderView) -> None:
             {"http_address": "x"},
             "invalid http address 'x': \"x\": expected HOST:PORT",
         ),
-        ({"wire_version": 0}, "the node speaks wire versions 1 to 0, this cluster 1 to 14"),
+        ({"wire_version": 0}, "the node speaks wire versions 1 to 0, this cluster 1 to 15"),
         (
-            {"wire_version": 16, "wire_version_min": 15},
-            "the node speaks wire versions 15 to 16, this cluster 1 to 14",
+            {"wire_version": 17, "wire_version_min": 16},
+            "the node speaks wire versions 16 to 17, this cluster 1 to 15",
         ),
         ({"role": "king"}, "unknown role 'king': expected voter or replica"),
         ({"store_id": ""}, "the request names no store"),
@@ -185,12 +185,12 @@ def test_after_it_was_forgotten_it_comes_back_as_a_new_node() -> None:
     assert decide(request(store_id="new"), cluster, LEADER) == Admit(3)
     refused(
         decide(request(node_id=2, store_id="new"), cluster, LEADER),
-        "node_id 2 was removed from the cluster; start the node with an empty store and a new id",
+        "node_id 2 was removed from the cluster; move its store aside, and start the node with a new id",
     )
     refused(
         decide(request(), cluster, LEADER),
-        "store s2 is that of a node that was removed from the cluster; start the node with an "
-        "empty store",
+        "store s2 is that of a node that was removed from the cluster; move it aside, and start "
+        "the node again",
     )
 
 
@@ -350,5 +350,5 @@ def test_a_node_that_is_behind_the_clusters_version() -> None:
     cluster = Cluster()
     assert decide(request(wire_version=1), cluster, LEADER) == Admit(2)
     cluster.cluster_version = 2
-    sentence = "the node speaks wire versions 1 to 1, this cluster 2 to 14"
+    sentence = "the node speaks wire versions 1 to 1, this cluster 2 to 15"
     refused(decide(request(wire_version=1), cluster, LEADER), sentence)

@@ -223,7 +223,9 @@ def test_a_stale_store_learns_that_its_cluster_is_gone() -> None:
     assert new != old
     assert nodes[0].foreign == (
         f"this store belongs to cluster {old}, but the seeds 10.0.0.2:9400, 10.0.0.3:9400 are "
-        f"members of cluster {new}: give --join of its own cluster, or start with an empty store"
+        f"members of cluster {new}: either --join is wrong, or they have lost their stores and "
+        "created a new cluster, which clients should not use. Do not delete this store: it may "
+        "hold the only copy of its rows"
     )
     assert others[0].foreign == ""
     assert [address for address, _ in others[0].greeter.refusals] == ["10.0.0.1:9400"]
@@ -385,3 +387,31 @@ def test_node_of_role_replica_cannot_bootstrap() -> None:
     assert nodes[0].failed[0] == (
         "no seed named a cluster, and a replica starts none: put a voter first in --join"
     )
+
+
+@pytest.mark.parametrize("pinned", [(), (0,), (1,), (0, 1)])
+def test_one_pin_keeps_two_emptied_nodes_from_bootstrapping(pinned: tuple[int, ...]) -> None:
+    world = World(7)
+    nodes = nodes_of(world, 3)
+    for place in pinned:
+        nodes[place].settings = StartSettings(pinned_cluster_id="old")
+    start_all(world, nodes[:2], [0.0, 0.0])
+    world.run(300)
+    assert any(node.founded for node in nodes) == (not pinned)
+    assert all("pinned to cluster old" in nodes[place].failed[0] for place in pinned)
+
+
+def test_a_pinned_node_joins_its_own_cluster_and_no_other() -> None:
+    world = World(8)
+    *members, late = nodes_of(world, 3)
+    start_all(world, members, [0.0, 0.0])
+    world.run(30, lambda: all_ready(members))
+    late.settings = StartSettings(pinned_cluster_id="other")
+    late.start()
+    world.run(5)
+    assert "pinned to cluster other, but seeds are members of another" in late.failed[0]
+    late.settings = StartSettings(pinned_cluster_id=members[0].cluster_id)
+    late.start()
+    world.run(30)
+    assert late.is_serving
+    assert_one_cluster([*members, late])

@@ -180,8 +180,8 @@ def test_a_node_that_is_gone_stays_gone() -> None:
     members.apply(SetGroups((GroupReplicas(1, (1, 2)),)))
     assert members.apply(NodeLeave(3, lost=True)) == APPLIED
     assert members.refuse(join(3)) == (
-        "node_id 3 was removed from the cluster; start the node with an empty store and another "
-        "node_id"
+        "node_id 3 was removed from the cluster; move its store aside, and start the node with "
+        "another node_id"
     )
     assert members.refuse(update(3)) == "node 3 was removed from the cluster"
     assert members.refuse(PromoteToActive(3)) == "node 3 was removed from the cluster"
