@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
 from msgspec.structs import replace
@@ -9,6 +10,7 @@ from msgspec.structs import replace
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.session.context import holdings
 from nodedb.session.context.api import ResultColumn
+from nodedb.session.context.portals import close_execution
 from nodedb.session.context.prepared import Portal, PreparedStatement
 from nodedb.session.context.statement_tracking import counts_for, note_planning
 from nodedb.session.execution import admission, cursors, preparing
@@ -32,7 +34,7 @@ from sql.programs.command_tags import utility_tag
 from sql.programs.host import StatementOutcome
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Sequence
+    from collections.abc import Callable, Coroutine, Iterator, Sequence
 
     from nodedb.session.context.prepared import LiteralSettings
     from nodedb.session.plans.plan_cache import PreparedPlan
@@ -140,6 +142,20 @@ class NestedStatement:
     def stream(self, values: tuple[Datum, ...], receive: RowReceiver) -> StatementOutcome:
         """Run it to its end, and hand its rows over as they come."""
         return self._in_frame(self._execute, values, 0, receive)
+
+    def row_by_row(self, values: tuple[Datum, ...]) -> Iterator[Row]:
+        """Compute each row of a query when it is asked for, by a cursor that SQL cannot name."""
+        portal = Portal("", self._prepared, values, ())
+        try:
+            self._in_frame(
+                as_command,
+                self._stack,
+                partial(self._open, portal, scroll=False, is_anonymous=True),
+            )
+            while rows := self._in_frame(as_command, self._stack, cursors.next_rows, portal, 1):
+                yield rows[0]
+        finally:
+            close_execution(portal)
 
     def open(
         self,
