@@ -27,7 +27,7 @@ from nodedb.session.statements.replication.commands import (
     is_command,
     parse_command,
 )
-from nodedb.session.statements.replication.decoding import open_slot
+from nodedb.session.statements.replication.decoding import open_slot, require_replication
 from sql.errors import ActiveSqlTransaction, ProtocolViolation
 
 if TYPE_CHECKING:
@@ -76,6 +76,7 @@ class ReplicationCommands:
         session.timeouts.stop_statement()
         command = parse_command(text)
         session.block.check_usable()
+        require_replication(session, session.client.user_id)
         if not isinstance(command, StartReplication):
             return await answer(session, command, self._exporters)
         if session.block.state != "idle":
@@ -119,6 +120,7 @@ class _Sender:
             while self._take_replies():
                 self._session.interrupts.check()
                 batch = await self._reader.read(_POSITION_SECONDS)
+                require_replication(self._session, self._session.client.user_id)
                 await self._send(batch)
                 self._progress.sent_lsn = feed.position
                 if not batch and feed.idle_seconds:

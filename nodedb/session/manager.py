@@ -34,6 +34,7 @@ from sql.catalog.newer_roles import PG_USE_RESERVED_CONNECTIONS
 from sql.ddl.newer import SQL_18_VERSION
 from sql.errors import (
     CannotConnectNow,
+    ConfigurationLimitExceeded,
     InsufficientPrivilege,
     InvalidAuthorizationSpecification,
     InvalidCatalogName,
@@ -74,6 +75,7 @@ class SessionManager(NodeServices[SessionContext]):
         "_connections_max",
         "_connections_reserved",
         "_reserved_for_role",
+        "_worker_ids",
         "auto_analyze",
         "defaults",
         "read_only",
@@ -120,6 +122,8 @@ class SessionManager(NodeServices[SessionContext]):
         self.defaults = SystemDefaults(self, defaults)
         self.slots.setting = lambda name: int(node_setting_text(self.defaults.values, name))
         self.shared_counts = SharedSessionCounts()
+        self._worker_ids: set[int] = set()
+        """The sessions that have no client, and take no client's place."""
         self._connections_max = connections_max
         # Another client must be able to get in too, however low the limit is.
         self._connections_reserved = min(connections_reserved, connections_max - 1)
@@ -182,10 +186,12 @@ class SessionManager(NodeServices[SessionContext]):
         system_user: str = "",
         is_console: bool = False,
         has_long_key: bool = False,
+        is_worker: bool = False,
     ) -> Session:
         """Make a session. Errors.
 
-        57P03 draining, 28000, 3D000, 42501 no CONNECT, 53300, and bad start-up settings.
+        57P03 draining, 28000, 3D000, 42501 no CONNECT, 53300, and bad start-up settings. As in
+        PostgreSQL, CONNECTION LIMIT ignores replication connections and subscriptions' workers.
         """
         del tls
         if self.is_draining:
@@ -196,7 +202,15 @@ class SessionManager(NodeServices[SessionContext]):
             raise InvalidAuthorizationSpecification(f'role "{user}" does not exist')
         if "replication" in parameters and not (role.superuser or role.replication):
             raise InsufficientPrivilege("must be superuser or replication role to start walsender")
-        self._check_role_limits(role, is_console=is_console)
+        is_limited = not is_worker and "replication" not in parameters
+        if is_limited:
+            self._check_role_limit(role)
+        if not is_worker:
+            self._check_node_limit(role, is_console=is_console)
+        elif len(self._worker_ids) >= self._connections_max:
+            raise ConfigurationLimitExceeded(
+                "out of logical replication worker slots", hint="Raise max_connections."
+            )
         found = snapshot.database(database or user)
         if found is None:
             raise InvalidCatalogName(f'database "{database or user}" does not exist')
@@ -209,7 +223,8 @@ class SessionManager(NodeServices[SessionContext]):
                 f'permission denied for database "{found.name}"',
                 detail="User does not have CONNECT privilege.",
             )
-        self._check_database_limit(role, found)
+        if is_limited:
+            self._check_database_limit(role, found)
         client = ClientIdentity(
             process_id=self._process_id_in(found),
             secret_key=secrets.randbits(32),
@@ -235,7 +250,11 @@ class SessionManager(NodeServices[SessionContext]):
                 # Later: the front end does not know the session yet.
                 self.timers.soon(socket.follow)
         self.sessions[client.process_id] = session
-        self.shared_counts.note(client.process_id, role_id=role.id, database_id=found.id)
+        if is_worker:
+            self._worker_ids.add(client.process_id)
+        else:
+            role_id, database_id = (role.id, found.id) if is_limited else (0, 0)
+            self.shared_counts.note(client.process_id, role_id=role_id, database_id=database_id)
         session.block.statistics.sessions += 1
         return opened
 
@@ -244,6 +263,7 @@ class SessionManager(NodeServices[SessionContext]):
         super().forget(session)
         if session.process_id not in self.sessions:
             self.shared_counts.forget(session.process_id)
+            self._worker_ids.discard(session.process_id)
 
     def _process_id_in(self, database: Database) -> int:
         """Return a number that no session from before a restart has left temporary tables under."""
@@ -273,17 +293,24 @@ class SessionManager(NodeServices[SessionContext]):
         )
         return Session(context)
 
-    def _check_role_limits(self, role: Role, *, is_console: bool) -> None:
-        total = len(self.sessions) + self.shared_counts.sessions_elsewhere()
+    def _limited_sessions(self) -> list[SessionContext]:
+        """Return the sessions that count against a CONNECTION LIMIT."""
+        sessions = self.sessions.values()
+        return [s for s in sessions if s.sender is None and s.process_id not in self._worker_ids]
+
+    def _check_role_limit(self, role: Role) -> None:
+        if role.connection_limit >= 0 and not role.superuser:
+            count = sum(s.session_user_id == role.id for s in self._limited_sessions())
+            count += self.shared_counts.sessions_elsewhere(role_id=role.id)
+            if count >= role.connection_limit:
+                raise TooManyConnections(f'too many connections for role "{role.name}"')
+
+    def _check_node_limit(self, role: Role, *, is_console: bool) -> None:
+        total = len(self.sessions) - len(self._worker_ids) + self.shared_counts.sessions_elsewhere()
         if role.superuser:
             if total >= self._connections_max + SUPERUSER_SESSIONS:
                 raise TooManyConnections("sorry, too many clients already")
             return
-        if role.connection_limit >= 0:
-            count = sum(s.session_user_id == role.id for s in self.sessions.values())
-            count += self.shared_counts.sessions_elsewhere(role_id=role.id)
-            if count >= role.connection_limit:
-                raise TooManyConnections(f'too many connections for role "{role.name}"')
         room = self._connections_max - self._connections_reserved
         held = acl.roles_of(self.metadata.catalog, role.id, 0)
         if is_console and PG_MONITOR in held:
@@ -302,7 +329,7 @@ class SessionManager(NodeServices[SessionContext]):
 
     def _check_database_limit(self, role: Role, database: Database) -> None:
         if database.connection_limit >= 0 and not role.superuser:
-            count = sum(s.database_id == database.id for s in self.sessions.values())
+            count = sum(s.database_id == database.id for s in self._limited_sessions())
             count += self.shared_counts.sessions_elsewhere(database_id=database.id)
             if count >= database.connection_limit:
                 raise TooManyConnections(f'too many connections for database "{database.name}"')
@@ -383,7 +410,7 @@ class SessionManager(NodeServices[SessionContext]):
         defaults = self._start_settings(role, database_id) | variables
         opened = self._open(client, defaults, self.forwarded_leadership)
         self.sessions[client.process_id] = opened.context
-        self.shared_counts.note(client.process_id, role_id=role.id, database_id=database_id)
+        self._worker_ids.add(client.process_id)
         return opened
 
     def _without_connection(self, process_id: int, role: Role, database_id: int) -> ClientIdentity:

@@ -418,6 +418,158 @@ def test_two_databases_follow_each_other_without_an_echo(source, target):
     assert len(source.rows("t")) == 4
 
 
+@pytest.fixture
+def twin(publisher, source):
+    """A subscriber on the publisher's own server, so that PostgreSQL vouches for what is expected."""
+    with contextlib.closing(Side(publisher)) as side:
+        yield side
+
+
+def follow_twin(source, twin, options="enabled"):
+    source("CREATE PUBLICATION p FOR ALL TABLES")
+    source(f"SELECT pg_create_logical_replication_slot('{twin.name}', 'pgoutput')")
+    twin.subscribe(source.dsn, f"create_slot = false, copy_data = false, {options}")
+
+
+ROUNDED = [
+    ("timestamp", "timestamp(3)", "2020-01-02 03:04:05.678901"),
+    ("timestamptz", "timestamptz(0)", "2020-01-02 03:04:05.6+01"),
+    ("time", "time(1)", "03:04:05.67"),
+    ("timetz", "timetz(1)", "03:04:05.67+02"),
+    ("interval", "interval minute", "03:04:05"),
+    ("numeric", "numeric(5, 1)", "1.26"),
+    ("numeric[]", "numeric(5, 1)[]", "{1.26}"),
+    ("numeric", "tenths", "1.26"),
+    ("amount", "amount", "(1.26)"),
+    ("text", "varchar(2)", "ab   "),
+    ("text", "char(4)", "ab"),
+]
+
+
+@every_publisher
+@pytest.mark.parametrize("binary", ["false", "true"])
+def test_rows_are_found_by_keys_that_round_here(source, twin, binary):
+    source("CREATE TYPE amount AS (n numeric)")
+    twin("CREATE TYPE amount AS (n numeric(5, 1)); CREATE DOMAIN tenths AS numeric(5, 1)")
+    names = ", ".join(f"k{n}" for n in range(len(ROUNDED)))
+    for at, side in enumerate((source, twin)):
+        columns = ", ".join(f"k{n} {each[at]}" for n, each in enumerate(ROUNDED))
+        side(f"""CREATE TABLE keyed (id int, v text, {columns}, PRIMARY KEY (id, {names}));
+            CREATE TABLE keyless (LIKE keyed); ALTER TABLE keyless REPLICA IDENTITY FULL""")
+    follow_twin(source, twin, f"binary = {binary}")
+    values = ", ".join(f"'{value}'" for _, _, value in ROUNDED)
+    for table in "keyed", "keyless":
+        source(f"""INSERT INTO {table} VALUES (1, 'old', {values}), (2, 'old', {values});
+            UPDATE {table} SET v = 'new' WHERE id = 1; DELETE FROM {table} WHERE id = 2""")
+        twin.expect(f"SELECT id, v FROM {table}", [(1, "new")])
+
+
+@every_publisher
+def test_row_security_at_the_publisher_hides_no_row_silently(source, target):
+    role = source.name
+    source(f"""{SIMPLE}; INSERT INTO t VALUES (1), (2); ALTER TABLE t ENABLE ROW LEVEL SECURITY;
+        CREATE POLICY first ON t USING (id = 1); CREATE ROLE {role} LOGIN REPLICATION;
+        GRANT SELECT ON t TO {role}; CREATE PUBLICATION p FOR ALL TABLES""")
+    target(SIMPLE)
+    target.subscribe(f"{source.dsn} user={role} options=-crow_security=on")
+    target.expect("DELETE FROM t RETURNING id", [(1,)])
+    target("DROP SUBSCRIPTION s")
+
+    target.subscribe(f"{source.dsn} user={role}")
+    status = target.status("error_sqlstate = '42501' AND tables_to_copy = 1")
+    assert f"ALTER ROLE {role} BYPASSRLS" in status.error
+    source(f"ALTER ROLE {role} BYPASSRLS")
+    assert_equal(source, target, "t")
+    source(f"ALTER ROLE {role} NOBYPASSRLS; INSERT INTO t VALUES (3)")
+    assert_equal(source, target, "t")
+
+
+@pytest.mark.parametrize("publisher", ["pg15", "nodedb"], indirect=True)
+@pytest.mark.parametrize("owner", ["CURRENT_USER", "pg_monitor"])
+def test_constraint_triggers_fire_at_their_own_time(source, twin, owner):
+    table = "CREATE TABLE t (id int PRIMARY KEY, v int, EXCLUDE (v WITH =) DEFERRABLE)"
+    source(table)
+    twin(f"""{table}; CREATE TABLE log (name text, seen bigint, role text);
+        CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO public.log
+            SELECT TG_NAME, count(*), current_user FROM public.t; RETURN NULL; END $$;
+        CREATE CONSTRAINT TRIGGER early AFTER INSERT ON t DEFERRABLE
+            FOR EACH ROW EXECUTE FUNCTION note();
+        CREATE CONSTRAINT TRIGGER late AFTER INSERT ON t INITIALLY DEFERRED
+            FOR EACH ROW EXECUTE FUNCTION note();
+        ALTER TABLE t ENABLE ALWAYS TRIGGER early, ENABLE ALWAYS TRIGGER late, OWNER TO {owner};
+        GRANT INSERT ON log TO PUBLIC""")
+    follow_twin(source, twin, "enabled = false")
+    source("INSERT INTO t VALUES (1, 1), (2, 2)")
+    source("INSERT INTO t VALUES (3, 3); UPDATE t SET v = 4 - v")
+    source("UPDATE t SET v = 4 - v; TRUNCATE t; INSERT INTO t VALUES (9, 9)")
+    twin("ALTER SUBSCRIPTION s ENABLE")
+    seen = "SELECT name, array_agg(seen ORDER BY seen) FROM log GROUP BY 1 ORDER BY 1"
+    twin.expect(seen, [("early", [1, 1, 2, 3]), ("late", [1, 2, 2, 3])])
+    if "nodedb" in twin("SHOW server_version")[0][0]:  # PostgreSQL 15 never acts as the owner.
+        owners = twin("SELECT tableowner FROM pg_tables WHERE tablename = 't'")
+        assert twin("SELECT DISTINCT role FROM log") == owners
+
+
+def hand_over(target):
+    """Give the subscription and its table to a new superuser, and return its name."""
+    role = target.name
+    target(f"""CREATE ROLE {role} LOGIN SUPERUSER REPLICATION;
+        ALTER TABLE t OWNER TO {role}; ALTER SUBSCRIPTION s OWNER TO {role}""")
+    return role
+
+
+def test_a_subscription_without_a_password_stops_with_its_owners_superuser(source, target):
+    follow(source, target, SIMPLE)
+    role = hand_over(target)
+    target(f"ALTER ROLE {role} NOSUPERUSER")
+    source("INSERT INTO t VALUES (9)")
+    target.status("error_sqlstate = '2F003'")
+    assert target.rows("t") == []  # The former owner's worker has not applied it either.
+    target(f"ALTER ROLE {role} SUPERUSER")
+    for count, change in enumerate(["INSERT INTO t VALUES (1)", ""]):
+        source(f"INSERT INTO t VALUES (-{count})")
+        assert_equal(source, target, "t")
+        before = target.rows("t")
+        target(f"ALTER ROLE {role} NOSUPERUSER")
+        source(change)
+        target.status("error_sqlstate = '2F003'")
+        assert target.rows("t") == before
+        target(f"ALTER ROLE {role} SUPERUSER")
+
+
+@pytest.mark.parametrize("publisher", ["nodedb"], indirect=True)
+def test_replication_takes_no_connection_of_its_role_and_ends_with_its_rights(source, target):
+    target("SET nodedb.postgres_version = 18")
+    follow(source, target, SIMPLE, "password_required = false")
+    role = hand_over(target)
+    target(f"""ALTER ROLE {role} NOSUPERUSER CONNECTION LIMIT 0;
+        ALTER DATABASE {target.name} CONNECTION LIMIT 0;
+        ALTER SUBSCRIPTION s CONNECTION $${source.dsn} user={role}$$""")
+    source("INSERT INTO t VALUES (0)")
+    assert_equal(source, target, "t")
+    target(f"ALTER ROLE {role} CONNECTION LIMIT 1; ALTER DATABASE {target.name} CONNECTION LIMIT 2")
+    psycopg.connect(target.dsn, user=role).close()
+
+    losses = [
+        (f"ALTER ROLE {role} NOREPLICATION", f"ALTER ROLE {role} REPLICATION", "replication"),
+        (f"REVOKE INSERT ON t FROM {role}", f"GRANT INSERT ON t TO {role}", "denied for table"),
+        (
+            f"""REVOKE CONNECT ON DATABASE {target.name} FROM PUBLIC;
+            ALTER SUBSCRIPTION s SET (binary)""",
+            f"GRANT CONNECT ON DATABASE {target.name} TO PUBLIC",
+            "denied for database",
+        ),
+    ]
+    for count, (revoke, grant, complaint) in enumerate(losses, 1):
+        target(revoke)
+        source(f"INSERT INTO t VALUES ({count})")
+        target.status(f"state = 'failing' AND error ~ '{complaint}'")
+        assert len(target.rows("t")) == count
+        target(grant)
+        assert_equal(source, target, "t")
+        target.status("error IS NULL")
+
+
 @pytest.mark.slow
 def test_tables_are_copied_and_followed_under_pgbench(source, target):
     pgbench = find_program("pgbench")

@@ -34,7 +34,7 @@ def collect_subscriptions(
     )
     for names, worker in launcher.workers.items():
         failing.add_metric(names, worker.error is not None)
-        if (receiver := receivers.get(worker.subscription.id)) is not None:
+        if (receiver := receivers.get(worker.subscription.id)) is not None and receiver.process_id:
             lag.add_metric(names, receiver.lag_us / 1e6)
             applied.add_metric(names, receiver.transaction_count)
     yield from (failing, lag, applied)

@@ -89,13 +89,12 @@ class ApplyAttempt:
         if self._publisher is None:
             subscription, context = self._subscription, self.local.context
             catalog = context.node.metadata.catalog
-            is_superuser = acl.is_superuser(catalog, subscription.owner)
             self._publisher = await connect_publisher(
                 subscription.conninfo,
                 context.interrupts,
                 application_name=subscription.name,
                 user=acl.role_name(catalog, subscription.owner),
-                needs_password=subscription.password_required and not is_superuser,
+                needs_password=subscription.password_required and not self.local.is_superuser,
                 # A host may let us in and yet be of no use.
                 first_host=max(self._failure_count - QUIET_FAILURES, 0),
             )

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.server.subscriptions.pgoutput import BINARY, TEXT, UNCHANGED
 from nodedb.server.subscriptions.target import ApplyTarget
-from nodedb.session.execution.constraints import are_waiting
 from sql.catalog.descriptor import Table
 from sql.catalog.hierarchy import Hierarchy
 from sql.catalog.triggers import is_active
@@ -62,9 +61,7 @@ class ChangeApplier:
         targets = (self._target(each, finish_lsn) for each in message.relation_ids)
         tables = [target.table for target in targets if target is not None]
         members = [m for each in tables for m in Hierarchy(self._catalog, each, 0).tables.values()]
-        if any(are_waiting(self._local.context, member.id) for member in members):
-            await self._local.run("SET CONSTRAINTS ALL IMMEDIATE")
-            await self._local.run("SET CONSTRAINTS ALL DEFERRED")
+        await self._local.check_before_truncating(members)
         by_owner = defaultdict(list)
         for table in tables:
             by_owner[table.owner].append(table)

@@ -17,9 +17,10 @@ from nodedb.server.subscriptions.target import local_columns
 from nodedb.session.statements.ddl.ddl import change_catalog
 from nodedb.txn.origin import CommitOrigin
 from sql.ast.deparse_names import quote_identifier
+from sql.catalog.conninfo import parse_conninfo
 from sql.catalog.subscriptions import SubscribedTable
 from sql.ddl.drop import truncate
-from sql.errors import ObjectNotInPrerequisiteState
+from sql.errors import InsufficientPrivilege, ObjectNotInPrerequisiteState
 from sql.functions.strings import quote_literal
 from sql.types.scalar_text import pg_lsn_in
 
@@ -62,6 +63,7 @@ class InitialCopy:
         ((_, lsn, _, _),) = await publisher.query(
             f"CREATE_REPLICATION_SLOT {slot} TEMPORARY LOGICAL pgoutput USE_SNAPSHOT"
         )
+        await self._require_all_rows()
         columns = await self._published_columns()
         rows = await self._published_rows()
         await publisher.begin_stream(f"COPY (SELECT {columns} FROM {rows}) TO STDOUT")
@@ -99,6 +101,22 @@ class InitialCopy:
         statement = cast("Truncate", parsed(f"TRUNCATE {rows}"))
         plan = partial(truncate, statement=statement, checks_references=False)
         await change_catalog(local.context, plan, in_block=True)
+
+    async def _require_all_rows(self) -> None:
+        """Raise 42501 if the publisher's policies would hide rows, unless that was asked for."""
+        if "row_security" in parse_conninfo(self._local.subscription.conninfo).get("options", ""):
+            return
+        # With this setting, a policy that is enabled after the question fails the COPY.
+        await self._publisher.query("SET LOCAL row_security = off")
+        ((is_restricted, role),) = await self._publisher.query(
+            f"SELECT row_security_active({quote_literal(self._name)}), quote_ident(current_user)"
+        )
+        if is_restricted == "t":
+            raise InsufficientPrivilege(
+                "query would be affected by row-level security policy for table"
+                f' "{self._table.name}"',
+                hint=f"Run ALTER ROLE {role} BYPASSRLS at the publisher.",
+            )
 
     async def _published_columns(self) -> str:
         version = self._publisher.version
@@ -138,7 +156,8 @@ class InitialCopy:
     def _needs_one_statement(self) -> bool:
         """Tell whether a trigger would notice that the rows come in several statements."""
         return any(
-            "insert" in each.events and (each.new_table or not each.for_each_row)
+            "insert" in each.events
+            and (each.new_table or each.constraint_id or not each.for_each_row)
             for each in self._local.fired_triggers(self._table)
         )
 

@@ -6,18 +6,20 @@ from contextlib import nullcontext
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final
 
+from nodedb.server.subscriptions.table_owners import TableOwners
 from nodedb.session import running
 from nodedb.session.context.prepared import Portal, PreparedStatement
-from nodedb.session.context.roles import acting_as
 from nodedb.session.execution import preparing
+from nodedb.session.execution.constraints import are_waiting, check_waiting
 from nodedb.session.plans.plan_cache import is_dml
 from nodedb.session.statements.transaction_control.committing import roll_back
 from sql.access import acl
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.partitioned_indexes import partition_tree_of
+from sql.catalog.subscriptions import SubscribedTable
 from sql.catalog.triggers import is_active
-from sql.errors import InsufficientPrivilege
 from sql.parser import parse_statements
+from sql.types.typmod import apply_typmod
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -27,6 +29,7 @@ if TYPE_CHECKING:
     from nodedb.session.manager import SessionManager
     from sql.ast.utility import Statement
     from sql.catalog.descriptor import Table
+    from sql.catalog.snapshot import CatalogSnapshot
     from sql.catalog.subscriptions import Subscription
     from sql.catalog.triggers import Trigger
 
@@ -60,9 +63,23 @@ class LocalSession:
             parameters={"application_name": f"subscription {subscription.name}", **_SETTINGS},
             peer="",
             tls=False,
+            is_worker=True,
         )
         self.context = self.session.context
         self.context.settings.set_default("session_replication_role", "replica")
+        self.owners = TableOwners(self.context)
+        self.is_superuser = acl.is_superuser(catalog, subscription.owner)
+        """When the session began. It decides how the worker may log in at the publisher."""
+        self._deferrable: tuple[CatalogSnapshot | None, list[int]] = None, []
+
+    @property
+    def has_lost_rights(self) -> bool:
+        """Whether the subscription has a new owner, or its owner has lost SUPERUSER."""
+        catalog, owner = self.context.node.metadata.catalog, self.subscription.owner
+        present = catalog.get(self.subscription.id)
+        if present is None or present.owner != owner:
+            return True
+        return self.is_superuser and not acl.is_superuser(catalog, owner)
 
     async def begin(self) -> None:
         """Begin a transaction, unless one is open."""
@@ -70,10 +87,29 @@ class LocalSession:
             self.session.request.begin("")
             await self.run("BEGIN ISOLATION LEVEL READ COMMITTED, READ WRITE")
             # The rows of one statement at the publisher are a statement each here.
-            self.context.block.set_constraints(None, deferred=True)
+            self.context.block.set_constraints(self._deferrable_keys(), deferred=True)
+            self.owners = TableOwners(self.context)
+
+    def _deferrable_keys(self) -> list[int]:
+        """Return the deferrable unique and exclusion constraints of the subscribed tables."""
+        catalog = self.context.node.metadata.catalog
+        if self._deferrable[0] is not catalog:
+            subscribed = catalog.users(self.subscription.id, SubscribedTable)
+            roots = filter(None, (catalog.table(each.table_id) for each in subscribed))
+            tables = (table for root in roots for table in partition_tree_of(catalog, root))
+            ids = [i.constraint_id for table in tables for i in table.indexes if i.deferrable]
+            self._deferrable = catalog, ids
+        return self._deferrable[1]
+
+    async def check_before_truncating(self, tables: list[Table]) -> None:
+        """Run the deferred checks now if some concern tables that are about to lose their rows."""
+        if any(self.owners.concern(t.id) or are_waiting(self.context, t.id) for t in tables):
+            await self.owners.run_deferred()
+            await check_waiting(self.context)
 
     async def commit(self) -> None:
         """Commit; the transaction is durable when this returns."""
+        await self.owners.run_deferred()
         await self.run("COMMIT")
         self.session.request.end()
 
@@ -91,13 +127,17 @@ class LocalSession:
         prepared: PreparedStatement,
         values: Sequence[bytes | None] = (),
         formats: Sequence[int] = (),
+        typmods: Sequence[int] = (),
     ) -> Result:
-        """Run a statement to its end."""
+        """Run a statement to its end. ``typmods`` round its parameters as columns would."""
         context = self.context
         context.query_text = prepared.text
         if prepared.statement is not None and is_dml(prepared.statement):
             preparing.plan(context, prepared)
         parameters = prepared.decoder(len(values), formats, context.settings.format)(values)
+        if typmods:
+            typed = zip(prepared.parameter_types, parameters, typmods, strict=True)
+            parameters = tuple(apply_typmod(*each, explicit=False) for each in typed)
         result = await running.run(context, Portal("", prepared, parameters, ()))
         while result.more is not None and (rows := await result.more()):
             result.rows = [*result.rows, *rows]
@@ -108,16 +148,9 @@ class LocalSession:
 
     def writing_to(self, table: Table) -> AbstractContextManager[None]:
         """Act as a table's owner, so that its triggers and defaults gain no rights (42501)."""
-        owner = self.subscription.owner
-        if self.subscription.run_as_owner or table.owner == owner:
+        if self.subscription.run_as_owner or table.owner == self.subscription.owner:
             return nullcontext()
-        catalog = self.context.node.metadata.catalog
-        if not acl.is_superuser(catalog, owner) and table.owner not in acl.settable_roles(
-            catalog, owner, self.context.database_id
-        ):
-            member, role = acl.role_name(catalog, owner), acl.role_name(catalog, table.owner)
-            raise InsufficientPrivilege(f'role "{member}" cannot SET ROLE to "{role}"')
-        return acting_as(self.context, table.owner)
+        return self.owners.acting_as(table.owner)
 
     def fired_triggers(self, table: Table) -> list[Trigger]:
         """Return the triggers of a table and its partitions that fire in the replica role."""

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 
 class Superseded(Exception):
-    """The subscription was altered, or another worker has claimed it."""
+    """The subscription or its owner was altered, or another worker has claimed it."""
 
 
 class SubscriptionProgress:
@@ -138,7 +138,7 @@ class SubscriptionProgress:
     async def _check_claim(self) -> OriginProgress:
         await self._local.begin()
         origin = await self._records.lock(OriginProgress, self._subscription.origin_name)
-        if origin is None or origin.worker != self._token:
+        if origin is None or origin.worker != self._token or self._local.has_lost_rights:
             raise Superseded
         return origin
 

@@ -143,6 +143,8 @@ class ChangeStream:
 
     @property
     def _must_commit(self) -> bool:
+        if self._local.owners.has_deferred:  # A trigger must not see the next transaction's rows.
+            return True
         is_single = self.uncommitted[-1].finish_lsn <= self._singly_until
         return is_single or self._subscription.skip_lsn > 0 or self._now() >= self._commit_by
 

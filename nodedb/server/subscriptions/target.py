@@ -48,6 +48,8 @@ class ApplyTarget:
         self._key = self._unique_key()
         self._spared = () if local.fired_triggers(table) else self._key
         """An UPDATE is faster if it leaves an unchanged key alone, but UPDATE OF would notice."""
+        self._rounds = any(self._columns[at].typmod >= 0 for at in self._key or self._all)
+        """The stored row has rounded values, so only values that are rounded alike find it."""
         self._statements: dict[tuple[str, _Positions, _Positions], PreparedStatement] = {}
 
     async def apply(self, change: RemoteChange) -> bool:
@@ -62,8 +64,11 @@ class ApplyTarget:
         if self._local.subscription.binary:
             kinds = [new.kinds[at] for at in written] + [old.kinds[at] for at in compared]
             formats = [int(kind in (BINARY, NULL)) for kind in kinds]
+        typmods: Sequence[int] = ()
+        if self._rounds and compared:
+            typmods = [-1] * len(written) + [self._columns[at].typmod for at in compared]
         with self._local.writing_to(self.table):
-            result = await self._local.execute(prepared, values, formats)
+            result = await self._local.execute(prepared, values, formats, typmods)
         return not result.tag.endswith(" 0")
 
     def _written(self, change: RemoteChange) -> _Positions:

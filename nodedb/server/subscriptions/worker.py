@@ -6,12 +6,14 @@ import logging
 import math
 from typing import TYPE_CHECKING, Final
 
+from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.errors import StorageError
 from nodedb.runtime.fibers import FiberRunner
 from nodedb.server.subscriptions.attempt import QUIET_FAILURES, ApplyAttempt
 from nodedb.server.subscriptions.local_session import LocalSession
-from nodedb.server.subscriptions.progress import Superseded
-from sql.errors import SqlError
+from nodedb.server.subscriptions.progress import Superseded, error_text
+from nodedb.session.context.replication_progress import ReceiverFailure, ReceiverProgress
+from sql.errors import InternalError, SqlError
 
 if TYPE_CHECKING:
     from nodedb.session.manager import SessionManager
@@ -47,17 +49,24 @@ class SubscriptionWorker:
 
     def keep_going(self) -> None:
         """Begin an attempt, if none is under way and the pause is over."""
+        if self._attempt is not None and self._attempt.local.has_lost_rights:
+            self._interrupt()  # The next attempt logs in with the rights that are left.
         if self._runner is None and self._node.clock.monotonic() >= self._next_at:
             self._runner = FiberRunner(self._run(), self._on_end)
             self._runner.step()
 
     def stop(self) -> bool:
         """Interrupt the attempt, and tell whether it has ended."""
+        self._interrupt()
+        if self._runner is None:
+            self._node.receivers.pop(self.subscription.id, None)
+        return self._runner is None
+
+    def _interrupt(self) -> None:
         if self._runner is not None and self._attempt is not None:
             context = self._attempt.local.context
             if not context.is_closed:
                 context.interrupts.interrupt(Superseded())
-        return self._runner is None
 
     async def _run(self) -> None:
         local = LocalSession(self._node, self.subscription)
@@ -75,6 +84,7 @@ class SubscriptionWorker:
         try:
             await attempt.progress.claim()
             self._claimed, self._unrecorded_error = attempt, None
+            self._node.receivers.pop(self.subscription.id, None)
             if self.subscription.enabled:
                 await attempt.run()
             else:
@@ -90,10 +100,19 @@ class SubscriptionWorker:
         if isinstance(error, SqlError | StorageError):
             _LOGGER.info('subscription "%s" starts again: %s', self.subscription.name, error)
             if self._failure_count >= QUIET_FAILURES:
-                self._unrecorded_error = str(error)
+                self._show_unrecorded(error)
         elif error is not None and not isinstance(error, Superseded):
             _LOGGER.error('subscription "%s" failed', self.subscription.name, exc_info=error)
+            self._show_unrecorded(error)
         longest = HEALTHY_SECONDS if self._attempt is None else self._attempt.retry_seconds
         pause = min(FIRST_PAUSE_SECONDS * 2 ** min(self._failure_count, _DOUBLINGS_MAX), longest)
         self._next_at = max(self._next_at, self._node.clock.monotonic() + pause)
         self._failure_count += 1
+
+    def _show_unrecorded(self, error: BaseException) -> None:
+        """Show an error that has kept the worker from opening a session, or from committing."""
+        known = error if isinstance(error, SqlError) else InternalError(str(error) or repr(error))
+        self._unrecorded_error = error_text(known)
+        now = sql_timestamp(self._node.clock.wall_us())
+        failure = ReceiverFailure(now, known.sqlstate, self._unrecorded_error)
+        self._node.receivers[self.subscription.id] = ReceiverProgress(0, failure=failure)

@@ -15,6 +15,14 @@ class SenderProgress(msgspec.Struct, array_like=True):
     replied_at: int = 0
 
 
+class ReceiverFailure(msgspec.Struct, array_like=True):
+    """An error that a subscription's worker could not store."""
+
+    failed_at: int
+    sqlstate: str
+    message: str
+
+
 class ReceiverProgress(msgspec.Struct, array_like=True):
     """How far a subscription's worker has come since it connected; 0 where it is not known."""
 
@@ -27,6 +35,7 @@ class ReceiverProgress(msgspec.Struct, array_like=True):
     confirmed_at: int = 0
     lag_us: int = 0
     transaction_count: int = 0
+    failure: ReceiverFailure | None = None
 
 
 class DecodedCounts(msgspec.Struct, array_like=True):

@@ -18,6 +18,7 @@ Limits and differences: Logical replication
   sent with. Any other message is always flushed, has the xid 0, and may be emitted twice if its
   statement is repeated after a leader was lost. In a cluster a message has less than 48 MB.
 * Every slot that is not temporary outlives its node, whatever its ``failover`` option says.
+* A stream ends with 42501 when its role loses REPLICATION. PostgreSQL asks only at the login.
 * A temporary slot lasts as long as its session, also past an error.
 * A first copy fails if its table is truncated or rewritten just before it; the subscriber makes it
   again. It has to end within ``max_snapshot_age``.

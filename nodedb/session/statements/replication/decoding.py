@@ -43,9 +43,9 @@ class Decoded(NamedTuple):
     messages: list[bytes]
 
 
-def require_replication(session: SessionContext) -> None:
-    """Raise 42501 unless the current role may use slots."""
-    role = session.node.metadata.catalog.role_by_id(session.user_id)
+def require_replication(session: SessionContext, role_id: int = 0) -> None:
+    """Raise 42501 unless a role, by default the current one, may use slots."""
+    role = session.node.metadata.catalog.role_by_id(role_id or session.user_id)
     if role is None or not (role.superuser or role.replication):
         raise InsufficientPrivilege(
             "must be superuser or replication role to use replication slots"

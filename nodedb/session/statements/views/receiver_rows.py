@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from nodedb.session.context.replication_progress import ReceiverProgress
 from nodedb.session.execution.replication_records import ReplicationRecords
@@ -73,6 +73,8 @@ async def _state_row(
     records = ReplicationRecords(session, subscription.database_id)
     origin = (await records.all(OriginProgress)).get(subscription.origin_name)
     stored, failures = await records.all(TableSync), await _failures(session, subscription)
+    if worker.failure is not None:
+        failures = replace(failures, finish_lsn=None, **asdict(worker.failure))
     tables = catalog.users(subscription.id, SubscribedTable)
     copies = [stored.get(str(each.id), TableSync("")) for each in tables if each.copy_data]
     database = catalog.get(subscription.database_id)
