@@ -43,7 +43,7 @@ TESTS    ?= tests/clients tests/golden tests/oracle tests/fuzz
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help setup runtime run test test-e2e test-cluster test-cdc test-installed test-upgrade test-long test-share test-all
+.PHONY: help setup runtime run test test-bare test-programs test-e2e test-cluster test-cdc test-installed test-upgrade test-long test-share test-all
 .PHONY: lint fmt wheel compiled test-compiled bench bench-cluster bench-scaling bench-application sim golden clean
 
 help: ## List the commands
@@ -97,6 +97,12 @@ run: runtime ## Start a node in the foreground (data in node-data/, no passwords
 # The tiers' folders are in tests/lib/tiers.py. ARGS goes to pytest: ARGS=tests/oracle narrows a tier.
 test: $(VENV)/.collected ## What to run before a commit: unit, golden, property, corpus, isolation, simulation, smoke
 	$(TESTING) --tier=quick $(ARGS)
+
+test-bare: setup ## `make test` as a newcomer has it, with no optional program in reach
+	tools/without-programs make test
+
+test-programs: setup ## The tests of `make test` that use psql where it is installed
+	$(TESTING) --tier=quick -m programs $(ARGS)
 
 test-e2e: setup $(VENV)/duckdb-client ## Clients, drivers, commands and the manual on real nodes; ON=cluster
 	$(TESTING) --tier=e2e $(ARGS)

@@ -7,6 +7,7 @@ as stale. Together they stay below 2 %, and open defects are not accepted any mo
 
 from __future__ import annotations
 
+import re
 from contextlib import closing
 from typing import TYPE_CHECKING, Final
 
@@ -31,6 +32,18 @@ _ON_PLANS: Final = frozenset(
     {"218_table_statistics", "244_ties", "50_explain", "51_settings", "64_settings_that_act"}
 )
 """They show the plan or its scans, the settings that force one, or an order that is left to it."""
+
+
+def _cases(paths):
+    """Mark the files that have commands of psql, which run only where it is installed."""
+    return [
+        pytest.param(path, id=path.stem, marks=[pytest.mark.programs] if _has_psql(path) else [])
+        for path in paths
+    ]
+
+
+def _has_psql(path):
+    return re.search(rb"^\\[a-z]", path.read_bytes(), re.MULTILINE) is not None
 
 
 @pytest.fixture(scope="module")
@@ -70,24 +83,26 @@ def test_answers_do_not_depend_on_the_node(path: Path, member: Server) -> None:
     test_answers_as_postgresql(path, member)
 
 
-@pytest.mark.parametrize("path", corpus_files(), ids=lambda path: path.stem)
+@pytest.mark.parametrize("path", _cases(corpus_files()))
 def test_answers_as_postgresql(path: Path, server: Server) -> None:
     _check_answers(path, server, shows_plans=True)
 
 
-@pytest.mark.parametrize("path", corpus_files(), ids=lambda path: path.stem)
+@pytest.mark.parametrize("path", _cases(corpus_files()))
 def test_answers_as_postgresql_18(path: Path, server: Server) -> None:
     _check_answers(path, server.speaking_18(), shows_plans=True)
 
 
 @pytest.mark.parametrize("version", [15, 18])
-@pytest.mark.parametrize("path", addition_files(), ids=lambda path: path.stem)
+@pytest.mark.parametrize("path", _cases(addition_files()))
 def test_additions_answer_as_in_18(path: Path, version: int, server: Server) -> None:
     _check_answers(path, server.speaking_18() if version == 18 else server, shows_plans=True)
 
 
 def _check_answers(path: Path, server: Server, *, shows_plans: bool) -> None:
     statements = read_statements(path)
+    if server.psql is None and any(each.sql.startswith("\\copy") for each in statements):
+        pytest.skip("psql of this version is not installed, and later statements need its rows")
     problems: list[str] = []
     answers = run_file(server, path.stem, statements)
     version = server.chosen_version or 15

@@ -129,6 +129,7 @@ async def soon(condition: Callable[[], bool]) -> None:
 
 
 @needs_psql
+@pytest.mark.programs
 def test_psql_over_plain_text(run: Callable[[Awaitable[None]], None]) -> None:
     async def main() -> None:
         async with serving() as server:
@@ -157,6 +158,7 @@ def test_psql_over_plain_text(run: Callable[[Awaitable[None]], None]) -> None:
 
 
 @needs_psql
+@pytest.mark.programs
 def test_psql_over_tls_with_channel_binding(
     run: Callable[[Awaitable[None]], None], tmp_path: Path
 ) -> None:
