@@ -581,6 +581,7 @@ class TransactionManager:
         self._undo(transaction, UndoMark(0, 0, 0))
         self._forget_reads(transaction)
         transaction.has_unchecked_reads = False
+        transaction.unlocked_tables = None
         transaction.snapshot = 0
 
     # The end
@@ -681,7 +682,7 @@ class TransactionManager:
 
     def _record_id(self, transaction: Transaction) -> None:
         """Add the commit record. A transaction that has only read still needs no validation."""
-        if not transaction.has_rows:
+        if not transaction.has_changes:
             self._forget_reads(transaction)
             transaction.has_unchecked_reads = False
             if transaction.participants is not None:
@@ -693,7 +694,7 @@ class TransactionManager:
         """Refuse (40001) a transaction of another epoch, or a request that was already run."""
         if transaction.epoch != self.epoch:
             raise leader_has_changed()
-        if transaction.has_unchecked_reads and transaction.has_rows:
+        if transaction.has_unchecked_reads and transaction.has_changes:
             raise reads_have_changed()
         if transaction.completion is None:
             return

@@ -237,16 +237,19 @@ async def _commit_by_requests(
     tables = _with_changed_keys(transaction) if router.coordination.locks_rows_at_leaders else ()
     router.key_changes.begin(tables)
     try:
-        if transaction.writes:
+        is_prepared = bool(transaction.writes) or (
+            catalog_change is not None and _relies_on_groups(transaction)
+        )
+        if is_prepared:
             await _hand_over_writes(router, transaction)
         participants = transaction.participants
         router.running.check_epoch(transaction)
         if participants is not None:
             participants.declare_locks(transaction.epoch)
         if catalog_change is not None and catalog_change() is not None:
-            writers = participants if transaction.writes else None
-            index = await router.coordination.decide_ddl(transaction, writers, catalog_change)
-            if writers is None:
+            prepared = participants if is_prepared else None
+            index = await router.coordination.decide_ddl(transaction, prepared, catalog_change)
+            if prepared is None:
                 router.leave(transaction)
             return index
         if participants is not None:
@@ -265,6 +268,12 @@ async def _commit_by_requests(
     finally:
         router.key_changes.end(tables)
         router.relocation.end_commit(transaction)
+
+
+def _relies_on_groups(transaction: Transaction) -> bool:
+    """Tell whether any group has reads to validate or locks to confirm (rules 8, 27)."""
+    participants = transaction.participants
+    return participants is not None and bool(participants.terms or participants.concerned())
 
 
 def _with_changed_keys(transaction: Transaction) -> list[bytes]:

@@ -141,6 +141,7 @@ class Transaction:
         "encoded_spans",
         "epoch",
         "has_chunks",
+        "has_ddl",
         "has_lost_locks",
         "has_other_effects",
         "has_unchecked_reads",
@@ -171,6 +172,7 @@ class Transaction:
         "started",
         "unchecked",
         "undo",
+        "unlocked_tables",
         "waiting",
         "writes",
     )
@@ -240,6 +242,10 @@ class Transaction:
         self.has_lost_locks = False
         self.has_unchecked_reads = False
         """It is validated, but has read a former storage, where no later write shows."""
+        self.unlocked_tables: dict[int, set[tuple[int, int]]] | None = None
+        """What it may have read under locks that a savepoint has released (``unlocked_reads``)."""
+        self.has_ddl = False
+        """Its commit changes the catalog. This is set when the commit begins."""
         self.has_chunks = False
         """It has written long values outside their rows."""
         self.stamped = _NO_PREFIXES
@@ -266,6 +272,11 @@ class Transaction:
     def has_rows(self) -> bool:
         """Tell whether its commit changes something in a data group."""
         return bool(self.writes or self.encoded or self.cleared or self.record)
+
+    @property
+    def has_changes(self) -> bool:
+        """Tell whether its commit changes rows or the catalog, and so has to be validated."""
+        return self.has_ddl or self.has_rows
 
     def put(self, key: bytes, payload: bytes, vshard: int) -> None:
         """Buffer a write by the current command; b"" deletes."""

@@ -81,7 +81,7 @@ class TransactionIds:
         """
         if transaction.number in self._running:
             write_commit_record(transaction)
-        elif self.are_shared() and transaction.has_rows:
+        elif self.are_shared() and transaction.has_changes:
             raise leader_has_changed()
 
     def end(self, transaction: Transaction, *, is_aborted: bool) -> None:

@@ -25,6 +25,7 @@ from nodedb.txn.counts import undo_writes
 from nodedb.txn.liveness.calls import started
 from nodedb.txn.prepared_rows import LONG_BYTES
 from nodedb.txn.recording import record_changes
+from nodedb.txn.unlocked_reads import lock_again, note_unlocked
 from sql.catalog.changes import Author, CatalogOverlay, IdAllocator
 from sql.catalog.temporary import is_private
 from sql.errors import (
@@ -458,7 +459,7 @@ class TransactionBlock:
     def validate(self) -> None:
         """Fail (40001) if COMMIT would, as things stand: a serializable transaction's reads."""
         transaction = self.transaction
-        if transaction is not None and transaction.reads is not None and transaction.writes:
+        if transaction is not None and transaction.reads is not None and transaction.has_changes:
             self._manager.validate(transaction)
 
     def restart(self) -> None:
@@ -490,9 +491,10 @@ class TransactionBlock:
                     callback()
                 if self.before_announcing is not None:
                     await self._interrupts.wait(started(self.before_announcing()))
-                if self.record_progress is not None and (
-                    transaction.has_rows or (overlay is not None and overlay.is_changed)
-                ):
+                transaction.has_ddl = overlay is not None and overlay.is_changed
+                if transaction.unlocked_tables and transaction.has_changes:
+                    await lock_again(self._manager.table_locks, self._metadata, transaction)
+                if self.record_progress is not None and transaction.has_changes:
                     await self.record_progress()
                 if self.on_each_commit is not None:
                     self.on_each_commit(transaction)
@@ -569,6 +571,7 @@ class TransactionBlock:
         return (
             transaction is not None
             and not transaction.cleared
+            and not transaction.unlocked_tables
             and not self.has_waiting_checks()
             and len(transaction.undo) <= PLAIN_WRITES_MAX
             and transaction.byte_count <= LONG_BYTES
@@ -803,6 +806,8 @@ class TransactionBlock:
         if self.foreign is not None:
             self.foreign.undo([each is savepoint for each in self._savepoints].index(True) + 1)
         self.undo_callbacks(savepoint.callbacks)
+        if self.transaction.is_validated:
+            note_unlocked(self._metadata, self.transaction, savepoint.mark)
         self._manager.rollback_to(self.transaction, savepoint.mark, release_locks=True)
         del self.transaction.cleared[savepoint.cleared :]
         self.deferred.restore(savepoint.deferred)
