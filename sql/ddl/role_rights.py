@@ -2,7 +2,8 @@
 
 PostgreSQL 16 limited CREATEROLE to the roles on which its holder has ADMIN. Anybody can choose a
 session's version, and owners can choose a database's, so the limit applies if either the session
-or the node has version 18. What 18 allows beyond 15 never depends on the session.
+or the node has version 18. Only the node's version lets the holders of REPLICATION and BYPASSRLS
+pass them on.
 
 Source: PostgreSQL docs, "Role Attributes", "ALTER ROLE", "GRANT".
 """
@@ -108,6 +109,7 @@ def require_creator(env: DdlEnvironment, fields: Mapping[str, object]) -> None:
         raise denied(action, detail, older or "permission denied to create role")
     if word := _lacking_attribute(env, given):
         raise denied(action, _only_holders(word, "create roles with"), older)
+    _keep_refusal_of_15(env, older)
 
 
 def require_alterer(env: DdlEnvironment, role: Role, fields: Collection[str]) -> None:
@@ -134,10 +136,15 @@ def require_alterer(env: DdlEnvironment, role: Role, fields: Collection[str]) ->
         raise denied(action, detail, older or ("" if user.create_role else "permission denied"))
     if word := _lacking_attribute(env, given):
         raise denied(action, _only_holders(word, "change"), older)
-    # Under 15's rules ADMIN proves nothing, because CREATEROLE can grant it to itself.
-    is_admin_earned = Change.LIMITED_CREATEROLE in env.configured_postgres.changes
-    if role.replication and not (user.replication or is_admin_earned):
-        raise InsufficientPrivilege(_ALTERING_REPLICATION)
+    _keep_refusal_of_15(env, older)
+
+
+def _keep_refusal_of_15(env: DdlEnvironment, message: str) -> None:
+    """Refuse what 15 leaves to superusers, unless the administrator has chosen 18 for the node."""
+    if message and Change.LIMITED_CREATEROLE not in env.configured_postgres.changes:
+        raise InsufficientPrivilege(message).in_18(
+            hint="PostgreSQL 18's rule applies after ALTER SYSTEM SET nodedb.postgres_version = 18."
+        )
 
 
 def protect_superuser(env: DdlEnvironment, role: Role, verb: str, older: str = "") -> None:

@@ -36,6 +36,33 @@ def test_mixing_the_versions_gives_no_power_over_replication_roles(standalone):
         boss.execute("ALTER ROLE feed LOGIN PASSWORD 'mine'")
 
 
+@pytest.mark.parametrize("configured", [15, 18])
+def test_only_a_node_of_18_lets_attributes_be_passed_on(serve, tmp_path, configured):
+    refusals = {
+        "CREATE ROLE made BYPASSRLS": "create bypassrls users",
+        "CREATE ROLE made REPLICATION": "create replication users",
+        "ALTER ROLE hand BYPASSRLS": "change bypassrls attribute",
+        "ALTER ROLE hand NOBYPASSRLS": "change bypassrls attribute",
+        "ALTER ROLE hand REPLICATION": "alter replication roles",
+        "ALTER ROLE feed LOGIN PASSWORD 'mine'": "alter replication roles",
+    }
+    with serve(tmp_path, "--set", f"nodedb.postgres_version={configured}") as server:
+        server.connect().execute(
+            """CREATE ROLE boss LOGIN CREATEROLE BYPASSRLS REPLICATION;
+            CREATE ROLE hand ADMIN boss; CREATE ROLE feed REPLICATION ADMIN boss"""
+        )
+        for chosen in (15, 18, 15):
+            boss = server.connect(user="boss")
+            boss.execute(f"SET nodedb.postgres_version = {chosen}")
+            for text, refusal in refusals.items():
+                if configured == 18:
+                    with boss.transaction(force_rollback=True):
+                        assert boss.execute(text).statusmessage.endswith("ROLE")
+                else:
+                    with pytest.raises(errors.InsufficientPrivilege, match=refusal):
+                        boss.execute(text)
+
+
 def test_rights_outlast_a_restart(store):
     with running(store) as node:
         query(

@@ -86,13 +86,13 @@ alter role r541_ben noinherit;
 select * from powers;
 
 -- CREATEROLE
-create role r541_boss createrole bypassrls;
+create role r541_boss createrole;
 set session authorization r541_boss;
 set createrole_self_grant = 'inherit';
-create role r541_hand bypassrls;
+create role r541_hand;
 select pg_has_role('r541_hand', 'usage'), pg_has_role('r541_hand', 'set'), pg_has_role('r541_hand', 'member with admin option');
 select grantor::regrole::text, admin_option from pg_auth_members where roleid = 'r541_hand'::regrole;
-alter role r541_hand nobypassrls connection limit 2;
+alter role r541_hand connection limit 2;
 alter role r541_hand set work_mem = '5MB';
 comment on role r541_hand is 'hired';
 -- @only18
