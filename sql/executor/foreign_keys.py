@@ -171,6 +171,13 @@ class DeferredChecks:
         """Return what waits now, for ``restore``."""
         return DeferredMark(self._events, len(self._events), self._byte_count)
 
+    def has_newer(self, mark: DeferredMark) -> bool:
+        """Tell whether an event waits that arose after a mark, even if older ones have run."""
+        if self._events is mark.events:
+            return len(self._events) > mark.length
+        older = islice(mark.events, mark.length)
+        return bool(self._events) and all(self._events[-1] is not event for event in older)
+
     def restore(self, mark: DeferredMark) -> None:
         """Go back to a mark, any number of times; later marks are void."""
         self._events, self._byte_count = mark.events, mark.byte_count

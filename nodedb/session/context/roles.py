@@ -155,10 +155,10 @@ def acting_as(
     session.user_id = role_id
     if session.restriction != MAINTENANCE:
         session.restriction = restriction
-    waiting_count = len(session.block.deferred)
+    waiting = session.block.deferred.mark()
     try:
         yield
-        if restriction == MAINTENANCE and len(session.block.deferred) > waiting_count:
+        if restriction == MAINTENANCE and session.block.deferred.has_newer(waiting):
             # At COMMIT it would run with the privileges of the session's own role.
             raise InsufficientPrivilege(f"cannot fire deferred trigger within {MAINTENANCE}")
     finally:

@@ -9,6 +9,7 @@ from nodedb.session.statements.ddl import temporary
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
+    from nodedb.session.context.prepared import Portal
 
 
 async def commit(session: SessionContext) -> None:
@@ -18,9 +19,7 @@ async def commit(session: SessionContext) -> None:
         if block.has_waiting_checks() and block.state != "failed":
             await constraints.check_waiting(session)
         if portals and block.state != "failed":
-            held = cursors.to_hold(session)
-            if held:
-                await cursors.hold(session, held)
+            await _hold_cursors(session)
         if session.has_on_commit_tables:
             await temporary.before_commit(session)
     except BaseException:
@@ -34,6 +33,16 @@ async def commit(session: SessionContext) -> None:
     await block.commit()
     if portals:
         portals.end_transaction(committed=True)
+
+
+async def _hold_cursors(session: SessionContext) -> None:
+    """Read the WITH HOLD cursors. Their functions may leave further checks, and further cursors."""
+    done: dict[int, Portal] = {}
+    while held := [each for each in cursors.to_hold(session) if id(each) not in done]:
+        await cursors.hold(session, held)
+        done.update((id(each), each) for each in held)
+        if session.block.has_waiting_checks():
+            await constraints.check_waiting(session)
 
 
 async def roll_back(session: SessionContext) -> None:

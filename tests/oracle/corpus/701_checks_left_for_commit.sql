@@ -1,0 +1,46 @@
+-- An owner's code leaves no trigger for the COMMIT of the role that maintains its objects.
+create role r701;
+grant create on schema public to r701;
+create table parent (id int primary key);
+create table child (id int references parent deferrable initially deferred);
+insert into parent values (1);
+set role r701;
+create table fired (who name);
+create table bait (id int);
+create function note() returns trigger language plpgsql as $$ begin insert into public.fired values (current_user); return null; end $$;
+create constraint trigger late after insert on bait deferrable initially deferred for each row execute function note();
+create function swap() returns int language plpgsql as $$ begin set constraints all immediate; set constraints all deferred; insert into public.bait values (1); return 1; end $$;
+create function swap_for(int) returns int immutable language plpgsql as $$ begin return public.swap(); end $$;
+create materialized view swapped as select swap() with no data;
+create table indexed (id int);
+create index on indexed (swap_for(id));
+insert into indexed values (1);
+delete from fired;
+reset role;
+begin;
+insert into child values (1);
+refresh materialized view swapped;
+commit;
+begin;
+insert into child values (1);
+reindex table indexed;
+commit;
+begin;
+insert into child values (1);
+create index on indexed (swap_for(id + 1));
+commit;
+select count(*) from fired;
+drop owned by r701;
+drop role r701;
+
+-- COMMIT checks what the functions of a WITH HOLD cursor have written.
+create function adopt(int) returns int language sql as 'insert into child values ($1) returning id';
+begin;
+declare orphans cursor with hold for select adopt(2);
+commit;
+close all;
+begin;
+declare children cursor with hold for select adopt(1);
+commit;
+fetch children;
+table child;
