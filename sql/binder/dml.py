@@ -540,6 +540,8 @@ def scan_target(
     if destination.is_view:
         shown = destination.name if alias is None else alias.name
         item = destination.item(state, scan.columns, shown, user_alias=alias is not None)
+    else:
+        destination.watch(item)
     return rows, scan, item
 
 

@@ -241,6 +241,7 @@ def _unqualified_other(state: BindState, node: ColumnRef, scope: Scope) -> Bound
                 system = system_column(item, name, span)
                 if system is not None:
                     state.note_system_column(item, name)
+                    note_column(state, level, item, system)
                     return system
         level = level.parent
     relation = find_item(scope, name, span)
@@ -273,6 +274,7 @@ def _qualified(state: BindState, parts: tuple[str, ...], span: Span, scope: Scop
         system = system_column(item, name, span)
         if system is not None:
             state.note_system_column(item, name)
+            note_column(state, level, item, system)
             return system
         notation = _column_function(state, whole_row(state, level, item, span), name, span)
         if notation is not None:

@@ -148,7 +148,8 @@ def _find_target(state: BindState, node: Merge) -> Destination:
         if is_written and table.foreign is not None:
             raise _not_for(table.name, "foreign tables")
     refuse_merge_with_rules(state, root)
-    destination.require(state, "r")
+    if any(clause.action == "nothing" for clause in node.clauses):
+        destination.require(state, "r")
     for action in actions:
         destination.require(state, _LETTERS[action])
     return destination

@@ -13,7 +13,6 @@ Limits and differences: Row security
   computed on columns.
 * ``ON CONFLICT DO UPDATE`` fails (42501) on a hidden row before its WHERE is asked, as in
   PostgreSQL 15.20. Earlier minor releases may skip the row.
-* MERGE always needs SELECT on its table, and always meets the policies for SELECT.
 * A new foreign key is checked for all rows, also those that ``FORCE`` hides from the owner.
 * ``pg_policy.polqual`` and ``polwithcheck`` mean something only to ``pg_get_expr``.
 """

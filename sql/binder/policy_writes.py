@@ -34,7 +34,7 @@ def with_policies(
     if policies is None:
         pass
     elif isinstance(plan, b.MergePlan):
-        result = _merge(policies, plan)
+        result = _merge(policies, plan, reading)
     elif isinstance(plan, b.InsertPlan):
         result = plan if stop_at == table.id else _insert(policies, plan, reading)
     elif isinstance(plan, b.DeletePlan):
@@ -76,7 +76,7 @@ def _insert(policies: TablePolicies, plan: b.InsertPlan, reading: tuple[str, ...
     return replace(plan, target=target, conflict=conflict)
 
 
-def _merge(policies: TablePolicies, plan: b.MergePlan) -> b.MergePlan:
+def _merge(policies: TablePolicies, plan: b.MergePlan, reading: tuple[str, ...]) -> b.MergePlan:
     row, target = plan.target.columns, plan.target
     kinds = {type(clause.change) for clause in plan.clauses}
     # As in PostgreSQL, the policies of all actions are bound, whichever the statement has: each
@@ -85,9 +85,9 @@ def _merge(policies: TablePolicies, plan: b.MergePlan) -> b.MergePlan:
         kind: policies.demand((command,), plan.scan.columns, TARGET_ROW, plan.scan)
         for kind, command in ((b.UpdatePlan, "update"), (b.DeletePlan, "delete"))
     }
-    update_policy = policies.demand(("update", "select"), row, NEW_ROW)
-    reading = ("select",) if plan.returning else ()
-    insert_policy = policies.demand(("insert", *reading), row, NEW_ROW)
+    update_policy = policies.demand(("update", *reading), row, NEW_ROW)
+    returning = reading if plan.returning else ()
+    insert_policy = policies.demand(("insert", *returning), row, NEW_ROW)
     if b.InsertPlan in kinds:
         target = replace(target, insert_policy=insert_policy)
     if b.UpdatePlan in kinds:
@@ -100,8 +100,10 @@ def _merge(policies: TablePolicies, plan: b.MergePlan) -> b.MergePlan:
             condition = allowed if condition is None else in_order((condition, allowed))
         change = change and replace(change, target=target)
         clauses.append(replace(clause, condition=condition, change=change))
+    changed = replace(plan, target=target, clauses=tuple(clauses))
+    if not reading:
+        return changed
     views = () if plan.visibility is None else (plan.visibility,)
     visibility = in_order((*policies.filters(("select",), plan.scan), *views))
-    changed = replace(plan, target=target, clauses=tuple(clauses), visibility=visibility)
-    result: b.MergePlan = _guarded(policies, changed, ("select",))
+    result: b.MergePlan = _guarded(policies, replace(changed, visibility=visibility), reading)
     return result

@@ -167,12 +167,24 @@ def require_read(
         return
     # The columns may be those of other tables; of a view it matters which they are.
     is_alone = len(scope.items) <= 1 and not destination.is_view
-    if is_alone or note_read_columns(state, destination, expressions):
+    if is_alone:
         destination.require(state, "r")
+    else:
+        note_read_columns(state, destination, expressions)
 
 
-def note_read_columns(state: BindState, destination: Destination, trees: Sequence[object]) -> bool:
-    """Note which columns of the written relation some bound trees name; False if none."""
+def note_read_columns(state: BindState, destination: Destination, trees: Sequence[object]) -> None:
+    """Require SELECT on the columns of the written relation that some bound trees name.
+
+    Another FROM entry of the same table does not count. A view's column does, even a constant one.
+    """
+    if not any(item.used for item in destination.items):
+        return
+    destination.require(state, "r")
+    for item in destination.items if destination.is_view else ():
+        used = set(map(id, item.used or ()))
+        places = (at for at, each in enumerate(item.expressions) if id(each) in used)
+        state.view_columns.setdefault((item.relation_id, "r"), set()).update(places)
     table = destination.table
     nodes = [node for each in trees if each is not None for node in walk(each)]
     origins = [state.origins.get(n.id, (0, 0)) for n in nodes if isinstance(n, ColumnVar)]
@@ -180,4 +192,3 @@ def note_read_columns(state: BindState, destination: Destination, trees: Sequenc
     if numbers:
         positions = {column.position for column in table.columns if column.number in numbers}
         destination.note_columns(state, "r", positions)
-    return bool(numbers)

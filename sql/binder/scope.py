@@ -80,6 +80,7 @@ class Item:
         "scan",
         "table_name",
         "unlisted",
+        "used",
         "version_presence",
         "whole_row_scalar",
         "written",
@@ -108,6 +109,8 @@ class Item:
         self.lateral_only = False
         self.lateral_ok = True
         self.is_join = False
+        self.used: list[BoundExpr] | None = None
+        """The columns that the statement has named, if this is the relation that it writes."""
         self.nullable = False
         self.origin: BoundExpr | None = None
         """``tableoid`` of a row that no scan gives."""

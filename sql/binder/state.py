@@ -440,6 +440,8 @@ def note_qualifier(
 
 def note_column(state: BindState, level: Scope, item: Item, expression: BoundExpr) -> None:
     """Tell lateral joins and enclosing aggregates that a column of ``level`` was used."""
+    if item.used is not None:
+        item.used.append(expression)
     if item.lateral_only:
         note_lateral(level, item, expression)
     for tracker in state.trackers:

@@ -131,6 +131,8 @@ class Destination:
     defaults: dict[int, Expression] = field(default_factory=dict)
     only: bool = False
     """Whether the rows of the table's partitions or child tables are left alone."""
+    items: tuple[Item, ...] = ()
+    """The entries by which the statement can name the columns of what it writes."""
     is_read: bool = False
     """Whether the statement reads any column of what it writes."""
     scan: Scan | None = None
@@ -214,12 +216,19 @@ class Destination:
     ) -> Item:
         """Make the namespace item over ``outputs``, which are parallel to the table's columns."""
         if not self.layers:
-            return table_item(self.table, alias, outputs, user_alias=user_alias)
-        view = self.layers[0].view
-        below = self._sources(state, outputs)[0]
-        names, expressions = _shown(state, self.layers[0], below, alias)
-        item = Item(alias, names, expressions, relation_id=view.id, has_user_alias=user_alias)
-        item.table_name = view.name
+            item = table_item(self.table, alias, outputs, user_alias=user_alias)
+        else:
+            view = self.layers[0].view
+            below = self._sources(state, outputs)[0]
+            names, expressions = _shown(state, self.layers[0], below, alias)
+            item = Item(alias, names, expressions, relation_id=view.id, has_user_alias=user_alias)
+            item.table_name = view.name
+        return self.watch(item)
+
+    def watch(self, item: Item) -> Item:
+        """Have an entry of the written relation note which of its columns the statement names."""
+        item.used = []
+        self.items += (item,)
         return item
 
     def _sources(self, state: BindState, outputs: tuple[OutputColumn, ...]) -> list[Item]:
