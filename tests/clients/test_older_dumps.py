@@ -80,6 +80,17 @@ def test_what_a_dump_would_change_stops_it(programs: Path, dsn: str, what: str) 
     assert_refused(what, programs / "pg_dump", dsn)
 
 
+def test_a_dump_warns_of_the_schedules_that_it_leaves_out(programs, dsn):
+    def warnings(dsn):
+        command = [programs / "pg_dump", "-d", dsn.replace("application_name=nightly", "")]
+        return subprocess.run(command, capture_output=True, text=True, check=True).stderr
+
+    assert warnings(dsn) == ""
+    execute(programs, dsn, "CREATE ROLE cadet LOGIN; CREATE SCHEDULE nap CRON '@yearly' AS SELECT")
+    assert warnings(dsn).count('leaves out the schedules of this database: "nap"\n') == 1
+    assert "this database: 1 of other roles\n" in warnings(make_conninfo(dsn, user="cadet"))
+
+
 def test_other_tables_can_still_be_dumped(programs: Path, dsn: str) -> None:
     execute(programs, dsn, "CREATE TABLE t (b int GENERATED ALWAYS AS (1)); CREATE TABLE u ()")
     assert "CREATE TABLE public.u" in output_of(programs / "pg_dump", dsn, "--exclude-table=t")

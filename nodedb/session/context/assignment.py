@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.session.context import characteristics, holdings, roles
 from nodedb.session.context.cluster_version import require_version
+from nodedb.session.context.undumped import warn_of_schedules
 from nodedb.session.variables.newer_variables import NEEDED_EVERYWHERE
 from nodedb.session.variables.settings import BY_NAME, CHARACTERISTICS
 from sql.access import acl
@@ -185,6 +186,7 @@ def start(
     settings.take_changes()
     for message in reversed(refused):
         session.notice("WARNING", "01000", message)
+    warn_of_schedules(session)
 
 
 def _start_with(session: SessionContext, name: str, value: str) -> None:

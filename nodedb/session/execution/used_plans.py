@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import logging
 import re
 from typing import TYPE_CHECKING, Final
 
@@ -10,9 +11,10 @@ from nodedb.session.context.index_samples import sample_of
 from nodedb.session.context.statement_ledger import MINUTE_US, UnwrittenPlan, UsedPlan
 from nodedb.session.context.statement_statistics import TEXT_LENGTH_MAX
 from nodedb.session.plans.plan_cache import as_dml
+from sql.errors import SqlError
 from sql.executor.explain import outline_of, text_and_tree
 from sql.executor.node import datum_bytes
-from sql.functions.long_calls import falls_back, self_contained
+from sql.functions.long_calls import TakesLong, falls_back, self_contained
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -21,6 +23,8 @@ if TYPE_CHECKING:
     from nodedb.session.context.statement_ledger import FormKey, LedgerAccount, StatementLedger
     from sql.functions.context import ExecutionContext
     from sql.planner import PhysicalPlan
+
+_LOGGER: Final = logging.getLogger("nodedb.statements")
 
 ROWS_READ_MIN: Final = 500
 READ_PER_ROW_MIN: Final = 5
@@ -104,8 +108,13 @@ def write_some_plans(ledger: StatementLedger, now: Callable[[], float]) -> None:
 def _written(unwritten: UnwrittenPlan, context: ExecutionContext | None = None) -> UsedPlan:
     try:
         text, tree = _written_out(unwritten.plan, context)
-    except Exception:  # noqa: BLE001  no statement must fail for its statistics
-        text = tree = ""
+    except TakesLong:
+        text, tree = _not_shown("writing it out took too long")
+    except SqlError as error:  # Its message may have one of the statement's values.
+        text, tree = _not_shown(f"writing it out failed with SQLSTATE {error.sqlstate}")
+    except Exception:  # No statement must fail for its statistics.
+        _LOGGER.exception("could not write out plan %d", unwritten.plan_id)
+        text, tree = _not_shown("writing it out failed; see the node's log")
     return UsedPlan(unwritten.plan_id, unwritten.first_used_us, text, tree)
 
 
@@ -113,7 +122,12 @@ def _written(unwritten: UnwrittenPlan, context: ExecutionContext | None = None) 
 def _written_out(plan: PhysicalPlan, context: ExecutionContext | None) -> tuple[str, str]:
     """Return a plan as text and JSON. Raises TakesLong, for nothing else can run meanwhile."""
     text, tree = self_contained(text_and_tree, plan, context, _without_strings)
-    return (text, json.dumps(tree)) if len(text) <= PLAN_LENGTH_MAX else ("", "")
+    return (text, json.dumps(tree)) if len(text) <= PLAN_LENGTH_MAX else _not_shown("it is large")
+
+
+def _not_shown(reason: str) -> tuple[str, str]:
+    note = f"This plan is not shown, because {reason}."
+    return note, json.dumps([{"Note": note}])
 
 
 def _without_strings(text: str) -> str:

@@ -49,8 +49,8 @@ function item(step, total, isLimited = false) {
 
 /** Returns an element; `explained` is what EXPLAIN has answered. */
 export function planTree(explained) {
-  const parts = explained.map(({ Plan: top, "Planning Time": planning, "Execution Time": execution }) => {
-    if (top === undefined) return h("p", { className: "note" }, "This statement has no plan.");
+  const parts = explained.map(({ Plan: top, Note: reason, "Planning Time": planning, "Execution Time": execution }) => {
+    if (top === undefined) return h("p", { className: "note" }, reason ?? "This statement has no plan.");
     const times = execution === undefined ? "" : `Planned in ${milliseconds(planning)}, run in ${milliseconds(execution)}. `;
     const note = `${times}A bar is a step's own ${hasRun(top) ? "time" : "cost"}, without the steps below it.`;
     return [h("ul", { className: "plan", ariaLabel: "Steps of the plan" }, item(top, allWeight(top))), h("p", { className: "note" }, note)];

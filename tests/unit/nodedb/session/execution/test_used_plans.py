@@ -5,6 +5,7 @@ from unittest.mock import Mock
 import pytest
 
 from nodedb.session.execution import used_plans
+from sql.errors import DivisionByZero
 from sql.parser import lexer
 from tests.unit.nodedb.session.session_world import Sessions
 
@@ -35,6 +36,25 @@ def test_a_plan_is_shown_as_it_was_at_its_first_use(user, by_monitor):
         assert not node.ledger.unwritten
     shown = f"SELECT plan FROM nodedb_internal.statement_plans WHERE query = '{text}'"
     assert user.run(shown) == [(explained,)]
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "reason"),
+    [
+        ("PLAN_LENGTH_MAX", 5, "it is large"),
+        ("text_and_tree", Mock(side_effect=DivisionByZero("secret")), "SQLSTATE 22012"),
+        ("text_and_tree", Mock(side_effect=KeyError), "see the node's log"),
+    ],
+)
+def test_a_plan_that_is_not_shown_says_why(user, monkeypatch, name, value, reason):
+    monkeypatch.setattr(used_plans, name, value)
+    user.run(text := "SELECT v FROM t")
+    ((plan, note),) = user.run(
+        "SELECT plan, plan_json::json -> 0 ->> 'Note' FROM nodedb_internal.statement_plans"
+        f" WHERE query = '{text}'"
+    )
+    assert plan.endswith(f"{reason}.")
+    assert note == plan
 
 
 def test_the_plans_of_a_dropped_database_are_let_go(user):
