@@ -12,6 +12,9 @@
 x-settings: &settings
   NODEDB_CONTAINER: compose
   NODEDB_JOIN: node1:9400,node2:9400,node3:9400
+  # The first node writes it. From then on, nodes that have lost their stores create no new cluster.
+  NODEDB_CLUSTER_ID_FILE: /identity/cluster-id
+  NODEDB_IDLE_WHEN_DECOMMISSIONED: "true"
   NODEDB_CERTS_DIR: /certs
   NODEDB_CLUSTER_SECRET_FILE: /certs/cluster-secret
   NODEDB_SUPERUSER_PASSWORD_FILE: /certs/superuser-password
@@ -30,8 +33,8 @@ x-node: &node
     start_period: 60s
   # Longer than the drain's waits together, so that open transactions may end.
   stop_grace_period: 60s
-  # With NODEDB_CONTAINER=compose only a decommissioned node exits with 0, and so stays down.
-  restart: on-failure
+  # Also after a reboot. A decommissioned node is restarted once, and then idles.
+  restart: unless-stopped
   read_only: true
   tmpfs: [/tmp]
   cap_drop: [ALL]
@@ -75,7 +78,7 @@ services:
     ports:
       - "127.0.0.1:${SQL_PORT_1:-6432}:6432"
       - "127.0.0.1:${HTTP_PORT_1:-6480}:6480"
-    volumes: ["certs1:/certs:ro", "data1:/var/lib/nodedb"]
+    volumes: ["certs1:/certs:ro", "data1:/var/lib/nodedb", "identity:/identity"]
 
   node2:
     <<: *node
@@ -88,7 +91,7 @@ services:
     ports:
       - "127.0.0.1:${SQL_PORT_2:-6433}:6432"
       - "127.0.0.1:${HTTP_PORT_2:-6481}:6480"
-    volumes: ["certs2:/certs:ro", "data2:/var/lib/nodedb"]
+    volumes: ["certs2:/certs:ro", "data2:/var/lib/nodedb", "identity:/identity"]
 
   node3:
     <<: *node
@@ -101,7 +104,7 @@ services:
     ports:
       - "127.0.0.1:${SQL_PORT_3:-6434}:6432"
       - "127.0.0.1:${HTTP_PORT_3:-6482}:6480"
-    volumes: ["certs3:/certs:ro", "data3:/var/lib/nodedb"]
+    volumes: ["certs3:/certs:ro", "data3:/var/lib/nodedb", "identity:/identity"]
 
   # These two start only when they are named, or with --profile five.
   node4:
@@ -116,7 +119,7 @@ services:
     ports:
       - "127.0.0.1:${SQL_PORT_4:-6435}:6432"
       - "127.0.0.1:${HTTP_PORT_4:-6483}:6480"
-    volumes: ["certs4:/certs:ro", "data4:/var/lib/nodedb"]
+    volumes: ["certs4:/certs:ro", "data4:/var/lib/nodedb", "identity:/identity"]
 
   node5:
     <<: *node
@@ -130,10 +133,11 @@ services:
     ports:
       - "127.0.0.1:${SQL_PORT_5:-6436}:6432"
       - "127.0.0.1:${HTTP_PORT_5:-6484}:6480"
-    volumes: ["certs5:/certs:ro", "data5:/var/lib/nodedb"]
+    volumes: ["certs5:/certs:ro", "data5:/var/lib/nodedb", "identity:/identity"]
 
 volumes:
   authority:
+  identity:
   certs1:
   certs2:
   certs3:

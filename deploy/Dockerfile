@@ -24,10 +24,11 @@ RUN python3 -m venv /opt/nodedb \
 
 FROM ${BASE_IMAGE}
 RUN useradd --system --uid 10001 --user-group --home-dir /var/lib/nodedb --create-home nodedb \
-    && mkdir /certs && chown nodedb:nodedb /certs
+    && mkdir /certs /identity && chown nodedb:nodedb /certs /identity
 COPY --from=build /opt/nodedb /opt/nodedb
 COPY deploy/make-secrets /opt/nodedb/bin/nodedb-make-secrets
 COPY deploy/health-check /opt/nodedb/bin/nodedb-health-check
+COPY deploy/kubernetes/pin-identity /opt/nodedb/bin/nodedb-pin-identity
 ENV PATH=/opt/nodedb/bin:/usr/local/bin:/usr/bin:/bin \
     PYTHONUNBUFFERED=1 \
     NODEDB_CONTAINER=docker \

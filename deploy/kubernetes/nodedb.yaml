@@ -151,6 +151,9 @@ spec:
             - name: POD_NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            - name: NODEDB_CLUSTER_ID
+              valueFrom:
+                configMapKeyRef: {name: nodedb-identity, key: cluster-id, optional: true}
             - {name: NODEDB_CONTAINER, value: kubernetes}
             - {name: NODEDB_ADVERTISE_SQL, value: "$(POD_NAME).nodedb:6432"}
             - {name: NODEDB_ADVERTISE_HTTP, value: "$(POD_NAME).nodedb:6480"}
@@ -205,3 +208,72 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: {storage: 20Gi}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  # The Job below writes the key cluster-id, which applying this file again leaves alone. From then
+  # on, pods that have lost their volumes create no new cluster.
+  name: nodedb-identity
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: nodedb-identity
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: nodedb-identity
+rules:
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [nodedb-identity], verbs: [get, patch]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: nodedb-identity
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: nodedb-identity}
+subjects:
+  - {kind: ServiceAccount, name: nodedb-identity}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: nodedb-identity
+spec:
+  # A Job cannot be changed, so it must be gone before this file is applied with a newer image.
+  ttlSecondsAfterFinished: 0
+  # It never gives up, because a failed Job would be removed too, unseen.
+  backoffLimit: 2147483647
+  template:
+    metadata:
+      labels: {app: nodedb-identity}
+    spec:
+      restartPolicy: OnFailure
+      serviceAccountName: nodedb-identity
+      automountServiceAccountToken: true
+      terminationGracePeriodSeconds: 1
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        seccompProfile: {type: RuntimeDefault}
+      containers:
+        - name: pin
+          image: nodedb:0.1.0
+          command:
+            - nodedb-pin-identity
+            - http://nodedb:6480
+            - https://kubernetes.default.svc/api/v1/namespaces/$(NAMESPACE)/configmaps/nodedb-identity
+            - /var/run/secrets/kubernetes.io/serviceaccount
+          env:
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef: {fieldPath: metadata.namespace}
+          resources:
+            requests: {cpu: 10m, memory: 32Mi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}

@@ -1,7 +1,7 @@
 """The fields of Kubernetes' objects that our manifest uses, typed; unknown ones are refused.
 
 A field that is spelled wrong is ignored by the API server unless asked otherwise: here it is an
-error. Source: Kubernetes API reference v1.29 (core/v1, apps/v1, policy/v1).
+error. Source: Kubernetes API reference v1.29 (core/v1, apps/v1, policy/v1, batch/v1, rbac/v1).
 """
 
 from typing import Annotated, Any, Literal
@@ -93,8 +93,15 @@ class FieldRef(Strict):
     fieldPath: Literal["metadata.name", "metadata.namespace", "status.podIP"]  # noqa: N815
 
 
+class KeyRef(Strict):
+    name: Name
+    key: str
+    optional: bool = False
+
+
 class ValueFrom(Strict):
-    fieldRef: FieldRef  # noqa: N815
+    configMapKeyRef: KeyRef | None = None  # noqa: N815
+    fieldRef: FieldRef | None = None  # noqa: N815
 
 
 class EnvironmentVariable(Strict):
@@ -199,7 +206,9 @@ class PodSpec(Strict):
     terminationGracePeriodSeconds: Positive  # noqa: N815
     automountServiceAccountToken: bool  # noqa: N815
     securityContext: PodSecurity  # noqa: N815
-    affinity: Affinity
+    affinity: Affinity | None = None
+    restartPolicy: Literal["Always", "OnFailure"] = "Always"  # noqa: N815
+    serviceAccountName: Name = "default"  # noqa: N815
     initContainers: list[Container] = []  # noqa: N815
     volumes: list[Volume] = []
 
@@ -234,7 +243,64 @@ class StatefulSet(Strict, tag_field="kind", tag="StatefulSet"):
     spec: StatefulSetSpec
 
 
-KubernetesObject = Service | PodDisruptionBudget | StatefulSet
+class ConfigMap(Strict, tag_field="kind", tag="ConfigMap"):
+    apiVersion: Literal["v1"]  # noqa: N815
+    metadata: Metadata
+
+
+class ServiceAccount(Strict, tag_field="kind", tag="ServiceAccount"):
+    apiVersion: Literal["v1"]  # noqa: N815
+    metadata: Metadata
+
+
+class Rule(Strict):
+    apiGroups: list[str]  # noqa: N815
+    resources: list[str]
+    resourceNames: list[Name]  # noqa: N815
+    verbs: list[str]
+
+
+class Role(Strict, tag_field="kind", tag="Role"):
+    apiVersion: Literal["rbac.authorization.k8s.io/v1"]  # noqa: N815
+    metadata: Metadata
+    rules: list[Rule]
+
+
+class Reference(Strict):
+    kind: Literal["Role", "ServiceAccount"]
+    name: Name
+    apiGroup: str = ""  # noqa: N815
+
+
+class RoleBinding(Strict, tag_field="kind", tag="RoleBinding"):
+    apiVersion: Literal["rbac.authorization.k8s.io/v1"]  # noqa: N815
+    metadata: Metadata
+    roleRef: Reference  # noqa: N815
+    subjects: list[Reference]
+
+
+class JobSpec(Strict):
+    template: PodTemplate
+    ttlSecondsAfterFinished: int  # noqa: N815
+    backoffLimit: Positive  # noqa: N815
+
+
+class Job(Strict, tag_field="kind", tag="Job"):
+    apiVersion: Literal["batch/v1"]  # noqa: N815
+    metadata: Metadata
+    spec: JobSpec
+
+
+KubernetesObject = (
+    Service
+    | PodDisruptionBudget
+    | StatefulSet
+    | ConfigMap
+    | ServiceAccount
+    | Role
+    | RoleBinding
+    | Job
+)
 
 
 def load(text: str) -> list[KubernetesObject]:

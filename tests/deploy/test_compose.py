@@ -43,7 +43,8 @@ def test_nodes_wait_for_the_certificates_and_nobody_else_does(compose: dict[str,
         service = services[name]
         assert service["depends_on"] == {"certs": {"condition": "service_completed_successfully"}}
         assert service["image"] == services["certs"]["image"]
-        assert service["restart"] == "on-failure"
+        assert service["restart"] == "unless-stopped"
+        assert "identity:/identity" in service["volumes"]
         # A node sees its own files only, and cannot change them.
         assert f"certs{name[-1]}:/certs:ro" in service["volumes"]
         assert all(f"certs{n}:" not in str(service["volumes"]) for n in "12345" if n != name[-1])
@@ -89,7 +90,10 @@ def test_the_settings_are_accepted_by_our_own_parser(
     environment = dockerfile_environment() | service["environment"]
     defaults = {key: re.sub(r"\$\{\w+:-(.*)}", r"\1", text) for key, text in environment.items()}
     here = {key: text.replace("/certs", str(trusted)) for key, text in defaults.items()}
+    here = {key: text.replace("/identity", str(trusted)) for key, text in here.items()}
     config = load_config({}, here, None)
+    assert config.cluster_id_file == trusted / "cluster-id"
+    assert config.idle_when_decommissioned
     assert (f"node{config.node_id}", config.container) == (name, "compose")
     assert config.join == tuple(f"{node}:9400" for node in NODES[:3])
     assert str(config.advertise_rpc) == f"{name}:9400"
@@ -139,6 +143,20 @@ def test_only_a_decommissioned_node_exits_with_0(store: Path) -> None:
     done = run_to_end(["start", "--store", str(store), "--container", "compose", *ports])
     assert (done.returncode, done.stdout) == (0, "")
     assert "was decommissioned and stays down" in done.stderr
+
+
+def test_a_decommissioned_node_can_idle_until_it_is_stopped(tmp_path: Path) -> None:
+    record_departure(tmp_path)
+    command = [NODEDB, "start", "--store", tmp_path, "--idle-when-decommissioned"]
+    command += [f"--{name}-addr=127.0.0.1:0" for name in ("sql", "http")]
+    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as node:
+        try:
+            assert "was decommissioned and stays down" in node.stderr.readline()
+            with pytest.raises(subprocess.TimeoutExpired):
+                node.wait(0.5)
+        finally:
+            node.terminate()
+    assert node.returncode == 0
 
 
 @pytest.mark.slow

@@ -184,10 +184,10 @@ class Terminal:
 
 
 def wait_down_for_good(project: str, node: str) -> None:
-    """Docker shows a container that it will start again as restarting, never as exited."""
-    shown = "{{.State.Status}} {{.State.ExitCode}} {{.RestartCount}}"
+    """Docker restarts the container once, and it then idles."""
+    shown = "{{.State.Status}} {{.RestartCount}}"
     inspect = ["docker", "inspect", "-f", shown, container_of(project, node)]
-    wait_until(lambda: subprocess.check_output(inspect) == b"exited 0 0\n", f"{node} stays down")
+    wait_until(lambda: subprocess.check_output(inspect) == b"running 1\n", f"{node} stays down")
 
 
 def wait_members(project: str, *node_ids: int) -> None:

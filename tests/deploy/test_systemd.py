@@ -54,7 +54,9 @@ def test_systemd_finds_no_fault_and_little_exposure(tmp_path: Path) -> None:
 
 def test_the_settings_fit_the_unit() -> None:
     config = load_config({}, {}, str(FOLDER / "nodedb.toml"))
-    assert config.store.is_relative_to(f"/var/lib/{UNIT['StateDirectory']}")
+    of_store, of_pin = UNIT["StateDirectory"].split()
+    assert config.store.is_relative_to(f"/var/lib/{of_store}")
+    assert f"\nEnvironment=NODEDB_CLUSTER_ID_FILE=/var/lib/{of_pin}/cluster-id\n" in UNIT_TEXT
     waits = config.drain_seconds + config.drain_leases_seconds + config.drain_unready_seconds
     assert int(UNIT["TimeoutStopSec"]) >= waits + 30
     examples = re.findall(r"^# (\w+ = .*)$", (FOLDER / "nodedb.toml").read_text(), re.M)
