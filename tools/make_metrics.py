@@ -27,6 +27,7 @@ LATE: Final = ("nodedb_peer_round_trip_seconds", "nodedb_raft_peer_lag_entries")
 # A node that is well has no samples of these, from which their labels could be read.
 LABELS_WITHOUT_SAMPLES: Final = {
     "nodedb_alert": ("name", "severity"),
+    "nodedb_task_failures": ("task",),
     **{
         f"nodedb_subscription_{name}": ("database", "subscription")
         for name in ("failing", "lag_seconds", "transactions")

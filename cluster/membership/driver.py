@@ -57,6 +57,7 @@ from cluster.membership.resolver import DnsResolver, LookupFailed, SrvResolver
 from cluster.membership.seeds import SeedList
 from cluster.transport.api import RemoteError, TransportError
 from cluster.transport.methods import GREET, JOIN, PING, TOPOLOGY_PUSH
+from cluster.transport.reporting import RETRY_SECONDS, reported
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine, Iterable
@@ -335,8 +336,13 @@ class MembershipDriver:
                 timeout = self._settings.greet_timeout_seconds
                 answer = await self._transport.call(seed, GREET, payload, timeout)
                 reply = decode_message(answer, GreetReply)
-            except (TransportError, MalformedMessage) as error:
+            except Exception as error:
                 announcement.on_failed(seed, _text_of(error), self._clock())
+                with (
+                    reported("announcement"),
+                    contextlib.suppress(TransportError, MalformedMessage),
+                ):
+                    raise
             else:
                 self.greeter.note_stranger(reply)
                 announcement.on_reply(seed, reply, self._clock())
@@ -407,11 +413,18 @@ class HealthDriver:
         async with asyncio.TaskGroup() as group:
             while True:
                 self._wake.clear()
-                self.monitor.on_tick(self._clock())
-                for effect in self.monitor.effects():
-                    group.create_task(self._carry_out(effect))
-                due_at = self.monitor.next_due_at()
+                due_at: float | None = self._clock() + RETRY_SECONDS
+                with reported("health"):
+                    self.monitor.on_tick(self._clock())
+                    for effect in self.monitor.effects():
+                        group.create_task(self._try(effect))
+                    due_at = self.monitor.next_due_at()
                 await _wait(self._wake, None if due_at is None else due_at - self._clock())
+
+    async def _try(self, effect: SendPing | SendTopology) -> None:
+        with reported("health"), contextlib.suppress(TransportError, MalformedMessage):
+            await self._carry_out(effect)
+        self._wake.set()
 
     async def _carry_out(self, effect: SendPing | SendTopology) -> None:
         monitor, node_id, address = self.monitor, effect.node_id, effect.address
@@ -424,12 +437,12 @@ class HealthDriver:
                     timeout = self._settings.push_timeout_seconds
                     pong = await self._ask(address, TOPOLOGY_PUSH, effect.push, timeout)
                     monitor.on_push_answered(node_id, pong)
-        except (TransportError, MalformedMessage) as error:
+        except Exception as error:
             if isinstance(effect, SendPing):
                 monitor.on_ping_failed(node_id, _text_of(error))
             else:
                 monitor.on_push_failed(node_id, _text_of(error))
-        self._wake.set()
+            raise
 
     def _ask(
         self, address: str, method: int, message: Ping | TopologyPush, timeout: float

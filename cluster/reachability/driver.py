@@ -10,6 +10,7 @@ from collections.abc import Awaitable, Callable, Iterable
 
 from cluster.reachability.config import ReachabilitySettings
 from cluster.reachability.core import CircuitState, ReachabilityCore, ReachabilityCounters
+from cluster.transport.reporting import reported
 
 Health = Callable[[], Iterable[CircuitState]]
 Probe = Callable[[str], Awaitable[object]]
@@ -45,7 +46,6 @@ class ReachabilityDriver:
         assert self._ticker is None, "started twice"
         self._core = ReachabilityCore(self._settings, self._clock())
         self._ticker = asyncio.create_task(self._run(), name="reachability")
-        self._ticker.add_done_callback(_report)
 
     async def close(self) -> None:
         """Stop, and give up probes under way. Harmless when repeated, or before ``start``."""
@@ -56,12 +56,16 @@ class ReachabilityDriver:
         self._ticker = None
 
     async def _run(self) -> None:
+        due_at = self._core.next_tick_at
         while True:
-            await asyncio.sleep(max(0.0, self._core.next_tick_at - self._clock()))
-            for address in self._core.tick(self._health(), self._clock()):
-                task = asyncio.create_task(self._try(address), name=f"probe of {address}")
-                self._probes.add(task)
-                task.add_done_callback(self._probes.discard)
+            await asyncio.sleep(max(0.0, due_at - self._clock()))
+            due_at = self._clock() + self._settings.interval_seconds
+            with reported("reachability"):
+                for address in self._core.tick(self._health(), self._clock()):
+                    task = asyncio.create_task(self._try(address), name=f"probe of {address}")
+                    self._probes.add(task)
+                    task.add_done_callback(self._probes.discard)
+                due_at = self._core.next_tick_at
 
     async def _try(self, address: str) -> None:
         is_answered = False
@@ -74,10 +78,3 @@ class ReachabilityDriver:
             pass
         finally:
             self._core.on_result(address, is_answered=is_answered)
-
-
-def _report(ticker: asyncio.Task[None]) -> None:
-    """Say at once that the ticker has ended: nothing but a fault in ``health`` can end it."""
-    if not ticker.cancelled() and (fault := ticker.exception()) is not None:
-        context = {"message": "the reachability driver has stopped", "exception": fault}
-        ticker.get_loop().call_exception_handler(context)

@@ -25,6 +25,7 @@ from cluster.swim.counters import SwimCounters
 from cluster.swim.datagrams import Datagrams, Received
 from cluster.swim.member import Member, MemberState
 from cluster.transport.faults import FaultPolicy
+from cluster.transport.reporting import RETRY_SECONDS, reported
 
 Subscriber = Callable[[NodeId, MemberState | None, MemberState], None]
 SocketAddress = tuple[str, int]
@@ -211,8 +212,13 @@ class SwimDriver(asyncio.DatagramProtocol):
 
     def _on_timer(self) -> None:
         self._timer = None
-        self._core.tick(self._clock())
-        self._settle()
+        is_settled = False
+        with reported("failure detection"):
+            self._core.tick(self._clock())
+            self._settle()
+            is_settled = True
+        if not is_settled and self._loop is not None:
+            self._timer = self._loop.call_later(RETRY_SECONDS, self._on_timer)
 
     def _settle(self) -> None:
         """Carry out what the core wants, and set the timer to when it wants to be called."""

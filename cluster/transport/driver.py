@@ -43,6 +43,7 @@ from cluster.transport.handshake import (
 from cluster.transport.link import Link
 from cluster.transport.methods import FIND_DETOUR, RELAY
 from cluster.transport.refusal import Refusals, tls_sentence
+from cluster.transport.reporting import reported
 from cluster.transport.runner import HandlerRun
 from cluster.transport.session import PeerSession
 
@@ -584,7 +585,8 @@ class TcpTransport:
             if accepted.session is not None and accepted.session.was_just_heard:
                 self.on_evidence(accepted.session.address)
         for connection in list(self.connections):
-            connection.on_interval()
+            with reported("connection sweep"):
+                connection.on_interval()
         if len(self._links) > 1:  # A detour needs a third node.
             self._detours.mark()
             self.later(SILENCE * self.settings.ping_interval_seconds, self._look_for_detours)

@@ -531,8 +531,18 @@ class DataGroup:
             self.dead.forget_up_to(self.watermark)
         return following, count
 
+    def past_storage(self, position: bytes) -> bytes | None:
+        """Return where ``collect`` continues if it leaves out the storage that it has got to."""
+        if position < FIRST_TABLE_STORAGE_ID:
+            return FIRST_TABLE_STORAGE_ID
+        keys = self.history.scan_keys(position, RECORD_KEYS, 1)
+        return prefix_range(keys[0][:_STORAGE_BYTES])[1] if keys else None
+
     def _clear_some(self, prefix: bytes, limit: int) -> int:
-        """Remove some keys of a prefix of ``clearing``, whose ids are never reused."""
+        """Remove some keys of a prefix of ``clearing``, whose ids are never reused.
+
+        The history goes first, so that at every engine commit each version has its successor.
+        """
         self._emptied[prefix] = None
         self.row_cache.forget_storage(prefix)
         self.changes.end(prefix)
@@ -540,10 +550,19 @@ class DataGroup:
             del self._emptied[next(iter(self._emptied))]
         start, end = prefix_range(prefix)
         try:
+            removed = self.history.delete_range(start, end, limit)
+            return removed + (self._clear_rows(prefix, limit - removed) if removed < limit else 0)
+        except Exception:
+            self._dropped_in[prefix] = self.collection_round - 1  # The others go on in this round.
+            raise
+
+    def _clear_rows(self, prefix: bytes, limit: int) -> int:
+        start, end = prefix_range(prefix)
+        try:
             items = self.rows.scan(start, end, limit)
         except DamagedValue:
             if limit > 1:
-                return self._clear_some(prefix, limit // 2)
+                return self._clear_rows(prefix, limit // 2)
             if self.rows.delete_range(start, end, 1):
                 return 1  # Its vshard is unknown, so it stays in the counts.
             items = []  # The damaged key lies beside the range.
@@ -556,11 +575,8 @@ class DataGroup:
                 self.vshard_bytes[vshard] -= len(key) + len(value) - HEADER_BYTES
         removed = self.rows.delete_range(start, end, len(items)) if items else 0
         if len(items) < limit:
-            old = self.history.delete_range(start, end, limit - len(items))
-            removed += old
-            if old < limit - len(items):
-                self.clearing.remove(prefix)
-                self._dropped_in.pop(prefix, None)
+            self.clearing.remove(prefix)
+            self._dropped_in.pop(prefix, None)
         return removed
 
     # Reading

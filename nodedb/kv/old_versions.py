@@ -13,6 +13,11 @@ from nodedb.runtime.errors import DamagedValue, ReplicaWithdrawn
 from nodedb.storage.engine import KeyValue, Space
 
 _END: Final = b"\xff" * 16
+_CLEARED: Final = HEADER.pack(0, 0)
+"""Stands for a newest version that is gone, which makes the key's history unreadable garbage.
+
+Earlier releases cleared a dropped table's rows before its history, and could stop in between.
+"""
 STEP_ROWS: Final = 128
 STORAGE_KEYS_MIN: Final = 16
 """Clearing a storage, however small, costs as much as removing this many keys."""
@@ -125,8 +130,7 @@ def _collect(rows: Space, history: Space, watermark: int, items: list[KeyValue])
         if key != newer_key:
             newer_key, newer = key, header
             if header <= bound:  # Else what has replaced it is above the watermark too.
-                newest = rows.get(key)
-                assert newest is not None, "history without a newest version"
+                newest = rows.get(key) or _CLEARED
                 newer = newest[:HEADER_BYTES]
                 if len(newest) == HEADER_BYTES and newest <= bound and key != last:
                     deleted.append(key)
@@ -147,8 +151,7 @@ def _version_above(rows: Space, history: Space, key: bytes, timestamp: int) -> i
     above = history.scan(key + b"\0" * 8, history_key(key, timestamp), 1, reverse=True)
     if above and len(above[0][0]) == len(key) + 8 and above[0][0].startswith(key):
         return history_timestamp(above[0][0])
-    newest = rows.get(key)
-    assert newest is not None, "history without a newest version"
+    newest = rows.get(key) or _CLEARED
     newest_timestamp: int = HEADER.unpack_from(newest)[0]
     return newest_timestamp
 

@@ -282,11 +282,11 @@ class PgWireServer:
         """End sessions idle for too long. A sweep costs the hot path nothing but a counter."""
         timeout = self.settings.idle_timeout_seconds
         now = loop.time()
-        for protocol in list(self.protocols):
-            protocol.end_if_idle(now, timeout)
         self._idle_sweep = loop.call_later(
             timeout / _IDLE_SWEEPS_PER_TIMEOUT, self._sweep_idle, loop
         )
+        for protocol in list(self.protocols):
+            protocol.end_if_idle(now, timeout)
 
 
 def _shutdown() -> FatalError:

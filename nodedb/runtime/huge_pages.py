@@ -19,6 +19,8 @@ from pathlib import Path
 from threading import Thread
 from typing import TYPE_CHECKING, Final
 
+from nodedb.runtime.supervised import SupervisedTask
+
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
@@ -48,14 +50,17 @@ def merge_once_busy(timers: Timers) -> None:
     before = time.process_time()
 
     def check() -> None:
+        nonlocal before
         if time.process_time() - before < BUSY_SECONDS:
-            merge_once_busy(timers)
+            before = time.process_time()
+            task.schedule(PERIOD_SECONDS)
             return
         # The kernel may have to compact memory first, so the loop must not wait for it.
         with contextlib.suppress(RuntimeError):  # The process may start no further thread.
             Thread(target=merge_pages, name="huge pages", daemon=True).start()
 
-    timers.later(PERIOD_SECONDS, check)
+    task = SupervisedTask(timers, "huge pages", check)
+    task.schedule(PERIOD_SECONDS)
 
 
 def merge_pages() -> None:

@@ -30,6 +30,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple
 from weakref import WeakSet
 
+from nodedb.runtime.supervised import SupervisedTask
 from sql.errors import OutOfMemory
 
 if TYPE_CHECKING:
@@ -254,6 +255,9 @@ class NodeMemory:
 
     def watch(self, timers: Timers) -> None:
         """Look every ``PERIOD_SECONDS`` whether memory is short."""
+        SupervisedTask(timers, "memory watch", self._look, period=PERIOD_SECONDS).run_now()
+
+    def _look(self) -> None:
         self._released_at = 0  # What was in use then may have been freed since.
         left = self._left()
         self.is_short = min(left) < 0
@@ -261,7 +265,6 @@ class NodeMemory:
             2 * room < -reserve for room, reserve in zip(left, self._reserves, strict=True)
         )
         self.free_bytes = 0 if is_spent else STEP_BYTES
-        timers.later(PERIOD_SECONDS, lambda: self.watch(timers))
 
 
 UNLIMITED: Final = NodeMemory()
@@ -332,7 +335,7 @@ class MemoryReturn:
     def __init__(
         self, timers: Timers, resident_bytes: Callable[[], int], release: Callable[[], None]
     ) -> None:
-        self._timers = timers
+        self._task = SupervisedTask(timers, "memory return", self._look)
         self._resident_bytes = resident_bytes
         self._release = release
         self._least_bytes = resident_bytes()
@@ -340,6 +343,9 @@ class MemoryReturn:
 
     def run(self) -> None:
         """Look now, and again and again."""
+        self._task.run_now()
+
+    def _look(self) -> None:
         before = self._resident_bytes()
         if before < self._least_bytes + GROWN_BYTES:
             self._period = PERIOD_SECONDS
@@ -351,7 +357,7 @@ class MemoryReturn:
             self._period = (
                 PERIOD_SECONDS if has_gained else min(2 * self._period, PERIOD_SECONDS_MAX)
             )
-        self._timers.later(self._period, self.run)
+        self._task.schedule(self._period)
 
 
 def private_bytes() -> int:

@@ -12,11 +12,10 @@ raises is run again in either case.
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Coroutine, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Coroutine
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.runtime.task_supervisor import FAILING_SECONDS, TaskProgress
+from nodedb.runtime.task_supervisor import FAILING_SECONDS, ErrorTypes, TaskProgress, describe
 from nodedb.runtime.waiter import Runner, Waiter
 
 if TYPE_CHECKING:
@@ -27,11 +26,26 @@ RETRY_SECONDS: Final = 1.0
 PATIENCE_SECONDS: Final = 600.0
 Work = Coroutine[Any, Any, None]
 OnEnd = Callable[[BaseException | None], None]
-ErrorTypes = tuple[type[BaseException], ...]
 
 
 def _drive(work: Work, on_end: OnEnd) -> None:
     Runner(work, on_end).step()
+
+
+class _Isolation:
+    """Hands a block's error to a function, and goes on behind the block."""
+
+    def __init__(self, on_error: Callable[[Exception], None]) -> None:
+        self._on_error = on_error
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> bool:
+        if not isinstance(error, Exception):
+            return False
+        self._on_error(error)
+        return True
 
 
 class SupervisedTask:
@@ -47,7 +61,7 @@ class SupervisedTask:
         subject: str = "",
         expected: ErrorTypes = (),
         patience_seconds: float = PATIENCE_SECONDS,
-        drive: Callable[[Work, OnEnd], None] = _drive,
+        drive: Callable[[Work, OnEnd], object] = _drive,
     ) -> None:
         """Make a task, which does nothing before ``schedule`` or ``run_now``.
 
@@ -119,6 +133,11 @@ class SupervisedTask:
         if progress is not None and not self._has_error:
             progress.progressed_at = self._timers.supervisor.now()
 
+    def note_recovery(self) -> None:
+        """Like ``note_progress``, for a round that never ends: earlier failures are forgotten."""
+        self._unwatch()
+        self._watched()
+
     async def sleep(self, seconds: float) -> None:
         """Pause within a round."""
         waiter: Waiter[None] = Waiter()
@@ -129,13 +148,9 @@ class SupervisedTask:
         self._timers.later(seconds, wake)
         await waiter
 
-    @contextmanager
-    def isolated(self) -> Iterator[None]:
+    def isolated(self) -> _Isolation:
         """Guard a part of a round, such as one database's: its error does not end the round."""
-        try:
-            yield
-        except Exception as error:  # noqa: BLE001  reported, and tried again
-            self._note_error(error)
+        return _Isolation(self._note_error)
 
     def _on_timer(self) -> None:
         self._timer = None
@@ -161,7 +176,7 @@ class SupervisedTask:
     def _note_error(self, error: BaseException) -> None:
         self._has_error = True
         supervisor, progress = self._timers.supervisor, self._watched()
-        is_first, progress.reason = not progress.reason, f"{type(error).__name__}: {error}"
+        is_first, progress.reason = not progress.reason, describe(error)
         if isinstance(error, self._expected):
             if is_first and not self.is_stopped:
                 _LOGGER.info("background task will be tried again: %s: %s", self._title, error)
@@ -184,11 +199,13 @@ class SupervisedTask:
             self._progress = None
 
 
-def run_once(timers: Timers, name: str, work: Work, expected: ErrorTypes = ()) -> None:
+def run_once(
+    timers: Timers, name: str, work: Coroutine[Any, Any, Any], expected: ErrorTypes = ()
+) -> None:
     """Start work that its owner requests again if need be. The supervisor hears of its failure."""
 
     def on_end(error: BaseException | None) -> None:
-        if error is not None and not isinstance(error, expected):
-            timers.supervisor.report(name, error)
+        if error is not None:
+            timers.supervisor.note_end(name, error, expected)
 
     Runner(work, on_end).step()

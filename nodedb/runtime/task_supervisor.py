@@ -19,6 +19,14 @@ LOG_AGAIN_SECONDS: Final = 60.0
 """The log repeats one task's error of one type only this often."""
 FAILING_SECONDS: Final = 3.0
 """A task whose rounds have all failed over this long counts as stalled."""
+QUIET_SECONDS: Final = 30.0
+"""Work that has no rounds counts as recovered when it has not failed for this long."""
+ErrorTypes = tuple[type[BaseException], ...]
+
+
+def describe(error: BaseException) -> str:
+    """Return an error as an alert shows it."""
+    return f"{type(error).__name__}: {error}"
 
 
 @dataclass(slots=True, eq=False)
@@ -42,6 +50,17 @@ class TaskSupervisor:
         self.last_failure = ""
         self.unfinished: set[TaskProgress] = set()
         self._logged_at: dict[tuple[str, type], float] = {}
+        self._streaks: dict[str, tuple[float, float, str]] = {}
+        """For work without rounds: the times of its first and last failure, and the last error."""
+
+    def note_end(self, name: str, error: BaseException | None, expected: ErrorTypes = ()) -> None:
+        """Take the outcome of work that has no rounds, because its owner starts it again."""
+        if error is None or isinstance(error, expected):
+            return
+        now = self.now()
+        first, last, _ = self._streaks.get(name, (now, now, ""))
+        self._streaks[name] = first if now < last + QUIET_SECONDS else now, now, describe(error)
+        self.report(name, error)
 
     def report(self, name: str, error: BaseException, title: str = "") -> None:
         """Count an unexpected error under a task's name, and log it under its title."""
@@ -58,7 +77,12 @@ class TaskSupervisor:
     def stalled(self) -> dict[str, str]:
         """Return the reason why each stalled task makes no progress, by title."""
         now = self.now()
-        return {
+        repeated = {
+            name: reason
+            for name, (first, last, reason) in self._streaks.items()
+            if last - first >= FAILING_SECONDS and now < last + QUIET_SECONDS
+        }
+        return repeated | {
             each.title: each.reason or f"it has waited for {now - each.progressed_at:.0f} s"
             for each in self.unfinished
             if each.is_failing or now - each.progressed_at > each.patience_seconds

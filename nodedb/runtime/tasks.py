@@ -1,21 +1,22 @@
-"""Owns background asyncio tasks: none is lost, none fails silently, all end with their owner."""
+"""Connects supervised background work to asyncio: its timers, its tasks and its stray errors."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
-import logging
-from collections.abc import Coroutine
-from typing import TYPE_CHECKING, Any, Final
+import traceback
+from functools import partial
+from typing import TYPE_CHECKING, Any
 
+from cluster.transport.reporting import TASK_NAME
+from nodedb.runtime.supervised import OnEnd, SupervisedTask, Work
 from nodedb.runtime.task_supervisor import TaskSupervisor
 from nodedb.runtime.waiter import Runner
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Coroutine
 
-_LOGGER: Final = logging.getLogger("nodedb.supervisor")
-Work = Coroutine[Any, Any, None]
+    from nodedb.runtime.timers import Timers
 
 
 class LoopTimers:
@@ -56,58 +57,76 @@ class LoopTimers:
         """Call after a delay."""
         return self._loop.call_later(seconds, callback)
 
+    def supervise_loop(self) -> None:
+        """Report the errors that reach the loop too, such as those of ``cluster``'s drivers."""
+        self._loop.set_exception_handler(self._on_error)
+
+    def _on_error(self, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+        error = context.get("exception")
+        if error is not None and (name := context.get(TASK_NAME) or _entry_point(error)):
+            self.supervisor.note_end(name, error)
+        else:
+            loop.default_exception_handler(context)
+
+
+def _entry_point(error: BaseException) -> str:
+    """Return the outermost function of a subsystem that an error came through, or ""."""
+    for frame, _ in traceback.walk_tb(error.__traceback__):
+        module = frame.f_globals.get("__name__", "")
+        if module.startswith(("nodedb.", "cluster.")) and module not in (
+            __name__,
+            Runner.__module__,
+        ):
+            return frame.f_code.co_qualname
+    return ""
+
 
 class BackgroundTasks:
-    """Tasks of one subsystem. A task that fails is logged; a loop that fails is run again."""
+    """The supervised work of one subsystem that may await asyncio. It all ends with ``stop``."""
 
-    def __init__(self, name: str) -> None:
-        self.name = name
-        self.failure_count = 0
-        self.last_failure = ""
+    def __init__(self, timers: Timers) -> None:
+        self._timers = timers
         self._tasks: set[asyncio.Task[Any]] = set()
-        self._timers: dict[Callable[[], None], asyncio.TimerHandle] = {}
+        self._recurring: list[SupervisedTask] = []
         self._is_stopped = False
 
     def start(self, name: str, coroutine: Work) -> asyncio.Task[Any] | None:
-        """Run something that ends by itself; nothing once stopped."""
+        """Run work once that its owner starts again if need be; nothing once stopped."""
+        return self._spawn(name, coroutine, partial(self._timers.supervisor.note_end, name))
+
+    def repeat(self, name: str, seconds: float, step: Callable[[], Work | None]) -> None:
+        """Call ``step`` again and again, so many seconds apart, whatever becomes of it.
+
+        Only a step that returns a coroutine gets an asyncio task: most find nothing to do.
+        """
+        drive = partial(self._spawn, name)
+        self.adopt(SupervisedTask(self._timers, name, step, period=seconds, drive=drive))
+
+    def complete(self, name: str, attempt: Callable[[], Work]) -> None:
+        """Run ``attempt`` until it ends without an error."""
+        self.adopt(SupervisedTask(self._timers, name, attempt, drive=partial(self._spawn, name)))
+
+    def adopt(self, task: SupervisedTask) -> None:
+        """Schedule a task, and have ``stop`` end it."""
+        if not self._is_stopped:
+            self._recurring.append(task)
+            task.schedule()
+
+    def _spawn(self, name: str, coroutine: Work, on_end: OnEnd) -> asyncio.Task[Any] | None:
         if self._is_stopped:
             coroutine.close()
             return None
-        task = asyncio.get_running_loop().create_task(self._watch(name, coroutine), name=name)
+        task = asyncio.get_running_loop().create_task(self._watch(coroutine, on_end), name=name)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         task.add_done_callback(lambda _: coroutine.close())  # If it was cancelled before it began.
         return task
 
-    def repeat(self, name: str, seconds: float, step: Callable[[], Work | None]) -> None:
-        """Call ``step`` again and again, so many seconds apart, whatever becomes of it.
-
-        Only a step that returns a coroutine gets a task: most find nothing to do.
-        """
-        call_later = asyncio.get_running_loop().call_later
-
-        def pause() -> None:
-            if not self._is_stopped:
-                self._timers[take] = call_later(seconds, take)
-
-        def take() -> None:
-            try:
-                waiting = step()
-            except Exception as error:  # noqa: BLE001  told, and tried again
-                self._note(name, error)
-                waiting = None
-            if waiting is None:
-                pause()
-            elif task := self.start(name, waiting):
-                task.add_done_callback(lambda _: pause())
-
-        pause()
-
     async def stop(self) -> None:
         """End all tasks and wait for their end."""
         self._is_stopped = True
-        while self._timers:
-            self._timers.popitem()[1].cancel()
+        for recurring in self._recurring:
+            recurring.stop()
         tasks = list(self._tasks)
         for task in tasks:
             task.cancel()
@@ -115,16 +134,18 @@ class BackgroundTasks:
             with contextlib.suppress(asyncio.CancelledError):
                 await task
 
-    async def _watch(self, name: str, coroutine: Work) -> None:
+    async def _watch(self, coroutine: Work, on_end: OnEnd) -> None:
         try:
             await coroutine
-        except Exception as error:  # noqa: BLE001  what a supervisor is for
-            self._note(name, error)
-
-    def _note(self, name: str, error: Exception) -> None:
-        self.failure_count += 1
-        self.last_failure = f"{name}: {error}"
-        _LOGGER.error("%s: %s failed", self.name, name, exc_info=error)
+        except asyncio.CancelledError as error:
+            task = asyncio.current_task()
+            if task is None or task.cancelling():
+                raise
+            on_end(error)  # Only something that it awaited was cancelled.
+        except Exception as error:  # noqa: BLE001  the supervisor's to judge
+            on_end(error)
+        else:
+            on_end(None)
 
 
 async def loop_result(coroutine: Coroutine[Any, Any, Any]) -> Any:

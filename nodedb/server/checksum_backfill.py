@@ -6,6 +6,7 @@ import logging
 from typing import TYPE_CHECKING, Final
 
 from nodedb.runtime.errors import MapFull, StorageError, StorageFull
+from nodedb.runtime.supervised import SupervisedTask
 
 if TYPE_CHECKING:
     from nodedb.kv.replication.replicator import Replicator
@@ -28,29 +29,28 @@ class ChecksumBackfill:
     def __init__(self, engine: LmdbEngine, replicator: Replicator, timers: Timers) -> None:
         self._engine = engine
         self._replicator = replicator
-        self._timers = timers
+        self._task = SupervisedTask(
+            timers, "checksum backfill", self._step, expected=(StorageError,)
+        )
 
     def run(self) -> None:
         """Begin, if anything is to be done."""
         if count := self._engine.unchecked_count():
             _LOGGER.info("%d stored values gain checksums in the background", count)
-            self._timers.later(PAUSE_SECONDS, self._step)
+            self._task.schedule(PAUSE_SECONDS)
 
     def _step(self) -> None:
         if not self._engine.can_reuse_pages:  # The file would grow by all that is moved.
-            self._timers.later(READ_PAUSE_SECONDS, self._step)
+            self._task.schedule(READ_PAUSE_SECONDS)
             return
         try:
-            try:
-                self._engine.ensure_free_space(SPARED_BYTES)
-            except (MapFull, StorageFull):
-                self._timers.later(FULL_PAUSE_SECONDS, self._step)
-                return
-            byte_count = self._engine.add_checksums(STEP_KEYS)
-        except StorageError:
-            return  # The engine is closed, or has failed: the node stops.
+            self._engine.ensure_free_space(SPARED_BYTES)
+        except (MapFull, StorageFull):
+            self._task.schedule(FULL_PAUSE_SECONDS)
+            return
+        byte_count = self._engine.add_checksums(STEP_KEYS)
         self._replicator.note_local_change(byte_count)
         if byte_count:
-            self._timers.later(PAUSE_SECONDS, self._step)
+            self._task.schedule(PAUSE_SECONDS)
         else:
             _LOGGER.info("every stored value has a checksum now")

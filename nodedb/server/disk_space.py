@@ -18,12 +18,12 @@ from __future__ import annotations
 
 import enum
 import logging
-from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from cluster.rebalance.free_space import StoreUse
 from nodedb.kv.replication.log_retention import COMMIT_BYTES, KEPT_LOG_BYTES_MAX
 from nodedb.runtime.errors import StorageError
+from nodedb.runtime.supervised import SupervisedTask
 from nodedb.runtime.waiter import Waiter
 from nodedb.storage.free_space import TAIL_BYTES_MAX, FreeSpace
 from nodedb.storage.wal_segments import SPARE_SEGMENTS_MAX
@@ -98,11 +98,13 @@ class DiskSpaceMonitor:
         self._engine = engine
         self._wal = wal
         self._replicator = replicator
-        self._timers = timers
+        self._looking = SupervisedTask(timers, "disk space", self._look, period=LOOK_SECONDS)
         self._reserve_bytes = min(config.disk_reserve_bytes, TAIL_BYTES_MAX)
         self._low_bytes = min(self._reserve_bytes, config.map_bytes // MAP_DIVISOR)
         self._rewritten: list[Waiter[None]] = []
         """Of those who wait for the file to be written anew, which is done while there is one."""
+        self._rewriting = SupervisedTask(timers, "shrinking the data file", self._step_rewrite)
+        self._bytes_before_rewrite = 0
         self._shrink_at = 0.0
         replicator.retention.check_entry = self.check
         replicator.retention.is_commit_due = self._is_commit_due
@@ -112,13 +114,14 @@ class DiskSpaceMonitor:
         """Look now, and every ``LOOK_SECONDS``; there may be more ``collections`` later."""
         self._collections = collections
         self._member = member
-        self._look()
+        self._looking.run_now()
 
     def _look(self) -> None:
         try:
             self.free_space = self._engine.claim_free_space()
         except StorageError:
-            return  # The node stops.
+            self._looking.stop()  # The engine has failed for good, and the node stops.
+            return
         self._replicator.retention.commit_bytes = 0 if self.free_space.is_scarce else COMMIT_BYTES
         self._replicator.retention.limit_flushes()
         taken_bytes = self.store_bytes() - self.free_space.free_bytes
@@ -134,7 +137,6 @@ class DiskSpaceMonitor:
         self._replicator.retention.kept_bytes_max = min(kept_bytes, KEPT_LOG_BYTES_MAX)
         for collection in self._collections:
             collection.hurry(self.level is not FreeSpaceLevel.AMPLE)
-        self._timers.later(LOOK_SECONDS, self._look)
 
     def _shrink(self) -> None:
         """Write the engine's file anew when most of it is free and the disk is wanted."""
@@ -153,19 +155,21 @@ class DiskSpaceMonitor:
         self._rewritten.append(waiter)
         if len(self._rewritten) == 1:
             if self._engine.begin_rewrite():
-                self._step_rewrite(self._engine.free_space().file_bytes)
+                self._bytes_before_rewrite = self._engine.free_space().file_bytes
+                self._rewriting.schedule()  # The last one's end may be what has called this.
+                self._rewriting.run_now()
             else:
                 _LOGGER.info("the engine's file cannot be written anew: no space for a copy")
                 self._end_rewrite()
         return waiter
 
-    def _step_rewrite(self, before: int) -> None:
+    def _step_rewrite(self) -> None:
         try:
             if self._engine.step_rewrite():
-                self._timers.later(STEP_SECONDS, partial(self._step_rewrite, before))
+                self._rewriting.schedule(STEP_SECONDS)
                 return
             self.free_space = self._engine.free_space()
-            after = self.free_space.file_bytes
+            before, after = self._bytes_before_rewrite, self.free_space.file_bytes
             _LOGGER.info("the engine's file has %d MiB, it had %d", after >> 20, before >> 20)
         except StorageError as error:
             _LOGGER.error("the engine's file cannot be written anew: %s", error)

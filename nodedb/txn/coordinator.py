@@ -7,11 +7,14 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from cluster.ids import METADATA_GROUP
+from cluster.transport.api import TransportError
 from nodedb.kv import request as r
-from nodedb.runtime.waiter import Runner, Waiter
+from nodedb.runtime.errors import StorageError
+from nodedb.runtime.supervised import run_once
+from nodedb.runtime.waiter import Waiter
 from nodedb.txn.distances import LeaderDistances
 from nodedb.txn.refusals import outcome_unknown, unreachable
-from sql.errors import CannotConnectNow
+from sql.errors import CannotConnectNow, SqlError
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Coroutine
@@ -27,6 +30,7 @@ PAUSE_SECONDS_MIN: Final = 0.01
 PAUSE_SECONDS_MAX: Final = 0.3
 FRESH_SECONDS: Final = 10.0
 """A commit starts from a timestamp no older than this, because abort records expire."""
+_EXPECTED: Final = SqlError, StorageError, TransportError, r.Unanswered
 FORGET_SECONDS: Final = 1.0
 """How long confirmed decisions are batched, because each ``Forget`` request is a log entry."""
 
@@ -163,12 +167,7 @@ class Coordinator:
 
     def later(self, work: Coroutine[Any, None, None]) -> None:
         """Run work in the background. If it fails, the groups' leaders repair what is left."""
-
-        def ended(error: BaseException | None) -> None:
-            if isinstance(error, (AssertionError, TypeError)):
-                raise error
-
-        Runner(work, ended).step()
+        run_once(self._timers, "finishing transactions", work, _EXPECTED)
 
 
 def _wake(waiter: Waiter[None]) -> None:

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Final, Protocol, assert_never
 import msgspec
 
 from nodedb.kv.locks.waits import deadlock_error
+from nodedb.runtime.supervised import SupervisedTask
 from nodedb.txn.concurrent import gather
 from nodedb.txn.liveness.calls import in_background
 from nodedb.txn.wait_graph import ReportedTransaction, WaitGraph, WaitReport, reported_line
@@ -98,7 +99,8 @@ class Deadlocks:
         self._running = running
         self._leaders = leaders
         self._peers = peers
-        self._is_watching = self._is_searching = False
+        self._watching = SupervisedTask(waits.timers, "deadlock detection", self._look)
+        self._is_searching = False
         self._pause = PAUSE_SECONDS_MIN
         self._seen: set[LockRequest] = set()
         self._victim_count = 0
@@ -111,16 +113,13 @@ class Deadlocks:
 
     def note_wait(self) -> None:
         """Watch this process's lock tables until no transaction waits in them."""
-        if not self._is_watching:
-            self._is_watching = True
-            self._waits.timers.later(self._pause, self._look)
+        self._watching.schedule(self._pause)
 
     def _look(self) -> None:
         tables = [*self._own_tables(), *(leader.state.locks for leader in self._led())]
         before, self._seen = self._seen, {each for table in tables for each in table.waiting()}
         if not before.isdisjoint(self._seen):
-            in_background(self._ask_for_search())
-        self._is_watching = False
+            in_background(self._waits.timers, "deadlock search", self._ask_for_search())
         if self._seen:
             self._pause = min(2 * self._pause, PAUSE_SECONDS_MAX)
             self.note_wait()

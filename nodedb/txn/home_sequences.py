@@ -74,6 +74,7 @@ class HomeSequences:
         self._routing = router.routing
         self._leaders = router.local.leaders
         self._coordinator = router.coordinator
+        self._timers = router.running.timers
         self._stored = stored
         self._has_ended = has_ended
         self._kept: dict[int, _Kept] = {}
@@ -91,7 +92,7 @@ class HomeSequences:
             return None
         drawn = running.take(sequence, wanted)
         if running.needs_more(wanted):
-            in_background(self._reserve_ahead(kept, wanted))
+            in_background(self._timers, "sequences", self._reserve_ahead(kept, wanted))
         return drawn
 
     def running_of(self, sequence: Sequence) -> RunningSequence | None:
@@ -249,7 +250,7 @@ class HomeSequences:
         """Begin to give back the reservations of a group, or of all; False if there are none."""
         reserved = [kept for kept in self._kept_in(group_id) if kept.running.remaining]
         for kept in reserved:
-            in_background(self._give_back(kept))
+            in_background(self._timers, "sequences", self._give_back(kept))
         return bool(reserved)
 
     def is_writing(self, group_id: int | None = None) -> bool:
@@ -268,7 +269,7 @@ class HomeSequences:
             state = self._leader_of(home)
             has_left = state is None or not state.is_leading
             if running.remaining and (has_left or home in self._routing.wanted):
-                in_background(self._give_back(kept))
+                in_background(self._timers, "sequences", self._give_back(kept))
             elif has_left:
                 del self._kept[storage_id]
 

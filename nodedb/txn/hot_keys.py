@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.group import DataGroup
 from nodedb.kv.key_sampler import PAST_PERIODS
+from nodedb.runtime.supervised import SupervisedTask
 from nodedb.txn.key_use import KeyUse
 
 if TYPE_CHECKING:
@@ -43,11 +44,7 @@ class HotKeys:
         """Start the timer. The writes that recovery has replayed are forgotten."""
         for _ in range(PAST_PERIODS):
             self._end_period()
-        self._on_timer()
-
-    def _on_timer(self) -> None:
-        self._end_period()
-        self._timers.later(PERIOD_SECONDS, self._on_timer)
+        SupervisedTask(self._timers, "hot keys", self._end_period, period=PERIOD_SECONDS).run_now()
 
     def _end_period(self) -> None:
         for group in self.groups():

@@ -6,6 +6,8 @@ itself the versions that the watermark allows.
 A round over all keys goes at a slow pace, which writers can outrun. So once a round has lasted as
 long as the pause between two rounds, each new version adds to a debt. The collector pays that off
 with up to half of the process's time.
+
+An error in one table's versions makes the round skip that table. The next round tries it again.
 """
 
 from __future__ import annotations
@@ -16,9 +18,9 @@ from typing import TYPE_CHECKING, Final, Protocol
 from cluster.metadata.oracle import pack_timestamp
 from nodedb.kv.log_commands import CollectGarbage, encode_log_command
 from nodedb.runtime.errors import StorageError
+from nodedb.runtime.supervised import SupervisedTask, run_once
 from nodedb.runtime.waiter import Waiter
-from nodedb.txn.liveness.calls import started
-from sql.errors import CannotConnectNow
+from sql.errors import CannotConnectNow, SqlError
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -26,7 +28,7 @@ if TYPE_CHECKING:
     from nodedb.kv.group import DataGroup
     from nodedb.kv.replication.replicator import Replicator
     from nodedb.runtime.clock import Clock
-    from nodedb.runtime.timers import Timer, Timers
+    from nodedb.runtime.timers import Timers
     from nodedb.txn.liveness.process import Liveness
 
 REMOVED_BYTES: Final = 100
@@ -156,9 +158,15 @@ class GarbageCollector:
         self._timers = timers
         self._ttl_seconds = ttl_seconds
         self._is_hurried = False
-        self._is_stopped = False
-        self._next_round: Timer | None = None
-        """The wait between two rounds."""
+        self._task = SupervisedTask(
+            timers,
+            "garbage collection",
+            self._round,
+            subject=f"group {transactions.group.group_id}",
+            expected=(StorageError,),
+        )
+        self._position: bytes | None = None
+        """Where the round goes on."""
         self._round_began = self._step_due = 0.0
         self._version_count: int | None = None
         """The group's number of versions after the last step of an overdue round."""
@@ -178,60 +186,53 @@ class GarbageCollector:
 
     def schedule_rounds(self) -> None:
         """Collect again and again, ``ROUNDS_PER_TTL`` times in each ``ttl_seconds``."""
-        self._next_round = self._timers.later(self._interval, self._begin_round)
+        self._task.period = self._interval
+        self._task.reschedule()
 
     def stop(self) -> None:
         """Collect no more: the replica is removed."""
-        self._is_stopped = True
+        self._task.stop()
         self._amid_round.discard(self)
-        if self._next_round is not None:
-            self._next_round.cancel()
-            self._next_round = None
 
     def hurry(self, is_hurried: bool) -> None:  # noqa: FBT001  a listener's shape
         """Keep replaced versions for only seconds from now on, or for the normal time again."""
         if is_hurried == self._is_hurried:
             return
         self._is_hurried = is_hurried
-        if self._next_round is not None:
-            self._next_round.cancel()
+        if self._task.period is not None:
             self.schedule_rounds()
 
-    def _begin_round(self) -> None:
-        self._next_round = None
+    async def _round(self) -> None:
+        task = self._task
+        task.period = self._interval
         self._transactions.group.collection_round += 1
-        self._raise_watermark()
+        run_once(self._timers, "watermark", self._raise_watermark(), (SqlError, StorageError))
         self._round_began, self._debt = self._clock.monotonic(), 0
-        self._version_count = None
-        self._step(b"\0")
+        self._position, self._version_count = b"\0", None
+        try:
+            while not task.is_stopped and (pause := self._step()) is not None:
+                self._step_due = self._clock.monotonic() + pause
+                await task.sleep(pause)
+        finally:
+            self._amid_round.discard(self)
 
-    def _step(self, position: bytes) -> None:
-        if self._is_stopped:
-            return
+    def _step(self) -> float | None:
+        """Collect for a moment, and return the pause that follows; None at the round's end."""
         if self._transactions.group.unseen_timestamp and not self._is_hurried:
             # It would chase the versions that a long commit replaces, none of which may go yet.
-            self._step_later(PAUSE_SECONDS, position)
-            return
+            return PAUSE_SECONDS
         began = self._clock.monotonic()
         self._amid_round.add(self)
-        try:
-            if self._version_count is not None:
-                self._debt += DEBT_PER_VERSION * max(self._count() - self._version_count, 0)
-            following, count = self._collect_until(position, began + self._step_seconds(began))
-            is_overdue = began > self._round_began + self._interval
-            self._version_count = self._count() if is_overdue else None
-        except StorageError:
-            return  # The engine is closed, or has failed: the node stops.
-        if following is None:
-            self._amid_round.discard(self)
-            self.schedule_rounds()
-        else:
-            self._debt = max(self._debt - count, 0)
-            self._step_later(self._pause_after(count, self._clock.monotonic() - began), following)
-
-    def _step_later(self, pause: float, position: bytes) -> None:
-        self._step_due = self._clock.monotonic() + pause
-        self._timers.later(pause, partial(self._step, position))
+        if self._version_count is not None:
+            self._debt += DEBT_PER_VERSION * max(self._count() - self._version_count, 0)
+        count = self._collect_until(began + self._step_seconds(began))
+        is_overdue = began > self._round_began + self._interval
+        self._version_count = self._count() if is_overdue else None
+        self._debt = max(self._debt - count, 0)
+        if self._position is None:
+            return None
+        self._task.note_progress()
+        return self._pause_after(count, self._clock.monotonic() - began)
 
     def _count(self) -> int:
         """Count the newest versions too: they are garbage once their table is dropped."""
@@ -248,18 +249,24 @@ class GarbageCollector:
         late = min(now - self._step_due, COUNTED_SECONDS_MAX) if self._debt else 0.0
         return STEP_SECONDS + late / self._steps_between
 
-    def _collect_until(self, position: bytes, deadline: float) -> tuple[bytes | None, int]:
-        """Go over a batch or the debt, while there is time; returns where to go on, and how much.
+    def _collect_until(self, deadline: float) -> int:
+        """Go over a batch or the debt, while there is time; returns the number of versions.
 
         Versions of scattered rows take many times as long as those of neighbours.
         """
         limit = BATCH if self._is_hurried else CHUNK_KEYS
-        for count in range(limit, max(BATCH, self._debt) + limit, limit):
-            following, _ = self._transactions.collect(position, limit)
-            if following is None or self._clock.monotonic() > deadline:
-                return following, count
-            position = following
-        return position, count
+        count = 0
+        while self._position is not None and count < max(BATCH, self._debt):
+            self._position = self._collect_from(self._position, limit)
+            count += limit
+            if self._clock.monotonic() > deadline:
+                break
+        return count
+
+    def _collect_from(self, position: bytes, limit: int) -> bytes | None:
+        with self._task.isolated():
+            return self._transactions.collect(position, limit)[0]
+        return self._transactions.group.past_storage(position)
 
     def _pause_after(self, count: int, seconds: float) -> float:
         if self._is_hurried:
@@ -286,33 +293,26 @@ class GarbageCollector:
             else until
         )
 
-    def _raise_watermark(self) -> Waiter[int] | None:
-        """Propose a watermark ``ttl_seconds`` behind now.
-
-        None when nothing was written since, or another node leads.
-        """
+    async def _raise_watermark(self) -> None:
+        """As the leader, propose a watermark ``ttl_seconds`` behind now, if that is higher."""
         manager = self._transactions
         watermark = min(self._kept_from(), manager.group.last_timestamp)
-        if not manager.leader_term or watermark <= manager.group.watermark:
-            return None
-        if self._horizon.is_shared:
-            return started(self._raise_to_horizon(watermark))
-        return manager.raise_watermark(watermark)
+        if self._may_raise_to(watermark) and self._horizon.is_shared:
+            watermark = await self._horizon.below(watermark)
+        if self._may_raise_to(watermark):
+            await manager.raise_watermark(watermark)
 
-    async def _raise_to_horizon(self, watermark: int) -> int:
-        manager, watermark = self._transactions, await self._horizon.below(watermark)
-        if self._is_stopped or not manager.leader_term or watermark <= manager.group.watermark:
-            return 0
-        return await manager.raise_watermark(watermark)
+    def _may_raise_to(self, watermark: int) -> bool:
+        manager = self._transactions
+        is_leading = bool(manager.leader_term) and not self._task.is_stopped
+        return is_leading and watermark > manager.group.watermark
 
     async def collect_now(self) -> None:
         """Collect everything the watermark allows, and all that was dropped."""
         self._transactions.group.collection_round += 2
-        waiter = self._raise_watermark()
-        if waiter is not None:
-            await waiter
+        await self._raise_watermark()
         position: bytes | None = b"\0"
-        while position is not None and not self._is_stopped:
+        while position is not None and not self._task.is_stopped:
             position, _ = self._transactions.collect(position, BATCH)
             pause: Waiter[None] = Waiter()
             self._timers.soon(partial(_wake, pause))

@@ -28,7 +28,7 @@ from nodedb.kv.log_commands import (
     encode_log_command,
     encode_long,
 )
-from nodedb.runtime.waiter import Runner
+from nodedb.runtime.supervised import run_once
 from nodedb.txn import staging
 from nodedb.txn.timestamps import leader_has_changed
 from sql.errors import DiskFull, SerializationFailure, SqlError, StatementCompletionUnknown
@@ -162,7 +162,8 @@ def drop(manager: RunningTransactions, transaction_id: int) -> None:
             else:
                 return
 
-    Runner(until_done(), _note_dropped).step()
+    # If this node loses the leadership, the next leader drops the rows.
+    run_once(manager.timers, "dropping undecided rows", until_done(), (SqlError,))
 
 
 def drop_left_over(manager: RunningTransactions) -> None:
@@ -172,9 +173,3 @@ def drop_left_over(manager: RunningTransactions) -> None:
         group.chunks.counts.keys() - group.prepared - group.records.intents.keys()
     ):
         drop(manager, transaction_id)
-
-
-def _note_dropped(error: BaseException | None) -> None:
-    """Ignore an SqlError. If this node has lost the leadership, the next leader drops the rows."""
-    if error is not None and not isinstance(error, SqlError):
-        raise error

@@ -183,7 +183,9 @@ class Sequences:
         if running is None or running.is_private or not running.needs_more(1):
             return
         if not self.is_shared(sequence):
-            in_background(self._reserve_ahead(sequence, running, 1))
+            in_background(
+                self._manager.timers, "sequences", self._reserve_ahead(sequence, running, 1)
+            )
 
     async def draw_here(self, sequence: Sequence, wanted: int) -> tuple[int, int]:
         """Return the first of the values given, and how many they are. 2200H at the end."""
@@ -196,7 +198,9 @@ class Sequences:
         """Hand values out, and reserve the next ones in the background."""
         drawn = running.take(sequence, wanted)
         if running.needs_more(wanted) and not running.is_private:
-            in_background(self._reserve_ahead(sequence, running, wanted))
+            in_background(
+                self._manager.timers, "sequences", self._reserve_ahead(sequence, running, wanted)
+            )
         return drawn
 
     async def _reserve_ahead(

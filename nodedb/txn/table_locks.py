@@ -216,7 +216,12 @@ class TableLocks:
         if timeout_ms:
             timers.append(later(timeout_ms / 1000, lambda: _expire(request)))
         if waits and running.log_waits_ms:
-            timers.append(later(running.log_waits_ms / 1000, lambda: in_background(log())))
+            timers.append(
+                later(
+                    running.log_waits_ms / 1000,
+                    lambda: in_background(self._timers, "logging a lock wait", log()),
+                )
+            )
         try:
             verdict = await running.interrupts.wait(request.verdict)
         finally:

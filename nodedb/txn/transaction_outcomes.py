@@ -97,7 +97,7 @@ class TransactionOutcomes:
 
         if not self._is_compacting:
             self._is_compacting = True
-            in_background(run())
+            in_background(self._manager.timers, "transaction outcomes", run())
 
     @asynccontextmanager
     async def _locked(self, interrupts: Interrupts) -> AsyncIterator[Transaction]:

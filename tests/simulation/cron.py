@@ -68,7 +68,7 @@ class CronMember(Member):
         for run in self.scheduler.runs.values():
             if not run.has_ended:
                 return "commit" if run.record.status == "succeeded" else "run"
-        return "claim" if self.scheduler._is_in_round else "rest"
+        return "claim" if self.scheduler._task.is_in_round else "rest"
 
 
 class CronWorld(SmallCluster):

@@ -120,7 +120,9 @@ class LockProcess:
         self.locks.on_wait = lambda *_: None
         self.waits = LockWaits(self.locks, self, self)
         self.table_locks = TableLocks(self.locks, self.waits, self, self, lambda: True)
-        background = type("Background", (), {"later": staticmethod(in_background)})
+        background = type(
+            "Background", (), {"later": staticmethod(partial(in_background, self, "change"))}
+        )
         self.changes = OrderedChanges(
             self, background, self, lambda: self.replica.cluster, self._catch_up
         )
@@ -166,7 +168,7 @@ class LockProcess:
         if epoch != self.epoch:
             self._end_epoch()
         if epoch > self.last_epoch:
-            in_background(self._begin_epoch(epoch))
+            in_background(self, "client", self._begin_epoch(epoch))
         if locks.global_client is not None:
             locks.global_client.hear()
         applied = self.replica.cluster.applied_index
@@ -432,7 +434,7 @@ class GlobalLockWorld:
 
     def _open_sessions(self, process: LockProcess) -> None:
         for number in range(3):
-            in_background(process.session(10 * process.node_id + number))
+            in_background(process, "client", process.session(10 * process.node_id + number))
 
     def _strike(self, process: LockProcess) -> None:
         node_id = process.node_id

@@ -74,7 +74,7 @@ class LockingProcess:
         self.leader.lock_grants.on_wait = self.lock_waits.note_wait
         self.later(0, self._tick)
         for _ in range(2):
-            in_background(self._client(next(world.numbers)))
+            in_background(self, "client", self._client(next(world.numbers)))
 
     def now(self) -> float:
         return self.world.time.now
@@ -148,7 +148,7 @@ class LockingProcess:
         async def serve() -> None:
             self.world.deliver(self, partial(result.set_result, await answer()))
 
-        self.world.deliver(other, lambda: in_background(serve()))
+        self.world.deliver(other, lambda: in_background(self, "client", serve()))
         self.later(CALL_SECONDS, partial(result.set_result, None))
         return await result
 

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 from nodedb.derived.columns import message as m
 from nodedb.derived.columns.worker_state import ANY_STORAGE, CannotCopy, ColumnWorker
 from nodedb.runtime.errors import MessageTooLong, ProcessEnded
+from nodedb.runtime.supervised import SupervisedTask
 from nodedb.runtime.waiter import Waiter
 from sql.executor.columnar import KEY, WIDE, NotByColumns
 from sql.planner.estimate import table_rows
@@ -62,7 +63,7 @@ class ColumnWorkers:
         self._waiting: list[tuple[Account, Waiter[None]]] = []
         self._virtual_now = 0.0
         self._looks = 0
-        self._is_looking = False
+        self._sweeping = SupervisedTask(timers, "idle columnar copies", self._look)
         self._spent: dict[int, tuple[int, float]] = {}
         """Storages without a copy: at which look one was last wanted, and what that has cost."""
         self._failed: dict[int, tuple[int, str]] = {}
@@ -88,9 +89,7 @@ class ColumnWorkers:
         return _decoded(batches, context)
 
     def _check_failures(self, query: ColumnQuery) -> None:
-        if not self._is_looking:
-            self._is_looking = True
-            self._timers.later(LOOK_SECONDS, self._look)
+        self._sweeping.schedule(LOOK_SECONDS)
         for storage_id in (ANY_STORAGE, *(table.storage_id for table, _ in query.tables)):
             if storage_id in self._failed:
                 raise NotByColumns(self._failed[storage_id][1])
@@ -193,9 +192,8 @@ class ColumnWorkers:
             if not worker.copies:
                 self.workers.remove(worker)
                 worker.end()
-        self._is_looking = bool(self.workers or self._spent or self._failed)
-        if self._is_looking:
-            self._timers.later(LOOK_SECONDS, self._look)
+        if self.workers or self._spent or self._failed:
+            self._sweeping.schedule(LOOK_SECONDS)
 
 
 class SessionEngine:

@@ -18,6 +18,7 @@ from nodedb.derived.feed.holds import ALL_DATABASES
 from nodedb.kv.group import DataGroup
 from nodedb.kv.log_commands import KeepChanges, encode_log_command
 from nodedb.runtime.errors import StorageError
+from nodedb.runtime.supervised import SupervisedTask
 from nodedb.txn.liveness.calls import in_background
 
 if TYPE_CHECKING:
@@ -56,19 +57,21 @@ class SlotRetention:
         self._version = 0
         self._busy: set[tuple[str, int]] = set()
         """What is under way, and for which group."""
+        self._task = SupervisedTask(
+            self._timers, "replication slots", self._tick, period=TICK_SECONDS
+        )
         self._observe(self._metadata.cluster)
         self._metadata.on_cluster_change.append(self._observe)
 
     def _observe(self, cluster: ClusterState) -> None:
         if cluster.slots_version != self._version:
-            self._timers.soon(self._look if self._version else self._tick)
+            self._timers.soon(self._look if self._version else self._task.run_now)
             self._version = cluster.slots_version
 
     def _tick(self) -> None:
-        self._timers.later(TICK_SECONDS, self._tick)
         for hold in list(self._holds.held.values()):
             if not hold.is_renewing:
-                in_background(self._holds.renew(hold))
+                in_background(self._timers, "slot retention", self._holds.renew(hold))
         self._look()
 
     def _look(self) -> None:
@@ -94,7 +97,7 @@ class SlotRetention:
 
         if (kind, group_id) not in self._busy:
             self._busy.add((kind, group_id))
-            in_background(run())
+            in_background(self._timers, "slot retention", run())
 
     def _is_open(self, group: DataGroup) -> bool:
         replica = self._replicator.replicas.get(group.group_id)

@@ -211,7 +211,11 @@ class Slots:
             await holds.change(name, lambda _: replace(holds.checked(hold), **placed))
             made = holds.checked(hold)
         except SqlError:
-            in_background(holds.release(hold, keeps_temporary=False))
+            in_background(
+                self._source.transactions.timers,
+                "slot release",
+                holds.release(hold, keeps_temporary=False),
+            )
             raise
         await holds.release(hold)
         return made
@@ -353,7 +357,11 @@ class Slots:
         """Release the slots of a session that is over, and drop its temporary ones."""
         for hold in list(self._holds.held.values()):
             if hold.process_id == process_id:
-                in_background(self._holds.release(hold, keeps_temporary=False))
+                in_background(
+                    self._source.transactions.timers,
+                    "slot release",
+                    self._holds.release(hold, keeps_temporary=False),
+                )
 
     def _existing(self, name: str) -> ReplicationSlot:
         slot = self.find(name)

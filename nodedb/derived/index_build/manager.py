@@ -41,8 +41,9 @@ from nodedb.derived.index_build.records import (
 )
 from nodedb.kv.keys import index_prefix
 from nodedb.runtime.background import put_in_background
-from nodedb.runtime.errors import LeaderChanged
+from nodedb.runtime.errors import LeaderChanged, StorageError
 from nodedb.runtime.fibers import FiberRunner
+from nodedb.runtime.supervised import SupervisedTask
 from nodedb.runtime.waiter import Interrupts, Runner
 from nodedb.txn.global_locks.ddl_requests import ListBuilds
 from sql.errors import CannotConnectNow, InternalError, SqlError
@@ -51,7 +52,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
     from typing import Any
 
-    from nodedb.runtime.timers import Timer
     from sql.types.base import Row
 
 RETRY_SECONDS: Final = 10.0
@@ -72,7 +72,9 @@ class SchemaChanges:
         self._clearing: dict[tuple[int, int], Interrupts] = {}
         self._shown: list[BuildCounters] = []
         self._is_stopping = False
-        self._adopting: Timer | None = None
+        self._resuming = SupervisedTask(
+            services.timers, "resuming index builds", self._resume_all, expected=(SqlError,)
+        )
         metadata = services.metadata
         metadata.on_catalog_change.append(
             DetachWatch(services.transactions, metadata.catalog).follow
@@ -101,11 +103,6 @@ class SchemaChanges:
             runner.index_caller = build.routines.for_table
         runner.step()
 
-    def _run(
-        self, coroutine: Coroutine[Any, Any, None], on_end: Callable[[BaseException | None], None]
-    ) -> None:
-        Runner(coroutine, on_end).step()
-
     def _on_end(self, build: IndexBuild, error: BaseException | None) -> None:
         del self._builds[build.index_oid]
         self.hide(build.progress)
@@ -117,7 +114,7 @@ class SchemaChanges:
             case Stopped():
                 outcome = goes_on_elsewhere()
                 # If it leads again already; else nothing comes of it.
-                self._services.timers.later(AGAIN_SECONDS, self._resume_all)
+                self._resuming.reschedule(AGAIN_SECONDS)
             case CleanupFailed():
                 _LOGGER.warning(
                     "%s cannot go on now, again in %.0f s: %s", name, RETRY_SECONDS, error
@@ -134,7 +131,8 @@ class SchemaChanges:
                 level = logging.WARNING if build.is_unattended else logging.INFO
                 _LOGGER.log(level, "%s %s, its build failed: %s", name, left, error)
             case _:
-                _LOGGER.critical("%s: the build ended unexpectedly", name, exc_info=error)
+                self._services.timers.supervisor.note_end("index build", error)
+                self._resuming.schedule(RETRY_SECONDS)
                 outcome = InternalError(f"index build ended unexpectedly: {error!r}")
         build.finish(outcome)
         self._clear_what_is_left()
@@ -142,13 +140,14 @@ class SchemaChanges:
     def resume(self) -> None:
         """Go on with what an earlier run of the node has left, or another leader."""
         self._is_stopping = False
-        self._resume_all()
+        self._resuming.reschedule()  # In case a round of an earlier term is still under way.
+        self._resuming.run_now()
 
-    def _resume_all(self) -> None:
+    async def _resume_all(self) -> None:
         if self._is_stopping:
             return
         if self._services.transactions.coordination.has_global_locks:
-            self._run(self._adopt_all(), self._on_adopted)
+            await self._adopt_all()
             return
         for index_oid, record in all_builds(self._services.transactions.group).items():
             _log_resuming(index_oid, record)
@@ -164,7 +163,7 @@ class SchemaChanges:
         self._clear_what_is_left()
         for index_oid, record in all_builds(manager.group).items():
             if index_oid not in self._builds and not await self._adopt(index_oid, record):
-                self._adopt_later()
+                self._resuming.schedule(ADOPT_SECONDS)
 
     async def _adopt(self, index_oid: int, record: BuildRecord) -> bool:
         build = IndexBuild(self._services, index_oid, record, self._next_process_id())
@@ -178,17 +177,6 @@ class SchemaChanges:
             _log_resuming(index_oid, record)
             self.start(build)
         return is_free
-
-    def _on_adopted(self, error: BaseException | None) -> None:
-        if isinstance(error, SqlError):
-            self._adopt_later()
-        elif error is not None:
-            _LOGGER.error("index builds could not be resumed", exc_info=error)
-
-    def _adopt_later(self) -> None:
-        if self._adopting is not None:
-            self._adopting.cancel()
-        self._adopting = self._services.timers.later(ADOPT_SECONDS, self._resume_all)
 
     def _resume_build(self, index_oid: int, record: BuildRecord, failure: SqlError | None) -> None:
         if self._is_stopping or index_oid in self._builds:
@@ -217,10 +205,10 @@ class SchemaChanges:
             if place in self._clearing or self._is_stopping:
                 continue
             interrupts = self._clearing[place] = Interrupts()
-            self._run(
+            Runner(
                 self._clear(place, record.table_id, interrupts),
                 partial(self._on_cleared, place),
-            )
+            ).step()
 
     async def _clear(self, place: tuple[int, int], table_id: int, interrupts: Interrupts) -> None:
         """Remove an index's entries when nobody is left who may make more."""
@@ -242,6 +230,9 @@ class SchemaChanges:
         if isinstance(error, Stopped):
             self._clear_what_is_left()  # Unless it still stops.
             return
+        self._services.timers.supervisor.note_end(
+            "clearing an index", error, (SqlError, StorageError)
+        )
         _LOGGER.warning(
             "entries of index %d in storage %d cannot be cleared now, again in %.0f s: %s",
             place[1],

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 from nodedb.derived.vectors.graph import Graph
 from nodedb.derived.vectors.link import GraphLink
 from nodedb.runtime.errors import MessageTooLong, ProcessEnded
+from nodedb.runtime.supervised import SupervisedTask
 from sql.catalog.descriptor import Table
 from sql.executor.nearest import NoProposals
 
@@ -55,7 +56,7 @@ class VectorGraphs:
         self._start = start
         self._catalog = catalog
         self._looks = 0
-        self._is_looking = False
+        self._sweeping = SupervisedTask(timers, "idle vector graphs", self._look)
         self._scans: dict[Hashable, tuple[int, int]] = {}
         """Of large tables without a graph: the look of the last scan, and how many there were."""
         self._failed: dict[Hashable, tuple[int, str]] = {}
@@ -82,7 +83,7 @@ class VectorGraphs:
         if row_count >= ROWS_MIN and source.identity not in self.graphs:
             count = self._scans.get(source.identity, (0, 0))[1]
             self._scans[source.identity] = self._looks, count + 1
-            self._keep_looking()
+            self._sweeping.schedule(LOOK_SECONDS)
 
     def graph_of(self, source: VectorSource) -> Graph:
         """Return a graph, which may be new and empty. Raises NoProposals."""
@@ -97,7 +98,7 @@ class VectorGraphs:
             raise NoProposals("copying the column does not pay yet")
         if not scans and (statistics is None or statistics.rows < ROWS_MIN):
             raise NoProposals("the table is not known to be large")
-        self._keep_looking()
+        self._sweeping.schedule(LOOK_SECONDS)
         self._make_room(source, LIBRARY_BYTES)
         try:
             link = GraphLink(self._start(), self._timers)
@@ -154,11 +155,6 @@ class VectorGraphs:
         self._ended_sweep_count += graph.sweep_count
         graph.link.process.kill()
 
-    def _keep_looking(self) -> None:
-        if not self._is_looking:
-            self._is_looking = True
-            self._timers.later(LOOK_SECONDS, self._look)
-
     def _look(self) -> None:
         self._looks += 1
         since = self._looks - IDLE_LOOKS
@@ -170,9 +166,8 @@ class VectorGraphs:
             # An index whose transaction is still open is in no catalog yet.
             if is_unused or (graph.idle_looks > 1 and not self._exists(graph.source)):
                 self._end(graph)
-        self._is_looking = False
         if self.graphs or self._scans or self._failed:
-            self._keep_looking()
+            self._sweeping.schedule(LOOK_SECONDS)
 
     def _exists(self, source: VectorSource) -> bool:
         table = self._catalog().get(source.table.id)

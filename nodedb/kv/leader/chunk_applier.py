@@ -45,8 +45,7 @@ class ChunkApplier:
 
         def ended(error: BaseException | None) -> None:
             self._running.discard(transaction_id)
-            if error is not None and not isinstance(error, Refusal):
-                raise error
+            self._state.timers.supervisor.note_end("applying a long commit", error, (Refusal,))
 
         Runner(self._apply_all(transaction_id, self._state.term), ended).step()
 

@@ -20,7 +20,6 @@ from nodedb.kv.leader.state import (
     AtOnce,
     LeaderState,
     Refusal,
-    ignore_silence,
 )
 from nodedb.kv.log_commands import (
     CommitStep,
@@ -33,7 +32,7 @@ from nodedb.kv.log_commands import (
     encode_log_command,
 )
 from nodedb.runtime.errors import LeaderChanged
-from nodedb.runtime.waiter import Runner, Waiter
+from nodedb.runtime.supervised import run_once
 from sql.errors import (
     ConfigurationLimitExceeded,
     DiskFull,
@@ -45,6 +44,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable
 
     from nodedb.kv.leader.validation import Validator
+    from nodedb.runtime.waiter import Waiter
 
 SHARED_BYTES_MAX: Final = 1 << 18
 """The most bytes of writes in a shared entry."""
@@ -155,7 +155,8 @@ class CommitBatcher:
                 self._validated += commits
                 return
             self._asking, self._validated = asking, commits
-        Runner(self._number_all(asking, commits, self._state.term), ignore_silence).step()
+        work = self._number_all(asking, commits, self._state.term)
+        run_once(self._state.timers, "commit timestamps", work, (r.Unanswered,))
 
     async def _number_all(
         self, asking: Awaitable[int], commits: list[_Validated], term: int

@@ -272,5 +272,4 @@ class Copies:
 
     def _end_sweep(self, error: BaseException | None) -> None:
         self._is_sweeping = False
-        if error is not None and not isinstance(error, Refusal):
-            raise error
+        self._state.timers.supervisor.note_end("sweeping moved rows", error, (Refusal,))

@@ -16,6 +16,7 @@ from nodedb.kv import request as r
 from nodedb.kv.leader.exchange import Exchange, note_failure
 from nodedb.kv.replication.batching import Batcher
 from nodedb.runtime.errors import DamagedValue
+from nodedb.runtime.supervised import SupervisedTask
 from nodedb.runtime.waiter import Runner, Waiter
 
 if TYPE_CHECKING:
@@ -104,7 +105,7 @@ class GroupRequests:
         self._asker = asker
         self._leaders = leaders
         self._leader_of = leader_of
-        self._timers = timers
+        self._expiry = SupervisedTask(timers, "request timeouts", self._expire)
         self._now = now
         self._peers = peers
         self._last_cutover = peers.last_cutover
@@ -164,8 +165,7 @@ class GroupRequests:
     def _watch(self, node_id: int) -> Exchange:
         exchange = self._by_node[node_id] = self._peers.exchange_with(node_id)
         exchange.node_id = node_id
-        if not self._watched:
-            self._timers.later(EXPIRE_SECONDS, self._expire)
+        self._expiry.schedule(EXPIRE_SECONDS)
         self._watched[exchange] = None
         return exchange
 
@@ -175,7 +175,7 @@ class GroupRequests:
         self._by_node.clear()  # Addresses change, and better connections are made.
         self._watched = {exchange: None for exchange in self._watched if not exchange.is_idle}
         if self._watched:
-            self._timers.later(EXPIRE_SECONDS, self._expire)
+            self._expiry.schedule(EXPIRE_SECONDS)
 
     # Sending frames
 

@@ -90,8 +90,9 @@ class Recovery:
 
         def ended(error: BaseException | None) -> None:
             self._repairing.discard(transaction_id)
-            if error is not None and not isinstance(error, (Refusal, SqlError, r.Unanswered)):
-                raise error
+            self._state.timers.supervisor.note_end(
+                "transaction recovery", error, (Refusal, SqlError, r.Unanswered)
+            )
 
         Runner(self._finish_alone(transaction_id), ended).step()
 

@@ -32,7 +32,8 @@ from nodedb.kv.recent_writes import ReadSet
 from nodedb.kv.vshard_fences import TABLE_KEYS
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.scheduling.scheduler import FairScheduler
-from nodedb.runtime.waiter import Runner, Waiter
+from nodedb.runtime.supervised import run_once
+from nodedb.runtime.waiter import Waiter
 from sql.catalog.snapshot import CatalogSnapshot
 from sql.errors import (
     ConfigurationLimitExceeded,
@@ -159,7 +160,7 @@ class LeaderState:
 
     def date_later(self) -> None:
         """Ask the oracle in the background for the timestamp ``began``."""
-        Runner(self._date(self.term), ignore_silence).step()
+        run_once(self.timers, "dating a term", self._date(self.term), (r.Unanswered,))
 
     async def _date(self, term: int) -> None:
         """Get a timestamp from after the beginning of this term.
@@ -294,12 +295,6 @@ _REASONS: Final[dict[type, str]] = {
     DiskFull: r.DISK_FULL,
     ConfigurationLimitExceeded: r.TOO_LONG,
 }
-
-
-def ignore_silence(error: BaseException | None) -> None:
-    """End a background coroutine, ignoring a missing answer: the request will be repeated."""
-    if error is not None and not isinstance(error, r.Unanswered):
-        raise error
 
 
 def wake(waiter: Waiter[None]) -> None:

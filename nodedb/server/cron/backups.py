@@ -28,9 +28,9 @@ from nodedb.backup.scheduled.message import (
     WorkerEvent,
 )
 from nodedb.backup.status import BackupJob, BackupsReport
-from nodedb.derived.index_build.lockers import pause_for
 from nodedb.runtime.errors import MessageTooLong, ProcessEnded, StorageError
-from nodedb.runtime.waiter import Interrupts, Runner
+from nodedb.runtime.supervised import SupervisedTask
+from nodedb.runtime.waiter import Interrupts
 from nodedb.runtime.workers.process import ChildProcess
 from sql.catalog.descriptor import Database, Role
 from sql.errors import QueryCanceled, SqlError
@@ -61,7 +61,8 @@ class BackupScheduler:
         self.failures: Counter[str] = Counter()
         self._node = node
         self._is_leading = is_leading
-        self._is_started = self._is_running = False
+        self._is_started = False
+        self._task = SupervisedTask(node.timers, "scheduled backups", self._round)
         self._child: ChildProcess | None = None
         self._asking = Interrupts()
         self._death = ""
@@ -109,17 +110,19 @@ class BackupScheduler:
 
     def follow(self) -> None:
         """Begin if there is something to do here now; the end is found by looking."""
-        if not self._is_running and self._is_wanted():
-            self._is_running = True
-            self._node.timers.soon(Runner(self._keep(), self._end).step)
+        if not self._task.is_in_round and self._is_wanted():
+            self._task.schedule()
 
-    def _end(self, error: BaseException | None) -> None:
-        self._is_running, self._deaths = False, 0
-        self._node.backups.scheduled = BackupsReport()
-        self._judge(is_overdue=False)
-        if error is not None:
-            _LOGGER.error("backups could not be looked after", exc_info=error)
-            self._node.timers.later(RESTART_SECONDS_MAX, self.follow)
+    async def _round(self) -> None:
+        try:
+            await self._keep()
+        except Exception:
+            self._task.schedule(RESTART_SECONDS_MAX)
+            raise
+        finally:
+            self._deaths = 0
+            self._node.backups.scheduled = BackupsReport()
+            self._judge(is_overdue=False)
 
     async def _keep(self) -> None:
         while self._is_wanted():
@@ -133,7 +136,7 @@ class BackupScheduler:
 
     async def _pause(self, seconds: float) -> None:
         while seconds > 0 and self._is_wanted():
-            await pause_for(self._node.timers, Interrupts(), ASK_SECONDS)
+            await self._task.sleep(ASK_SECONDS)
             seconds -= ASK_SECONDS
 
     async def _run_process(self, location: str) -> None:
@@ -147,6 +150,7 @@ class BackupScheduler:
                 answer = await self._ask(child, self._orders(location, wanted_slot))
                 wanted_slot = answer.wanted_slot
                 self._take(answer)
+                self._task.note_recovery()
                 await self._record_slot(answer, location)
                 await self._pause(ASK_SECONDS)
         except ProcessEnded:

@@ -8,21 +8,20 @@ that group again, until its replicas are equal.
 
 from __future__ import annotations
 
-import logging
+from math import inf
 from typing import TYPE_CHECKING, Final
 from zlib import crc32
 
 from cluster.metadata.settings import value_of
 from nodedb.derived.checks.pace import CheckPace
 from nodedb.runtime.errors import StorageError
-from nodedb.runtime.waiter import Interrupts, Runner
+from nodedb.runtime.supervised import SupervisedTask
+from nodedb.runtime.waiter import Interrupts
 from sql.errors import AdminShutdown, QueryCanceled, SqlError
 
 if TYPE_CHECKING:
-    from nodedb.runtime.timers import Timer
     from nodedb.session.context.context import NodeContext
 
-_LOGGER: Final = logging.getLogger("nodedb.check")
 LOOK_SECONDS: Final = 30.0
 WARM_UP_SECONDS: Final = 600.0
 """A process that has just started begins no check, unless the interval is shorter than this."""
@@ -46,8 +45,14 @@ class BackgroundChecks:
         self._interval = self._setting("check_interval")
         self._period = self._current_period()
         """The last period whose check has begun, here or elsewhere."""
-        self._timer: Timer | None = None
-        self._is_stopped = False
+        # A check takes hours, and its pace limits each of its waits.
+        self._task = SupervisedTask(
+            node.timers,
+            "background check",
+            self._round,
+            expected=(SqlError, StorageError),
+            patience_seconds=inf,
+        )
 
     def run(self) -> None:
         """Begin with the rounds."""
@@ -56,9 +61,7 @@ class BackgroundChecks:
 
     def stop(self) -> None:
         """End a check amid its work, and begin no other."""
-        self._is_stopped = True
-        if self._timer is not None:
-            self._timer.cancel()
+        self._task.stop()
         self._interrupts.interrupt(AdminShutdown("the node stops"))
 
     def _setting(self, name: str) -> float:
@@ -68,10 +71,8 @@ class BackgroundChecks:
         if (interval := self._setting("check_interval")) != self._interval:
             self._interval = interval
             self._period = self._current_period()
-            if self._timer is not None:
-                self._timer.cancel()
-                self._look_later()
-            elif not interval:
+            self._look_later()
+            if self._task.is_in_round and not interval:
                 self._interrupts.interrupt(QueryCanceled("check_interval was set to 0"))
 
     def _current_period(self) -> int:
@@ -81,21 +82,19 @@ class BackgroundChecks:
         return int((self._node.clock.wall_us() / 1e6 + offset) // self._interval)
 
     def _look_later(self) -> None:
-        if not self._is_stopped:
-            seconds = min(self._interval or LOOK_SECONDS, LOOK_SECONDS)
-            self._timer = self._node.timers.later(seconds, self._look)
+        self._task.period = min(self._interval or LOOK_SECONDS, LOOK_SECONDS)
+        self._task.reschedule()
 
-    def _look(self) -> None:
-        node, self._timer = self._node, None
+    async def _round(self) -> None:
+        node = self._node
+        self._interrupts.clear()
         period, is_due = self._current_period(), False
         if not node.transactions.leader_term:
             self._period = period
         elif node.clock.monotonic() - self._started >= min(self._interval, WARM_UP_SECONDS):
             is_due, self._period = period != self._period, period
         if (is_due or node.checker.unconfirmed) and not node.is_draining:
-            Runner(self._check(is_whole=is_due), self._on_end).step()
-        else:
-            self._look_later()
+            await self._check(is_whole=is_due)
 
     async def _check(self, *, is_whole: bool) -> None:
         checker = self._node.checker
@@ -104,11 +103,3 @@ class BackgroundChecks:
         await checker.check_groups(group_ids, self._pace)
         if is_whole and self._node.transactions.epoch:
             await checker.check_indexes(self._pace)
-
-    def _on_end(self, error: BaseException | None) -> None:
-        if isinstance(error, (SqlError, StorageError)):
-            _LOGGER.info("the background check has ended early: %s", error)
-        elif error is not None:
-            _LOGGER.error("the background check has failed", exc_info=error)
-        self._interrupts.clear()
-        self._look_later()

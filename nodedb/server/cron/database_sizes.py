@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import logging
 from typing import TYPE_CHECKING, Final
 
 from nodedb.runtime.health.alerts import NEAR_LIMIT
-from nodedb.runtime.waiter import Interrupts, Runner
+from nodedb.runtime.supervised import SupervisedTask
+from nodedb.runtime.waiter import Interrupts
 from nodedb.session.statements.admin.node_reports import Pacer
 from nodedb.session.statements.views.sizes import measure_database
 from sql.errors import SqlError
@@ -21,7 +21,6 @@ REST_FACTOR: Final = 50
 """Measuring all databases is followed by a rest of so many times its duration."""
 REST_SECONDS_MAX: Final = 60.0
 _ALERT: Final = "NodedbDatabaseNearCeiling"
-_LOGGER: Final = logging.getLogger("nodedb.ceilings")
 
 
 class DatabaseSizes:
@@ -30,40 +29,36 @@ class DatabaseSizes:
     def __init__(self, node: NodeContext, is_leading: Callable[[], bool]) -> None:
         self._node = node
         self._is_leading = is_leading
-        self._is_running = False
+        self._task = SupervisedTask(
+            node.timers, "database sizes", self._round, expected=(SqlError,)
+        )
         self._rest_until = 0.0
         self._warned: set[str] = set()
         node.metadata.on_catalog_change.append(lambda _: self.run())
 
     def run(self) -> None:
         """Have a round follow, as long as any database has a ceiling."""
-        if self._node.size_accounts and not self._is_running:
-            self._is_running = True
-            self._node.timers.later(ROUND_SECONDS, self._begin)
-
-    def _begin(self) -> None:
-        if self._node.is_draining:
-            self._on_end(None)
-        else:
-            Runner(self._round(), self._on_end).step()
+        if self._node.size_accounts:
+            self._task.schedule(ROUND_SECONDS)
 
     async def _round(self) -> None:
+        if not self._node.is_draining:
+            await self._measure()
+        self._warn()
+        self.run()
+
+    async def _measure(self) -> None:
         node = self._node
         began, pace = node.clock.monotonic(), Pacer(node).checkpoint
         takes_all = began >= self._rest_until
         for account in list(node.size_accounts.values()):
             if takes_all or account.is_outdated:
-                await measure_database(node, account, Interrupts(), pace)
+                with self._task.isolated():
+                    await measure_database(node, account, Interrupts(), pace)
+                self._task.note_progress()
         if takes_all:
             now = node.clock.monotonic()
             self._rest_until = now + min(REST_FACTOR * (now - began), REST_SECONDS_MAX)
-
-    def _on_end(self, error: BaseException | None) -> None:
-        if error is not None and not isinstance(error, SqlError):
-            _LOGGER.error("databases could not be measured", exc_info=error)
-        self._is_running = False
-        self._warn()
-        self.run()
 
     def _warn(self) -> None:
         before, self._warned = self._warned, set()

@@ -26,7 +26,8 @@ from cluster.transport.api import RemoteError
 from cluster.transport.methods import SCHEDULER_REST
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.errors import LeaderChanged, StorageError
-from nodedb.runtime.waiter import Interrupts, Runner
+from nodedb.runtime.supervised import SupervisedTask
+from nodedb.runtime.waiter import Interrupts
 from nodedb.server.cron.backups import BackupScheduler
 from nodedb.server.cron.places import COMMON_PLACES
 from nodedb.server.cron.rounds import SchedulingRound
@@ -37,7 +38,6 @@ from sql.catalog.cron_times import SECOND_US
 from sql.errors import QueryCanceled, SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
-    from nodedb.runtime.timers import Timer
     from nodedb.session.manager import SessionManager
     from nodedb.txn.transaction import Transaction
     from sql.catalog.schedules import CronSchedule
@@ -60,9 +60,10 @@ class Scheduler:
         self._known: dict[int, CronSchedule] = {}
         self._known_ceilings = node.ceilings.all
         self._to_trim: set[int] = set()
-        self._timer: Timer | None = None
+        self._task = SupervisedTask(
+            node.timers, "schedules", self._try_round, expected=(SqlError, StorageError)
+        )
         self.is_leading = False
-        self._is_in_round = False
         self._is_woken = False
         self._is_in_doubt = False
         self._unknown_in = 0
@@ -87,7 +88,6 @@ class Scheduler:
         self._stop_count += 1
         self.backups.stop()
         self._node.alerts.end(_ALERT)
-        self._sleep(None)
         for run in self.runs.values():
             run.abort(LeaderChanged())
 
@@ -100,7 +100,7 @@ class Scheduler:
         if is_unknown and self._unknown_in == node.liveness.epoch and not self.is_leading:
             node.liveness.give_up()
         is_running = not all(run.has_ended for run in self.runs.values())
-        if self.is_leading or self._is_in_round or is_running or is_unknown:
+        if self.is_leading or self._task.is_in_round or is_running or is_unknown:
             raise RemoteError("", "its schedules are not at rest")
         return b""
 
@@ -115,31 +115,22 @@ class Scheduler:
 
     def _wake(self) -> None:
         self._is_woken = True
-        if not self._is_in_round:
-            self._sleep(0)
+        if self.is_leading and not self._task.is_in_round:
+            self._task.reschedule(0)
 
-    def _sleep(self, seconds: float | None) -> None:
-        """Have the next round begin in a while; None: when something wakes it."""
-        if self._timer is not None:
-            self._timer.cancel()
-        if seconds is not None and self.is_leading:
-            self._timer = self._node.timers.later(seconds, self._begin_round)
-
-    def _begin_round(self) -> None:
-        if not self._node.is_draining:
-            self._is_in_round, self._is_woken = True, False
-            Runner(self._round(), self._end_round).step()
-
-    def _end_round(self, error: BaseException | None) -> None:
-        self._is_in_round = False
-        self._note_unknown(error)
-        if error is not None:
-            if not isinstance(error, (SqlError, StorageError)):
-                _LOGGER.error("scheduling failed", exc_info=error)
+    async def _try_round(self) -> None:
+        if not self.is_leading or self._node.is_draining:
+            return
+        self._is_woken = False
+        try:
+            await self._round()
+        except Exception as error:
+            self._note_unknown(error)
             self._is_in_doubt = True
-            self._sleep(RETRY_SECONDS)
-        elif self._is_woken:
-            self._sleep(0)
+            self._task.reschedule(RETRY_SECONDS)
+            raise
+        if self._is_woken:
+            self._task.reschedule(0)
 
     def _end_run(self, run: ScheduledRun) -> None:
         self._note_unknown(run.error)
@@ -249,4 +240,5 @@ class Scheduler:
             run.start(partial(self._end_run, run))
         now = sql_timestamp(self._node.clock.wall_us())
         waits = [max(time - now, 0) / SECOND_US + 0.001 for time in planned.coming_times]
-        self._sleep(min([*waits, SLEEP_SECONDS_MAX]) if self._known else None)
+        if self._known:
+            self._task.reschedule(min([*waits, SLEEP_SECONDS_MAX]))

@@ -7,7 +7,6 @@ cancelled, or has lost its process. The metadata leader looks for both.
 
 from __future__ import annotations
 
-import logging
 from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
@@ -17,7 +16,8 @@ from nodedb.kv.locks.table import SHARE_UPDATE_EXCLUSIVE
 from nodedb.kv.metadata.claims import object_resource
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.errors import StorageError
-from nodedb.runtime.waiter import Interrupts, Runner
+from nodedb.runtime.supervised import SupervisedTask
+from nodedb.runtime.waiter import Interrupts
 from nodedb.txn.table_locks import Taken
 from sql.catalog.changes import Author, CatalogOverlay
 from sql.catalog.derived import derived
@@ -32,7 +32,6 @@ if TYPE_CHECKING:
     from sql.catalog.snapshot import CatalogSnapshot
 
 ROUND_SECONDS: Final = 3.0
-_LOGGER: Final = logging.getLogger("nodedb.schema_change")
 
 
 def _with_side_storages(catalog: CatalogSnapshot) -> list[Table]:
@@ -47,24 +46,19 @@ class SideStorages:
         self._unneeded = unneeded
 
     def run(self) -> None:
-        """Begin a round after a pause."""
-        self._node.timers.later(ROUND_SECONDS, self._begin_round)
-
-    def _begin_round(self) -> None:
-        node = self._node
-        if node.transactions.leader_term and node.transactions.epoch and not node.is_draining:
-            Runner(self._round(), self._on_end).step()
-        else:
-            self.run()
-
-    def _on_end(self, error: BaseException | None) -> None:
-        if isinstance(error, (SqlError, StorageError)):
-            _LOGGER.info("side storages are cleared in the next round: %s", error)
-        elif error is not None:
-            _LOGGER.error("side storages could not be cleared", exc_info=error)
-        self.run()
+        """Begin with the rounds."""
+        SupervisedTask(
+            self._node.timers,
+            "side storages",
+            self._round,
+            period=ROUND_SECONDS,
+            expected=(SqlError, StorageError),
+        ).schedule()
 
     async def _round(self) -> None:
+        manager = self._node.transactions
+        if not (manager.leader_term and manager.epoch) or self._node.is_draining:
+            return
         metadata = self._node.metadata
         tables = derived(metadata.catalog, "with side storages", _with_side_storages)
         since = metadata.changed.storage_since

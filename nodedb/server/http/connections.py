@@ -162,9 +162,9 @@ class Connections:
         self._timer = asyncio.get_running_loop().call_later(_SWEEP_SECONDS, self._sweep)
 
     def _sweep(self) -> None:
-        now = self.now()
-        for connection in [one for one in self._open if one.is_overdue(now, self._limits)]:
-            connection.abort()
         self._timer = None
         if self._open:
             self._wait()
+        now = self.now()
+        for connection in [one for one in self._open if one.is_overdue(now, self._limits)]:
+            connection.abort()

@@ -132,7 +132,9 @@ class Activity:
             if node_id in dead or self._node.clock.monotonic() - silent_at < SILENCE_SECONDS:
                 missing = PeerAnswer(node_id, address, None, reason)
                 self._node.timers.later(GRACE_SECONDS, partial(_give_up, waiter, missing))
-            in_background(self._ask_one(node_id, address, payload, waiter))
+            in_background(
+                self._node.timers, "asking peers", self._ask_one(node_id, address, payload, waiter)
+            )
         return [await interrupts.wait(waiter) for waiter in waiters]
 
     async def _ask_one(

@@ -6,8 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from cluster.metadata.command import AbortChange
 from nodedb.kv import request as r
-from nodedb.runtime.waiter import Runner
-from nodedb.server.member.background import heard
+from nodedb.runtime.supervised import run_once
 from nodedb.txn.global_locks.ddl_requests import IsDeciding, ask_everybody, propose_by_leader
 from nodedb.txn.ordered_changes import OrderedChanges
 from sql.errors import SqlError
@@ -89,7 +88,8 @@ class DecidedChanges:
     def _finish_changes(self) -> None:
         """Tell all groups the outcomes of the decisions that the metadata group still records."""
         if self._metadata.cluster.decisions and self._transactions.leader_term:
-            Runner(self._finish_all(dict(self._metadata.cluster.decisions)), heard).step()
+            work = self._finish_all(dict(self._metadata.cluster.decisions))
+            run_once(self._transactions.timers, "decided changes", work, (SqlError, r.Unanswered))
 
     async def _finish_all(self, decisions: dict[int, int]) -> None:
         ask = self._router.coordinator.until_served

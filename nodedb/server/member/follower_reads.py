@@ -40,6 +40,7 @@ from cluster.metadata.oracle import physical_ms
 from cluster.transport.methods import CLOSED_TIMESTAMPS
 from nodedb.kv.group import DataGroup
 from nodedb.kv.leader.closed_timestamps import commit_bounds
+from nodedb.runtime.supervised import SupervisedTask
 from nodedb.server.member.directory import GroupDirectory
 
 if TYPE_CHECKING:
@@ -108,6 +109,7 @@ class FollowerReads:
         self._told = 0
         """The newest oracle timestamp that another node's request has carried."""
         self._is_asking = False
+        self._asking = SupervisedTask(timers, "follower reads", self._ask)
         self._waking: set[int] = set()
         """The groups led here whose leases are being renewed."""
         self._heard: set[int] = set()
@@ -159,7 +161,7 @@ class FollowerReads:
         if not self._is_asking:
             self._is_asking = True
             self._heard = set()
-            self._ask()
+            self._asking.run_now()
 
     async def catch_up(self, timestamp: int) -> None:
         """Ask at once, and wait briefly until all groups have closed a timestamp."""
@@ -224,7 +226,7 @@ class FollowerReads:
             self._is_asking = False
             return
         self._ask_oracle()
-        self._timers.later(ASK_SECONDS, self._ask)
+        self._asking.schedule(ASK_SECONDS)
 
     def _ask_oracle(self) -> None:
         self._asked_at = self._now()

@@ -9,15 +9,18 @@ coordinator (PROTOCOL rule 94).
 from __future__ import annotations
 
 from collections import Counter
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from cluster.membership.message import Ping, encode_message
-from cluster.transport.api import TransportError
+from cluster.transport.api import RemoteError, TransportError
 from cluster.transport.methods import EXECUTE_AT_HOME, PING
 from nodedb.pgwire.home_sessions import HomeSessions
+from nodedb.runtime.supervised import SupervisedTask
 from nodedb.session.context.home_leaders import HomeLeaders
 from nodedb.txn.home_requests import SWEEP_SECONDS, HomeRequests, SlotSweep
 from nodedb.txn.liveness.calls import in_background
+from sql.errors import SqlError
 
 if TYPE_CHECKING:
     from nodedb.pgwire.config import PgWireSettings
@@ -49,11 +52,14 @@ def forward_to_homes(
     executed.on_open = GatewayWatch(sessions, executed, member).start
     member.transport.on_stream(EXECUTE_AT_HOME, executed.serve)
     sweep = SlotSweep(manager, liveness)
-    liveness.when_started(
-        lambda: member.tasks.repeat(
-            "slots of requests", SWEEP_SECONDS, lambda: in_background(sweep.run_round())
-        )
+    sweeping = SupervisedTask(
+        sessions.timers,
+        "slots of requests",
+        sweep.run_round,
+        period=SWEEP_SECONDS,
+        expected=(SqlError, RemoteError),
     )
+    liveness.when_started(partial(member.tasks.adopt, sweeping))
     return executed
 
 
@@ -82,18 +88,15 @@ class GatewayWatch:
         self._node = sessions
         self._sessions = executed.sessions
         self._member = member
-        self._is_running = False
+        self._task = SupervisedTask(sessions.timers, "gateway watch", self._look)
         self._asking: set[int] = set()
         self._missed: Counter[int] = Counter()
 
     def start(self) -> None:
         """Begin to watch, unless that is under way."""
-        if not self._is_running:
-            self._is_running = True
-            self._node.timers.later(WATCH_SECONDS, self._look)
+        self._task.schedule(WATCH_SECONDS)
 
     def _look(self) -> None:
-        self._is_running = False
         quiet, heard = set[int](), set[int]()
         for session in self._sessions.values():
             if session.has_heard:
@@ -105,7 +108,7 @@ class GatewayWatch:
         for node_id in self._missed.keys() - quiet:
             del self._missed[node_id]
         for node_id in sorted(quiet - self._asking):
-            in_background(self._ask(node_id))
+            in_background(self._node.timers, "gateway watch", self._ask(node_id))
         if self._sessions:
             self.start()
 

@@ -307,8 +307,8 @@ class DataLeadership:
                 _LOGGER.info(
                     "gave up taking over in term %d: %s", term, error, extra={"term": term}
                 )
-            elif error is not None:
-                _LOGGER.error("taking over in term %d failed", term, exc_info=error)
+            else:
+                self._transactions.timers.supervisor.note_end("taking over as leader", error)
 
         self._runner = Runner(self._become_leader(term), ended)
         self._runner.step()

@@ -10,12 +10,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from cluster.transport.api import RemoteError
 from nodedb.derived.index_build.records import RECORDS, all_clears
 from nodedb.kv import request as r
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, PREFIX, prefix_range, storage_prefix
+from nodedb.runtime.supervised import SupervisedTask
 from nodedb.storage.long_values import CHUNKS_INDEX_ID
-from nodedb.txn.liveness.calls import in_background
 from sql.catalog.descriptor import FIRST_USER_ID, PRIMARY_INDEX_ID, Table
+from sql.errors import SqlError
 
 if TYPE_CHECKING:
     from nodedb.kv.leader.group_leader import GroupLeader
@@ -44,19 +46,20 @@ class LeftStorage:
     def __init__(self, router: Router, metadata: MetadataState) -> None:
         self._router = router
         self._metadata = metadata
-        self._is_sweeping = False
+        self.task = SupervisedTask(
+            router.running.timers,
+            "left storage",
+            self._sweep_all,
+            period=SWEEP_SECONDS,
+            expected=(SqlError, RemoteError),
+        )
         self._clean_at: dict[int, tuple[int, int]] = {}
         """For each group, the schema version and its last timestamp at the last clean sweep."""
 
-    def tick(self) -> None:
-        """Sweep the groups in which something may have been left since the last sweep."""
-        if not self._is_sweeping:
-            in_background(self._sweep_all())
-
     async def _sweep_all(self) -> None:
-        self._is_sweeping = True
-        try:
-            for group_id, leader in list(self._router.local.leaders.items()):
+        """Sweep the groups in which something may have been left since the last sweep."""
+        for group_id, leader in list(self._router.local.leaders.items()):
+            with self.task.isolated():
                 state = self._metadata.catalog.schema_version, leader.group.last_timestamp
                 if not leader.state.is_leading or self._clean_at.get(group_id) == state:
                     continue
@@ -64,8 +67,6 @@ class LeftStorage:
                     await self._clear(group_id, left)
                 elif leader.state.is_leading:
                     self._clean_at[group_id] = state
-        finally:
-            self._is_sweeping = False
 
     async def _stored(self, leader: GroupLeader) -> set[_Index]:
         found: set[_Index] = set()

@@ -192,7 +192,7 @@ class Meetings:
         if node_id and address not in self._calling and not self._is_over:
             self._calling.add(address)
             self._called_at[node_id] = self._replicator.now()
-            self._tasks.start(f"meeting node {node_id}", self._meet(node_id, address))
+            self._tasks.start("meeting", self._meet(node_id, address))
 
     async def _meet(self, node_id: int, address: str) -> None:
         """Call until each side has confirmed what the other remembers."""

@@ -38,7 +38,7 @@ from cluster.transport.api import PeerUnavailable, RemoteError, TransportError
 from cluster.transport.config import WIRE_VERSION
 from cluster.transport.methods import FITNESS, METADATA_PROPOSE, PING
 from nodedb.runtime.errors import LeaderChanged
-from nodedb.runtime.tasks import BackgroundTasks, Work, loop_result
+from nodedb.runtime.tasks import BackgroundTasks, loop_result
 from nodedb.runtime.waiter import Waiter
 from nodedb.server.member.admitting import JOIN_SECONDS_MAX, POLL_SECONDS, Admission
 from nodedb.server.member.directory import GroupDirectory
@@ -70,6 +70,7 @@ if TYPE_CHECKING:
     from nodedb.kv.replication.replicator import Replicator
     from nodedb.runtime.clock import Clock
     from nodedb.runtime.config import NodeConfig
+    from nodedb.runtime.supervised import Work
     from nodedb.runtime.timers import Timers
     from nodedb.server.member.joining import Addresses, Entrance
     from nodedb.server.member.links import RaftLinks
@@ -153,7 +154,7 @@ class ClusterMember:
         self.node_id = started.identity.node_id
         self.incarnation = entrance.incarnation
         self.directory = GroupDirectory(replicator, metadata)
-        self.tasks = BackgroundTasks("member")
+        self.tasks = BackgroundTasks(timers)
         self._transactions = transactions
         self.leadership = DataLeadership(replicator, transactions, metadata, self.address_of)
         self.liveness = make_liveness(
@@ -437,7 +438,7 @@ class ClusterMember:
         driver = self._entrance.driver
         assert driver is not None
         driver.serve(self._started.identity, self._admission.answer, self._on_foreign)
-        self.tasks.start("address", self._tell_addresses())
+        self.tasks.complete("address", self._tell_addresses)
 
     async def _tell_addresses(self) -> None:
         """Bring this node's record in the metadata group up to date, however long it takes."""
@@ -527,7 +528,7 @@ class ClusterMember:
 
     def subsystems(self) -> list[tuple[str, bool, str]]:
         """Return (name, is running, detail) for each subsystem."""
-        failed = self.tasks.last_failure
+        failed = self.timers.supervisor.last_failure
         quorum = self.view.has_quorum()
         rejoining = self.rejoining.trouble
         return [

@@ -6,11 +6,11 @@ from typing import TYPE_CHECKING, Final
 
 from cluster.ids import VSHARD_COUNT
 from nodedb.kv.move_requests import VshardBytes, VshardSizes
+from nodedb.kv.request import Unanswered
 from nodedb.runtime.waiter import Runner
-from nodedb.server.member.background import heard
 from nodedb.txn.copying_move import CopyingMove
 from nodedb.txn.relocation import VshardMove, next_step
-from sql.errors import DiskFull
+from sql.errors import DiskFull, SqlError
 
 if TYPE_CHECKING:
     from nodedb.kv.group import DataGroup
@@ -114,7 +114,7 @@ class VshardMover:
         if relocation.refusal and self._metadata.cluster.moves_by_copy:
             pause = FULL_PAUSE_SECONDS if isinstance(error, DiskFull) else MOVE_PAUSE_SECONDS
             self._move_at = self._replicator.now() + pause
-        heard(error)
+        self._transactions.timers.supervisor.note_end("moves", error, (SqlError, Unanswered))
 
 
 def _first_of(vshards: list[int], byte_counts: list[int], *, behind: int) -> list[int]:

@@ -128,7 +128,10 @@ class NotifyCalls:
         self._hub.backlog_elsewhere = longest
         if longest[0] and not self._is_watching:
             self._is_watching = True
-            self._timers.later(BACKLOG_SECONDS, lambda: in_background(self._ask_backlogs()))
+            self._timers.later(
+                BACKLOG_SECONDS,
+                lambda: in_background(self._timers, "notifications", self._ask_backlogs()),
+            )
 
     async def _ask_backlogs(self) -> None:
         answers: dict[int, bytes] = {}

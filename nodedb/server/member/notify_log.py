@@ -245,7 +245,9 @@ class _Writer:
         """Have an entry logged, unless one is in flight. Every entry reports the backlog."""
         if not self._is_running:
             self._is_running = True
-            self._transactions.timers.soon(lambda: in_background(self._log_entry()))
+            self._transactions.timers.soon(
+                lambda: in_background(self._transactions.timers, "notifications", self._log_entry())
+            )
 
     async def _log_entry(self) -> None:
         steps: list[TicketStep] = []
@@ -272,9 +274,11 @@ class _Writer:
         while self._liveness.epoch == self.epoch:
             try:
                 await self._liveness.ask_leader(NOTIFY_LOG, payload)
-            except SqlError as error:
-                for waiter in waiters if isinstance(error, DiskFull) else ():
-                    waiter.set_error(DiskFull(error.message))
+            except Exception as error:  # noqa: BLE001  all later entries wait for this one
+                self._transactions.timers.supervisor.note_end("notifications", error, (SqlError,))
+                if isinstance(error, DiskFull):
+                    for waiter in waiters:
+                        waiter.set_error(DiskFull(error.message))
                 await self._transactions.pause(RETRY_SECONDS)
             else:
                 return True
@@ -336,7 +340,7 @@ class _LoggedNews:
     def call_off(self, *, may_have_committed: bool) -> None:
         if self._older is not None:
             telling = self._older.call_off(may_have_committed=may_have_committed)
-            in_background(self._end_turn(telling))
+            in_background(self._manager.timers, "notifications", self._end_turn(telling))
             return
         if self._writer is not None:
             self._writer.write(

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from nodedb.runtime.memory import CGROUPS, control_groups
+from nodedb.runtime.supervised import SupervisedTask
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -64,8 +65,7 @@ class ProcessorWatch:
 
     def run(self) -> None:
         """Call ``step`` now and every ``LOOK_SECONDS`` from now on."""
-        self.step()
-        self._timers.later(LOOK_SECONDS, self.run)
+        SupervisedTask(self._timers, "processor watch", self.step, period=LOOK_SECONDS).run_now()
 
     def step(self) -> None:
         """Account for the time since the last step."""

@@ -156,7 +156,7 @@ class Repairs:
             repair.places.append(place)
         if not repair.is_mending and replica.withdrawal is None:
             repair.is_mending = True
-            self._tasks.start(f"mend group {group_id}", self._mend_all(replica, repair))
+            self._tasks.start("mending", self._mend_all(replica, repair))
         return ReplicaWithdrawn(damage)
 
     def _is_lost(self, damage: DamagedValue) -> bool:
@@ -261,7 +261,7 @@ class Repairs:
             repair.hopeful_at = self._now()
         elif self._now() > repair.hopeful_at + PATIENCE_SECONDS and not repair.is_mending:
             repair.is_mending = True
-            self._tasks.start(f"mend group {replica.group_id}", self._stop_waiting(replica, repair))
+            self._tasks.start("mending", self._stop_waiting(replica, repair))
 
     async def _stop_waiting(self, replica: Replica, repair: _Repair) -> None:
         """Ask the peers once more, and resume. A late snapshot proves no value lost."""

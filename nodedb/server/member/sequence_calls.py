@@ -128,7 +128,11 @@ class SequenceCalls:
 
     def forget(self, storage_id: int) -> None:
         """Have the leader free the memory of a dropped sequence's storage."""
-        in_background(self._liveness.ask_leader(SEQUENCE, _encode(_ForgetCall(storage_id))))
+        in_background(
+            self._liveness.timers,
+            "sequences",
+            self._liveness.ask_leader(SEQUENCE, _encode(_ForgetCall(storage_id))),
+        )
 
     def guess(self, sequence: Sequence) -> StoredValue:
         """Return the stored value in this process's replica, which may be behind."""

@@ -9,7 +9,7 @@ from cluster.ids import FIRST_DATA_GROUP
 from cluster.transport.methods import MAINTENANCE, SCHEDULER_REST
 from nodedb.server.member.global_locks import GlobalLockWiring
 from nodedb.server.member.home_sequence_calls import SEQUENCE_SWEEP_SECONDS, HomeSequenceCalls
-from nodedb.server.member.left_storage import SWEEP_SECONDS, LeftStorage
+from nodedb.server.member.left_storage import LeftStorage
 from nodedb.server.member.notify_calls import NotifyCalls
 from nodedb.server.member.notify_log import TICK_SECONDS, NotifyLog
 from nodedb.server.member.sequence_calls import SequenceCalls
@@ -55,9 +55,7 @@ def join_sessions(
     _share_notifications(sessions, member)
     GlobalLockWiring(member, sessions).attach()
     left_storage = LeftStorage(groups.router, sessions.metadata)
-    liveness.when_started(
-        lambda: member.tasks.repeat("left storage", SWEEP_SECONDS, left_storage.tick)
-    )
+    liveness.when_started(partial(member.tasks.adopt, left_storage.task))
     # This must run first, because the other callbacks make sessions forget what they held.
     liveness.on_end.insert(0, partial(_end_attached_sessions, sessions))
     for hooks in (leadership.on_begin, leadership.on_end, liveness.on_begin, liveness.on_end):

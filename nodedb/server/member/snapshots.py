@@ -125,7 +125,7 @@ class SnapshotTransfers:
     def start(self, group_id: int, node_id: int) -> None:
         """Send a snapshot in the background; the replicator learns how it ended."""
         self._tasks.start(
-            f"snapshot of group {group_id} to node {node_id}",
+            "sending a snapshot",
             self._send(self._replicator.replicas[group_id], node_id),
         )
 

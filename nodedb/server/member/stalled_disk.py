@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 from cluster.membership.fitness import STALLED, FitnessReport, encode_report
 from cluster.transport.methods import FITNESS
+from cluster.transport.reporting import TASK_NAME
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
     from cluster.transport.driver import TcpTransport
 
 _LOGGER: Final = logging.getLogger("nodedb.placing")
+_NAME: Final = "stall watch"
 LOOK_SECONDS: Final = 1.0
 STALLED_LOOKS: Final = 3
 """Looks are counted rather than seconds, so that a frozen process does not blame its disk."""
@@ -51,7 +53,7 @@ class StallWatch:
 
     def start(self) -> None:
         """Start the thread."""
-        Thread(target=self._watch, name="stall watch", daemon=True).start()
+        Thread(target=self._watch, name=_NAME, daemon=True).start()
 
     def stop(self) -> None:
         """Have the thread end."""
@@ -64,7 +66,11 @@ class StallWatch:
             look_count = look_count + 1 if seen is not None and seen == before else 0
             if look_count >= STALLED_LOOKS:
                 self._transport.loop.call_soon_threadsafe(self._on_stall)
-                asyncio.run(self._report(seen))
+                try:
+                    asyncio.run(self._report(seen))
+                except Exception as error:  # noqa: BLE001  the supervisor lives on the loop
+                    loop, context = self._transport.loop, {"exception": error, TASK_NAME: _NAME}
+                    loop.call_soon_threadsafe(loop.call_exception_handler, context)
 
     async def _report(self, wait: object) -> None:
         """Report the stall for as long as it lasts."""

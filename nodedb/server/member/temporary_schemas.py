@@ -5,8 +5,8 @@ from __future__ import annotations
 import logging
 from typing import TYPE_CHECKING, Final
 
-from nodedb.runtime.waiter import Runner
-from nodedb.server.member.background import heard
+from nodedb.kv.request import Unanswered
+from nodedb.runtime.supervised import SupervisedTask
 from nodedb.session.plans.process_ids import node_of
 from nodedb.session.statements.ddl.temporary import drop_schema
 from sql.catalog.descriptor import Schema
@@ -32,6 +32,13 @@ class TemporarySchemas:
 
     def __init__(self, sessions: SessionManager) -> None:
         self._sessions = sessions
+        self._task = SupervisedTask(
+            sessions.timers,
+            "temporary schemas",
+            self._sweep,
+            period=SWEEP_SECONDS,
+            expected=(Unanswered,),
+        )
         self._orphaned: set[int] = set()
         self._known: tuple[int, list[tuple[int, Schema]]] = (0, [])
         self._failed: set[int] = set()
@@ -49,13 +56,7 @@ class TemporarySchemas:
 
     def run(self) -> None:
         """Drop abandoned schemas every ``SWEEP_SECONDS``."""
-        self._sessions.timers.later(
-            SWEEP_SECONDS, lambda: Runner(self._sweep(), self._on_swept).step()
-        )
-
-    def _on_swept(self, error: BaseException | None) -> None:
-        heard(error)
-        self.run()
+        self._task.schedule()
 
     def _schemas(self) -> list[tuple[int, Schema]]:
         """Return the temporary schemas as (process id of the session, schema)."""
@@ -71,12 +72,13 @@ class TemporarySchemas:
         for process_id, schema in self._schemas():
             if not self._is_to_drop(process_id, schema):
                 continue
-            try:
-                await self._drop(schema)
-            except SqlError as error:
-                self._failed.add(schema.id)
-                if schema.id not in reported:
-                    _LOGGER.warning("schema %s cannot be dropped yet: %s", schema.name, error)
+            with self._task.isolated():
+                try:
+                    await self._drop(schema)
+                except SqlError as error:
+                    self._failed.add(schema.id)
+                    if schema.id not in reported:
+                        _LOGGER.warning("schema %s cannot be dropped yet: %s", schema.name, error)
 
     def _is_to_drop(self, process_id: int, schema: Schema) -> bool:
         node = self._sessions

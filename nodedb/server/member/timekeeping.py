@@ -18,6 +18,7 @@ from cluster.metadata.oracle import LEAD_MS_MAX, physical_ms
 from cluster.metadata.oracle_starts import oracle_starts_of
 from cluster.metadata.settings import ORACLE_STARTS, TIMESTAMP_GAPS, TIMESTAMPS_AHEAD
 from cluster.metadata.time_line import time_line_of
+from nodedb.runtime.supervised import SupervisedTask
 from nodedb.txn.timestamp_gaps import GapTimes, gap_times_of
 
 if TYPE_CHECKING:
@@ -66,8 +67,7 @@ class Timekeeping:
 
     def run(self) -> None:
         """Call ``step`` now and every ``LOOK_SECONDS`` from now on."""
-        self.step()
-        self._timers.later(LOOK_SECONDS, self.run)
+        SupervisedTask(self._timers, "timekeeping", self.step, period=LOOK_SECONDS).run_now()
 
     def step(self) -> None:
         """Check whether the clock was set, and whether the timestamps have run ahead of it."""

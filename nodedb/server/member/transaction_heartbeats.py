@@ -6,8 +6,8 @@ import contextlib
 from typing import TYPE_CHECKING, Final
 
 from nodedb.kv import request as r
-from nodedb.runtime.waiter import Runner
-from nodedb.server.member.background import heard
+from nodedb.runtime.supervised import run_once
+from sql.errors import SqlError
 
 if TYPE_CHECKING:
     from nodedb.kv.metadata.state import MetadataState
@@ -50,7 +50,8 @@ class TransactionHeartbeats:
         oldest = self._router.oldest_long_snapshot()
         for group_id in self._router.routing.groups if oldest else names:
             request = r.Touch(names.get(group_id, ()), oldest, self._replicator.node_id)
-            Runner(self._send(group_id, request), heard).step()
+            work = self._send(group_id, request)
+            run_once(self._transactions.timers, "transaction heartbeats", work, (SqlError,))
 
     async def _send(self, group_id: int, request: r.Touch) -> None:
         with contextlib.suppress(r.Unanswered):

@@ -53,7 +53,11 @@ class WrittenCounts:
                     table: each for table, each in self._own.items() if known.get(table) != each
                 }
                 if news and (address := self._member.address_of(node_id)):
-                    in_background(self._send(address, epoch, msgspec.msgpack.encode(news)))
+                    in_background(
+                        self._node.timers,
+                        "written rows",
+                        self._send(address, epoch, msgspec.msgpack.encode(news)),
+                    )
 
     async def _send(self, address: str, epoch: int, payload: bytes) -> None:
         try:

@@ -10,12 +10,12 @@ Either may be deleted while the node is stopped.
 
 from __future__ import annotations
 
-import logging
 from operator import sub
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.runtime.clock import processor_seconds
 from nodedb.runtime.health.history import SAMPLE_SECONDS, HistorySample
+from nodedb.runtime.supervised import SupervisedTask
 from nodedb.server.monitoring.event_recorder import ClusterEventRecorder
 from nodedb.server.monitoring.ring_file import RingFile
 from nodedb.session.execution.used_plans import write_some_plans
@@ -24,11 +24,9 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from nodedb.runtime.health.events import EventSeverity
-    from nodedb.runtime.timers import Timer
     from nodedb.server.monitoring.measuring import VitalsMeter
     from nodedb.session.manager import SessionManager
 
-_LOGGER: Final = logging.getLogger("nodedb.health")
 LOOK_SECONDS: Final = 1.0
 _SAMPLE_US: Final = SAMPLE_SECONDS * 1_000_000
 _STARTED: Final = "node started"
@@ -66,8 +64,7 @@ class NodeMonitor:
         self._is_starved = False
         self._slow_disks: dict[int, str] = {}
         self._detours: dict[int, int] = {}
-        self._has_failed = False
-        self._timer: Timer | None = None
+        self._task = SupervisedTask(node.timers, "monitor", self._step, period=LOOK_SECONDS)
 
     def run(self, *, has_joined: bool) -> None:
         """Record the start, and begin to look."""
@@ -79,38 +76,28 @@ class NodeMonitor:
             self._recorder.tell(_STARTED, words, severity="warning")
         else:
             self._recorder.tell(_STARTED, "has started")
-        self._look()
+        self._task.run_now()
 
     def stop(self, reason: str, failure: object = None) -> None:
         """Keep what was counted since the last sample, and record the end."""
-        if self._timer is not None:
-            self._timer.cancel()
+        self._task.stop()
         if failure:
             self._recorder.tell(_STOPPED, f"has stopped: {failure}", severity="error")
         else:
             self._recorder.tell(_STOPPED, f"has stopped: {reason}")
-            self._step(is_last=True)
-
-    def _look(self) -> None:
-        self._timer = self._node.timers.later(LOOK_SECONDS, self._look)
-        self._step()
+            with self._task.isolated():
+                self._step(is_last=True)
 
     def _step(self, *, is_last: bool = False) -> None:
-        try:
-            self._recorder.look()
-            self._look_at_resources()
-            self._look_at_disks_and_links()
-            # By the wall clock, so that the samples of all nodes are of the same seconds.
-            slot = self._node.clock.wall_us() // _SAMPLE_US
-            if is_last or slot != self._counters.at_us // _SAMPLE_US:
-                self._sample()
-                self._node.settle_statements()
-            write_some_plans(self._node.ledger, self._node.clock.monotonic)
-        except Exception:
-            # Looking at a node must not be what ends it, nor fill its log.
-            if not self._has_failed:
-                _LOGGER.exception("this node cannot look at itself")
-            self._has_failed = True
+        self._recorder.look()
+        self._look_at_resources()
+        self._look_at_disks_and_links()
+        # By the wall clock, so that the samples of all nodes are of the same seconds.
+        slot = self._node.clock.wall_us() // _SAMPLE_US
+        if is_last or slot != self._counters.at_us // _SAMPLE_US:
+            self._sample()
+            self._node.settle_statements()
+        write_some_plans(self._node.ledger, self._node.clock.monotonic)
 
     def _look_at_resources(self) -> None:
         level, is_starved = self.meter.disk_space.word, bool(self.meter.processor.trouble)

@@ -48,7 +48,7 @@ class SupervisedProcess(NodeServer):
         self._slot = slot
         self._shared_counts = OwnConnectionCounts(ConnectionCounts(slot.shared_counts), slot.number)
         self._channel = SupervisorChannel(socket.socket(fileno=slot.channel), self._on_message)
-        self._tasks = BackgroundTasks("clients")
+        self._tasks = BackgroundTasks(self._timers)
         self._has_left = False
         self._http.port = slot.http_port
         self._phases.on_enter = lambda phase: self._channel.send(m.ReachedPhase(phase))

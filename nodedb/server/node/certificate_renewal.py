@@ -18,6 +18,7 @@ from cluster.transport.credentials.driver import CredentialsError, refusal_by_pe
 from nodedb.pgwire.tls import TlsOffer
 from nodedb.runtime.certificates.client_tls import describe_tls
 from nodedb.runtime.errors import CertificateError
+from nodedb.runtime.supervised import SupervisedTask
 from nodedb.server.member.key_change import change_key, is_new_key
 from nodedb.server.node.client_port import read_client_tls
 from nodedb.server.reload import FileStamps, file_stamps
@@ -66,7 +67,9 @@ class CertificateRenewal:
     def watch(self, read_at_start: FileStamps) -> None:
         """Look again and again. A start may take minutes, and the files change meanwhile."""
         self._seen = self._tried = read_at_start
-        self._sessions.timers.later(LOOK_SECONDS, self._look)
+        SupervisedTask(
+            self._sessions.timers, "certificates", self._look, period=LOOK_SECONDS
+        ).schedule()
 
     def reload(self, *, is_ordered: bool = True) -> str:
         """Take the files over for clients and between nodes: all of them, or none.
@@ -86,7 +89,6 @@ class CertificateRenewal:
     def _look(self) -> None:
         if self._sessions.is_draining:
             return
-        self._sessions.timers.later(LOOK_SECONDS, self._look)
         before, self._seen = self._seen, file_stamps(self._directory)
         self._looks += 1
         is_new = self._seen != self._tried

@@ -18,6 +18,7 @@ from nodedb.server.metrics.schedules import collect_schedules
 from nodedb.server.metrics.sql import collect_sql
 from nodedb.server.metrics.storage import collect_checksums, collect_storage, collect_wal
 from nodedb.server.metrics.subscriptions import collect_subscriptions
+from nodedb.server.metrics.tasks import collect_tasks
 from nodedb.server.metrics.vectors import collect_vectors
 
 if TYPE_CHECKING:
@@ -61,6 +62,7 @@ def add_collectors(
     metrics.add("subscriptions", lambda: collect_subscriptions(subscriptions, sessions.receivers))
     metrics.add("backups", lambda: collect_backups(scheduler.backups, sessions.backups))
     metrics.add("checks", lambda: collect_checks(sessions.checker))
+    metrics.add("tasks", lambda: collect_tasks(sessions.timers.supervisor))
     metrics.add("sql", lambda: collect_sql(sessions))
     metrics.add("databases", lambda: collect_databases(sessions.transactions.scheduler))
     metrics.add("storage", lambda: collect_storage(sessions.transactions))

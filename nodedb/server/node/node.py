@@ -23,7 +23,7 @@ import logging
 import os
 import secrets
 import signal
-from functools import partial
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, Final, Literal
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
@@ -89,6 +89,7 @@ from nodedb.server.member.timekeeping import Timekeeping
 from nodedb.server.metrics import MetricsRegistry
 from nodedb.server.monitoring.measuring import VitalsMeter
 from nodedb.server.monitoring.monitor import NodeMonitor
+from nodedb.server.monitoring.stalled_tasks import watch_tasks
 from nodedb.server.node.bootstrap import first_command, needs_bootstrap, standalone_identity
 from nodedb.server.node.client_port import listen_to_clients, port_settings
 from nodedb.server.node.data import NodeData
@@ -204,6 +205,10 @@ class NodeServer:
         self._descriptors = take_budget(config.max_connections)
         self._http = NodeHttp(config, self._make_services(), self._clock, self._descriptors.http)
 
+    @cached_property
+    def _timers(self) -> LoopTimers:
+        return LoopTimers(asyncio.get_running_loop())
+
     async def run(self, announce: Callable[[str], None]) -> int:
         """Start, announce readiness, serve until told to stop, drain.
 
@@ -216,10 +221,11 @@ class NodeServer:
                 signal_number, self._drain.start, signal.Signals(signal_number).name
             )
         loop.add_signal_handler(signal.SIGHUP, self._reloads.run)
+        self._timers.supervise_loop()
         try:
             stack.widen()
             preemption.start()
-            if await self._start_unless_stopped(LoopTimers(loop)):
+            if await self._start_unless_stopped(self._timers):
                 announce(self._ready_line())
                 await self._drain.run()
                 await self._stop()
@@ -332,6 +338,7 @@ class NodeServer:
             huge_pages.merge_once_busy(timers)
         self._register_reloads()
         self._start_monitor()
+        watch_tasks(timers, self.sessions.alerts)
         if config.has_http:
             self._add_collectors()
         self._phases.finish()

@@ -9,10 +9,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from nodedb.runtime.health.alerts import ALERTS
+from nodedb.runtime.supervised import SupervisedTask
 from sql.catalog.subscriptions import Subscription
 
 if TYPE_CHECKING:
-    from nodedb.runtime.timers import Timer
     from nodedb.server.subscriptions.worker import SubscriptionWorker
     from nodedb.session.manager import SessionManager
 
@@ -27,8 +27,7 @@ class SubscriptionLauncher:
         self.workers: dict[tuple[str, str], SubscriptionWorker] = {}
         """By the names of database and subscription."""
         self._node = node
-        self._timer: Timer | None = None
-        self._is_stopped = False
+        self._task = SupervisedTask(node.timers, "subscriptions", self._tick)
 
     def run(self) -> None:
         """Follow the catalog and the leaders from now on."""
@@ -37,16 +36,14 @@ class SubscriptionLauncher:
 
     def stop(self) -> None:
         """Leave the subscriptions to other processes."""
-        self._is_stopped = True
+        self._task.stop()
         self._adjust()
 
     def _arm(self) -> None:
-        is_needed = self.workers or self._node.metadata.catalog.has_any(Subscription)
-        if is_needed and self._timer is None and not self._is_stopped:
-            self._timer = self._node.timers.later(TICK_SECONDS, self._tick)
+        if self.workers or self._node.metadata.catalog.has_any(Subscription):
+            self._task.schedule(TICK_SECONDS)
 
     def _tick(self) -> None:
-        self._timer = None
         self._arm()
         self._adjust()
 
@@ -62,11 +59,12 @@ class SubscriptionLauncher:
                 self.workers[names] = self._new_worker(subscription)
         for names, worker in self.workers.items():
             if wanted.get(names) == worker.subscription:
-                worker.keep_going()
-                self._show(names, worker.error)
+                with self._task.isolated():
+                    worker.keep_going()
+                    self._show(names, worker.error)
 
     def _wanted(self) -> dict[tuple[str, str], Subscription]:
-        if self._is_stopped or self._node.is_draining:
+        if self._task.is_stopped or self._node.is_draining:
             return {}
         catalog = self._node.metadata.catalog
         return {

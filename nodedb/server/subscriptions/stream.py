@@ -12,6 +12,7 @@ import logging
 import struct
 from typing import TYPE_CHECKING, Final
 
+from nodedb.runtime.supervised import SupervisedTask
 from nodedb.server.subscriptions import pgoutput
 from nodedb.server.subscriptions.changes import ChangeApplier
 from nodedb.server.subscriptions.progress import Superseded
@@ -21,7 +22,6 @@ from sql.errors import ConnectionFailure
 from sql.types.scalar_text import pg_lsn_out
 
 if TYPE_CHECKING:
-    from nodedb.runtime.timers import Timer
     from nodedb.server.subscriptions.local_session import LocalSession
     from nodedb.server.subscriptions.progress import SubscriptionProgress
     from nodedb.session.context.replication_progress import ReceiverProgress
@@ -44,8 +44,6 @@ _LOGGER: Final = logging.getLogger("nodedb.subscriptions")
 
 class ChangeStream:
     """One START_REPLICATION. Transactions that finish by ``singly_until`` get a commit each."""
-
-    _heartbeat: Timer
 
     def __init__(
         self,
@@ -75,13 +73,21 @@ class ChangeStream:
             await self._publisher.query(f"SET wal_sender_timeout = '{SENDER_TIMEOUT_SECONDS}s'")
         await self._publisher.begin_stream(self._command())
         end, start = self._now() + seconds, self._progress.position
-        self._beat()
+        # It keeps the connection alive while the worker waits for a lock or a commit.
+        heartbeat = SupervisedTask(
+            self._local.context.node.timers,
+            "subscription heartbeat",
+            self._send_status,
+            period=HEARTBEAT_SECONDS,
+        )
+        self._send_status()
+        heartbeat.schedule()
         try:
             while self._now() < end or (self.uncommitted and self._progress.position == start):
                 start = self._progress.position
                 await self._take_batch(await self._receive())
         finally:
-            self._heartbeat.cancel()
+            heartbeat.stop()
 
     def _command(self) -> str:
         subscription = self._subscription
@@ -185,11 +191,6 @@ class ChangeStream:
         await self._progress.commit_position(position, has_changes=has_changes)
         self._shown.confirmed_lsn, self._shown.confirmed_at = position, self._local.context.now()
         self._send_status()
-
-    def _beat(self) -> None:
-        """Keep the connection alive while the worker waits for a lock or a commit."""
-        self._send_status()
-        self._heartbeat = self._local.context.node.timers.later(HEARTBEAT_SECONDS, self._beat)
 
     def _send_status(self, *, asks: bool = False) -> None:
         durable, now = self._progress.position, self._local.context.now()

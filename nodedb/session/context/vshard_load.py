@@ -25,6 +25,7 @@ from typing import TYPE_CHECKING, Final
 from cluster.ids import VSHARD_COUNT
 from nodedb.runtime.clock import processor_seconds
 from nodedb.runtime.latency import BUCKET_COUNT
+from nodedb.runtime.supervised import SupervisedTask
 from nodedb.session.plans.counted_vshard import NO_TABLE
 
 if TYPE_CHECKING:
@@ -73,7 +74,9 @@ class VshardCounters:
 
     def run(self) -> None:
         """Begin to mark the time; before that everything is exact, and recent."""
-        self._timers.later(PERIOD_SECONDS, self._mark)
+        SupervisedTask(
+            self._timers, "load of vshards", self._mark, period=PERIOD_SECONDS
+        ).schedule()
 
     def _mark(self) -> None:
         count = self._latency.count
@@ -83,7 +86,6 @@ class VshardCounters:
         self.next_count = min(self.next_count, count + self._stride)
         mark = self._clock.monotonic(), self._counts.copy(), processor_seconds()
         self._marks = self._marks[1], mark
-        self._timers.later(PERIOD_SECONDS, self._mark)
 
     def add(self, vshard: int, bucket: int, client_node_id: int = 0) -> int:
         """Count the statement that ``next_count`` has asked for.

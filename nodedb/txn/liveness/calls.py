@@ -14,6 +14,7 @@ import msgspec
 
 from cluster.transport.api import CallUnanswered, PeerUnavailable, RemoteError
 from nodedb.runtime.errors import LeaderChanged
+from nodedb.runtime.supervised import SupervisedTask, run_once
 from nodedb.runtime.waiter import Runner, Waiter
 from sql import errors
 
@@ -45,10 +46,10 @@ class EpochCalls:
         self._node_id = node_id
         self._transport = transport
         self._address_of = address_of
-        self._timers = timers
+        self.timers = timers
         self._handlers: dict[int, EpochHandler] = {}
         self._open: dict[Waiter[bytes], Callable[[], bool]] = {}
-        self._is_looking = False
+        self._watching = SupervisedTask(timers, "abandoned calls", self._look)
 
     def on_call(self, method: int, handler: EpochHandler) -> None:
         """Set the handler of a method."""
@@ -66,7 +67,7 @@ class EpochCalls:
         if answer.done:
             return await answer
         self._open[answer] = is_wanted
-        self._look_later()
+        self._watching.schedule(LOOK_SECONDS)
         try:
             return await answer
         finally:
@@ -90,20 +91,15 @@ class EpochCalls:
             if not answer.done and not is_wanted():
                 answer.set_error(CallUnanswered("it does not answer"))
 
-    def _look_later(self) -> None:
-        if self._open and not self._is_looking:
-            self._is_looking = True
-            self._timers.later(LOOK_SECONDS, self._look)
-
     def _look(self) -> None:
-        self._is_looking = False
-        self._look_later()
+        if self._open:
+            self._watching.schedule(LOOK_SECONDS)
         self.drop_unwanted()
 
     async def pause(self, seconds: float = RETRY_SECONDS) -> None:
         """Sleep for a while, by default for the time between two retries."""
         waiter: Waiter[None] = Waiter()
-        self._timers.later(seconds, partial(_wake, waiter))
+        self.timers.later(seconds, partial(_wake, waiter))
         await waiter
 
 
@@ -122,7 +118,7 @@ def started(work: Awaitable[_Result]) -> Waiter[_Result]:
     return result
 
 
-def in_background(work: Awaitable[object]) -> None:
+def in_background(timers: Timers, name: str, work: Awaitable[object]) -> None:
     """Start ``work`` without awaiting it.
 
     SqlError and RemoteError are ignored: code that needs the work done requests it again.
@@ -131,11 +127,7 @@ def in_background(work: Awaitable[object]) -> None:
     async def run() -> None:
         await work
 
-    def ended(error: BaseException | None) -> None:
-        if error is not None and not isinstance(error, errors.SqlError | RemoteError):
-            raise error
-
-    Runner(run(), ended).step()
+    run_once(timers, name, run(), (errors.SqlError, RemoteError))
 
 
 async def _answer(handler: EpochHandler, peer: Peer, named: bytes) -> bytes:

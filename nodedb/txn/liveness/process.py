@@ -78,6 +78,7 @@ class Liveness:
         self._incarnation = incarnation
         self._host = host
         self._calls = calls
+        self.timers = calls.timers
         self._now = now
         self._oldest_snapshot = oldest_snapshot
         self._server: LivenessServer | None = None
@@ -184,7 +185,7 @@ class Liveness:
     def _renew_soon(self) -> None:
         if not self._is_renewing:
             self._is_renewing = True
-            in_background(self._renew())
+            in_background(self.timers, "liveness", self._renew())
 
     async def _renew(self) -> None:
         await self._calls.pause(0.0)  # Do not run inside the caller of ``may_serve``.
@@ -306,7 +307,11 @@ class Liveness:
         is_due = self._now() > self._suspected_at.get(epoch, -math.inf) + PATIENCE_SECONDS
         if is_due and epoch != self.epoch and epoch in self._known:
             self._suspected_at[epoch] = self._now()
-            in_background(self._ask_server(m.SuspectEpoch(epoch), 2 * PATIENCE_SECONDS))
+            in_background(
+                self.timers,
+                "liveness",
+                self._ask_server(m.SuspectEpoch(epoch), 2 * PATIENCE_SECONDS),
+            )
 
     # Calls to live processes
 

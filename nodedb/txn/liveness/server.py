@@ -39,7 +39,11 @@ class LivenessServer:
         taking_over = min(self._now() - self._host.vacant_since, ELECTION_SECONDS / 2)
         seconds = ELECTION_SECONDS + taking_over
         for epoch in sorted(self._host.cluster.live_epochs):
-            in_background(self._probe(Silence(epoch, is_awaited=False, seconds=seconds)))
+            in_background(
+                self._calls.timers,
+                "liveness",
+                self._probe(Silence(epoch, is_awaited=False, seconds=seconds)),
+            )
 
     def stop(self) -> None:
         """Stop serving, because the term has ended."""
@@ -78,7 +82,7 @@ class LivenessServer:
     def suspect(self, epoch: int, *, is_awaited: bool) -> None:
         """Probe an epoch unless a probe is open already. If its process stays silent, it ends."""
         if not self.leases.is_probed(epoch):
-            in_background(self._probe(Silence(epoch, is_awaited)))
+            in_background(self._calls.timers, "liveness", self._probe(Silence(epoch, is_awaited)))
         elif is_awaited:
             self.leases.note_awaited(epoch)
 
@@ -129,7 +133,7 @@ class LivenessServer:
         """End the epochs that are overdue."""
         overdue = self.leases.overdue(self._now())
         if overdue and not self._is_ending and self._host.may_serve:
-            in_background(self._end(overdue))
+            in_background(self._calls.timers, "liveness", self._end(overdue))
 
     async def _end(self, epochs: list[int]) -> None:
         self._is_ending = True

@@ -10,6 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from cluster.metadata.settings import value_of
+from nodedb.runtime.supervised import SupervisedTask
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import NodeContext
@@ -24,6 +25,7 @@ class ReadOnlySetting:
     def __init__(self, node: NodeContext) -> None:
         self._node = node
         self._is_on = False
+        self._telling = SupervisedTask(node.timers, "read-only mode", self._tell_sessions)
         node.metadata.on_cluster_change.append(lambda _: self._follow())
         self._follow()
 
@@ -37,7 +39,7 @@ class ReadOnlySetting:
         is_on = bool(value_of("read_only", cluster.setting("read_only", self._node.node_id)))
         if is_on != self._is_on:
             self._is_on = is_on
-            self._tell_sessions()
+            self._telling.run_now()
 
     def _tell_sessions(self) -> None:
         """Tell all sessions, twice: a forwarded session may hand back the old state."""
@@ -48,4 +50,4 @@ class ReadOnlySetting:
                 session.settings.set_default(STANDBY, wanted)
                 told = True
         if told or self._is_on:
-            self._node.timers.later(REPEAT_SECONDS, self._tell_sessions)
+            self._telling.schedule(REPEAT_SECONDS)

@@ -28,7 +28,9 @@ from cluster.rebalance.homes import least_loaded, rehoused
 from cluster.rebalance.load import Move, VshardLoad
 from cluster.rebalance.plan import Limits, Plan, half, plan
 from cluster.rebalance.spread import GroupGoal, goal_for, spread
+from cluster.transport.api import TransportError
 from nodedb.kv.keys import counting_order
+from nodedb.kv.request import Unanswered
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Interrupts, Runner
 from nodedb.session.context.api import Result, ResultColumn
@@ -49,6 +51,7 @@ from sql.errors import (
     CannotConnectNow,
     InsufficientPrivilege,
     ObjectNotInPrerequisiteState,
+    SqlError,
     UndefinedObject,
 )
 from sql.types.catalog import INT8, TEXT
@@ -375,6 +378,8 @@ class Rebalancer:
             self._is_planning = False
             if error is not None:
                 self._note(f"no plan in this round: {error}")
+                expected = SqlError, TransportError, Unanswered
+                self._node.timers.supervisor.note_end("rebalancer", error, expected)
 
         Runner(work, ended).step()
 

@@ -178,7 +178,7 @@ def test_a_probe_that_raises_ends_nothing() -> None:
     asyncio.run(body(), debug=True)
 
 
-def test_a_fault_in_health_is_reported() -> None:
+def test_a_fault_in_health_is_reported_and_the_driver_goes_on() -> None:
     async def body() -> None:
         reported: list[dict[str, Any]] = []
         asyncio.get_running_loop().set_exception_handler(lambda _, what: reported.append(what))
@@ -191,7 +191,7 @@ def test_a_fault_in_health_is_reported() -> None:
 
         driver = ReachabilityDriver(ReachabilitySettings(interval_seconds=0.02), broken, probe)
         driver.start()
-        await until(lambda: bool(reported))
+        await until(lambda: len(reported) >= 2)
         assert "no health" in str(reported[0]["exception"])
         await driver.close()
 

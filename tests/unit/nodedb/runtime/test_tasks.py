@@ -6,13 +6,14 @@ import asyncio
 
 import pytest
 
-from nodedb.runtime.tasks import BackgroundTasks, loop_result
+from nodedb.runtime.tasks import BackgroundTasks, LoopTimers, loop_result
 from nodedb.runtime.waiter import Waiter
 
 
 def test_a_failure_is_told_and_others_go_on(caplog: pytest.LogCaptureFixture) -> None:
     async def run() -> None:
-        background = BackgroundTasks("thing")
+        timers = LoopTimers(asyncio.get_running_loop())
+        background = BackgroundTasks(timers)
         done: list[int] = []
 
         async def fail() -> None:
@@ -24,17 +25,18 @@ def test_a_failure_is_told_and_others_go_on(caplog: pytest.LogCaptureFixture) ->
         tasks = [background.start("failing", fail()), background.start("working", work())]
         await asyncio.gather(*[task for task in tasks if task is not None])
         assert done == [1]
-        assert background.failure_count == 1
-        assert background.last_failure == "failing: broken"
+        assert timers.supervisor.failure_counts.total() == 1
+        assert timers.supervisor.last_failure == "failing: broken"
         await background.stop()
 
     asyncio.run(run())
-    assert "thing: failing failed" in caplog.text
+    assert "background task failed (failure 1): failing" in caplog.text
 
 
 def test_a_loop_that_fails_is_run_again() -> None:
     async def run() -> None:
-        background = BackgroundTasks("thing")
+        timers = LoopTimers(asyncio.get_running_loop())
+        background = BackgroundTasks(timers)
         calls: list[int] = []
 
         def step() -> None:
@@ -54,14 +56,15 @@ def test_a_loop_that_fails_is_run_again() -> None:
         count = len(calls)
         await asyncio.sleep(0.01)
         assert len(calls) == count
-        assert background.failure_count == count
+        assert timers.supervisor.failure_counts.total() == count
 
     asyncio.run(run())
 
 
 def test_a_step_is_not_taken_again_while_it_lasts() -> None:
     async def run() -> None:
-        background = BackgroundTasks("thing")
+        timers = LoopTimers(asyncio.get_running_loop())
+        background = BackgroundTasks(timers)
         gate, turns = asyncio.Event(), asyncio.Queue[int]()
         begun: list[int] = []
 
@@ -83,7 +86,8 @@ def test_a_step_is_not_taken_again_while_it_lasts() -> None:
 
 def test_stopping_ends_all_and_starts_nothing_more() -> None:
     async def run() -> None:
-        background = BackgroundTasks("thing")
+        timers = LoopTimers(asyncio.get_running_loop())
+        background = BackgroundTasks(timers)
         ended: list[str] = []
 
         async def wait_for_ever() -> None:
@@ -100,7 +104,7 @@ def test_stopping_ends_all_and_starts_nothing_more() -> None:
         background.repeat("third", 0.0, lambda: ended.append("third"))
         await asyncio.sleep(0.01)
         assert ended == ["first"]
-        assert background.failure_count == 0
+        assert timers.supervisor.failure_counts.total() == 0
         await background.stop()
 
     asyncio.run(run())

@@ -61,13 +61,13 @@ def test_follower_does_not_propose_a_watermark() -> None:
     put(cluster, leader, b"x")
     for follower in (cluster.node(2), cluster.node(3)):
         collection = GarbageCollector(follower.manager, follower.clock, follower, 0)
-        assert collection._raise_watermark() is None
+        assert Task(collection._raise_watermark()).outcome == "ok"
     collection = GarbageCollector(leader.manager, leader.clock, leader, 0)
-    waiter = collection._raise_watermark()
-    assert waiter is not None
-    cluster.wait_for(lambda: waiter.done)
-    assert waiter.error is None
-    assert collection._raise_watermark() is None, "nothing was written since"
+    raising = Task(collection._raise_watermark())
+    assert not raising.done
+    cluster.wait_for(lambda: raising.done)
+    assert raising.outcome == "ok"
+    assert Task(collection._raise_watermark()).outcome == "ok", "nothing was written since"
 
 
 def test_running_snapshots_hold_the_watermark_back() -> None:

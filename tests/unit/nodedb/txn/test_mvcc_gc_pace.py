@@ -33,7 +33,9 @@ class Process:
 
     def __init__(self, group_count, version_seconds, ttl_seconds=600):
         self.supervisor = StrictSupervisor()
-        self.group = SimpleNamespace(collection_round=0, unseen_timestamp=0, last_timestamp=0)
+        self.group = SimpleNamespace(
+            group_id=1, collection_round=0, unseen_timestamp=0, last_timestamp=0
+        )
         self.group.rows = self.group.history = SimpleNamespace(count=lambda: 0)
         self.version_seconds = version_seconds
         self.now, self.count, self.due_timers, self.steps = 0.0, 0, [], []
@@ -43,7 +45,7 @@ class Process:
             for _ in range(group_count)
         ]
         for collection in self.collections:
-            collection._begin_round()
+            collection._task.run_now()
 
     def monotonic(self):
         return self.now

@@ -48,7 +48,7 @@ def test_a_schedule_that_is_rolled_back_wakes_nobody(scene: Scene) -> None:
     scene.wait(1)
     scene.run("ROLLBACK")
     assert scene.run("SHOW SCHEDULES") == []
-    assert scene.scheduler._timer is None
+    assert scene.scheduler._task._timer is None
 
 
 def test_history_is_bounded_and_a_pause_is_not_caught_up(scene: Scene) -> None:

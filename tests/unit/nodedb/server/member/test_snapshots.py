@@ -16,7 +16,7 @@ from cluster.ids import FIRST_DATA_GROUP
 from cluster.transport.config import LocalIdentity
 from cluster.transport.runner import HandlerRun
 from nodedb.kv.replication.replica import CONFIGURATION_KEY
-from nodedb.runtime.tasks import BackgroundTasks
+from nodedb.runtime.tasks import BackgroundTasks, LoopTimers
 from nodedb.server.member.snapshots import SnapshotTransfers
 from nodedb.storage.log_file import RealLogDirectory
 from nodedb.storage.snapshot_format import CHUNK_BYTES_MIN
@@ -54,7 +54,8 @@ class Side:
         self.sources = SnapshotSources(
             node.engine, lambda: 77, chunk_bytes=CHUNK_BYTES_MIN, idle_seconds_max=10.0
         )
-        self.tasks = BackgroundTasks("test")
+        self.timers = LoopTimers(asyncio.get_running_loop())
+        self.tasks = BackgroundTasks(self.timers)
         self.inbox = SnapshotInbox(RealLogDirectory(str(path)), disk_reserve_bytes=0)
         self.transfers = SnapshotTransfers(
             replicator=node.replicator,

@@ -15,6 +15,6 @@ def test_late_fencing_notice_spares_temporary_schemas_of_the_next_epoch(
     schema = SimpleNamespace(id=20_000, name=f"pg_temp_{ProcessIds(2).take(())}")
     catalog = SimpleNamespace(schema_version=1, all=lambda _: [schema])
     metadata = SimpleNamespace(catalog=catalog, cluster=SimpleNamespace(epochs=epochs))
-    schemas = TemporarySchemas(SimpleNamespace(metadata=metadata))
+    schemas = TemporarySchemas(SimpleNamespace(metadata=metadata, timers=None))
     schemas.on_fenced(2)
     assert schemas._orphaned == orphaned
