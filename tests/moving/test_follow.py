@@ -2,6 +2,8 @@
 
 import contextlib
 import dataclasses
+import json
+import re
 import signal
 import tempfile
 from pathlib import Path
@@ -11,8 +13,9 @@ import pytest
 from bench import servers
 from bench.live_move import LEFT_AT_SOURCE, RunningImport, rows_by_table
 from nodedb.cli.address import BadUrl
-from nodedb.cli.importer.follow import lag, switch, unfollowed
+from nodedb.cli.importer.follow import lag, switch, unfollowed, verification
 from nodedb.cli.importer.follow.connections import connected, connection_string, parse_source
+from nodedb.cli.importer.follow.move import DatabaseMove
 from nodedb.cli.importer.staging import StagingDatabase
 from nodedb.cli.sql_client import ConnectionFailed
 from tests.lib import postgres_18
@@ -229,8 +232,8 @@ def test_writers_keep_it_from_switching(move, monkeypatch):
 def test_an_interrupted_finish_compares_the_rows_of_the_switch(move, importer, monkeypatch):
     move.follow()
     with monkeypatch.context() as patch:
-        patch.setattr(switch, "compare_rows", interrupt)
-        assert "Switched" in move.run("--finish", status=130)
+        patch.setattr(verification, "compare_rows", interrupt)
+        assert "Switched" in move.run("--finish", "--compare=after", status=130)
     assert importer.rows("INSERT INTO tree DEFAULT VALUES RETURNING id") == [(2,)]
     assert "switched already" in move.run("--follow", status=1)
     assert "Equal: 1 of 1" in move.run("--finish")
@@ -254,9 +257,69 @@ def test_a_conflict_and_a_row_that_differs_are_named(move, importer, monkeypatch
     assert "(id)=(2)" in move.run("--finish", status=1)
     importer.connect().execute("UPDATE tree SET id = 9 WHERE id = 2")
     move.wait_for_trees(3)
+    difference = "public.tree: 2 rows at the source, 3 here; for example only here: (9, stray)"
+    for flags in (), ("--compare=before",):
+        said = move.run("--finish", *flags, status=1)
+        assert difference in said
+        assert "Switched" not in said
+        monkeypatch.setattr(verification, "SMALL_TABLES_BYTES", 0)
     said = move.run("--finish", status=1)
-    assert "public.tree: 2 rows at the source, 3 here; for example only here: (9, stray)" in said
+    assert "Not compared yet: public.tree" in said
+    assert difference in said
     assert move.left() == []
+
+
+@pytest.mark.sample(1)
+@pytest.mark.parametrize("move", ["15", "18", "nodedb"], indirect=True)
+def test_values_that_each_side_has_computed_are_equal_at_the_switch(move, importer, monkeypatch):
+    monkeypatch.setattr(verification, "SMALL_TABLES_BYTES", 0)
+    for name in "retyped", "renewed", "alike":
+        move.source.execute(f"""CREATE TABLE {name} (id int PRIMARY KEY REFERENCES tree,
+            at timestamptz DEFAULT now()); INSERT INTO {name} VALUES (1)""")
+    move.follow()
+    for side in importer.connect(), move.source:
+        side.execute("""ALTER TABLE tree ADD tag uuid DEFAULT gen_random_uuid();
+            ALTER TABLE retyped ALTER at TYPE timestamptz USING clock_timestamp();
+            ALTER TABLE renewed DROP at, ADD at timestamptz DEFAULT now();
+            ALTER TABLE alike ADD n int DEFAULT 7""")
+    importer.connect().execute("""CREATE FUNCTION own() RETURNS trigger LANGUAGE plpgsql
+            AS $$ BEGIN ASSERT current_user = 'pg_monitor'; RETURN NULL; END $$;
+        CREATE TRIGGER own AFTER INSERT OR DELETE ON tree FOR EACH ROW EXECUTE FUNCTION own();
+        ALTER TABLE tree ENABLE ALWAYS TRIGGER own, OWNER TO pg_monitor""")
+    with monkeypatch.context() as patch:  # A row that is in the snapshot, and still in the slot.
+        late = "SET synchronous_commit = off; INSERT INTO tree DEFAULT VALUES"
+        free = DatabaseMove.wait_for_free_slot
+        patch.setattr(
+            DatabaseMove, "wait_for_free_slot", lambda *a: (free(*a), move.source.execute(late))
+        )
+        assert "still being written" in move.run("--finish", status=1)
+    before, after = move.run("--finish", status=3).split("Switched")
+    assert re.findall(r"Copying public.(\w+) again", before) == ["renewed", "retyped", "tree"]
+    assert "Not compared" not in after
+    move.assert_moved()
+
+
+def test_the_manuals_order_of_changes_works_in_a_move_of_the_last_release(move, importer):
+    move.source.execute("ALTER TABLE tree ALTER name SET NOT NULL, ADD age int")
+    move.follow()
+    there, here = move.source.execute, importer.connect().execute
+    name, record = there(
+        "SELECT pubname, obj_description(oid)::json FROM pg_publication"
+    ).fetchone()
+    older = json.dumps({"definitions": record["definitions"], "switched_at": "", "version": 1})
+    there(f"COMMENT ON PUBLICATION {name} IS $${older}$$")
+    here("ALTER TABLE tree ALTER name DROP NOT NULL")
+    there("INSERT INTO tree (name) VALUES ('last'); ALTER TABLE tree DROP name")
+    there("INSERT INTO tree DEFAULT VALUES")
+    move.wait_for_trees(3)
+    here("ALTER TABLE tree DROP name")
+    for side in there, here:
+        side("ALTER TABLE tree RENAME age TO years")
+    for side in here, there:
+        side("ALTER TABLE tree ADD luck float8 DEFAULT random()")
+    there("UPDATE tree SET years = 3 WHERE id = 1")
+    assert "Copying public.tree again" in move.run("--finish", status=3)
+    move.assert_moved()
 
 
 def test_changes_of_the_schema_are_not_lost(move, importer):

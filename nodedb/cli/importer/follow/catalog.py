@@ -17,7 +17,7 @@ _OF_EXTENSIONS: Final = "(SELECT objid FROM pg_depend WHERE deptype = 'e')"
 _RELATIONS: Final = f"""
     WITH own AS (
         SELECT c.oid, format('%I.%I', nspname, relname) AS name, relkind, relowner, relpersistence,
-            relreplident, relispopulated
+            relreplident, relispopulated, relfilenode, relnatts
         FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
         WHERE {_OWN_SCHEMA} AND c.oid NOT IN {_OF_EXTENSIONS})
 """
@@ -114,6 +114,21 @@ def definition_digests(client: SqlClient) -> dict[str, str]:
 def changed_definitions(client: SqlClient, before: dict[str, str]) -> list[str]:
     """Name what was created, altered or dropped since ``definition_digests`` gave ``before``."""
     return sorted({what for what, _ in before.items() ^ definition_digests(client).items()})
+
+
+def storage_marks(client: SqlClient) -> dict[str, str]:
+    """Return for each table a text that changes when it is rewritten or gets a column."""
+    return _by_table(client, "concat_ws(' ', relfilenode, relnatts)")
+
+
+def sizes_ascending(client: SqlClient) -> dict[str, int]:
+    """Return the bytes of each table, the smallest first."""
+    return {name: int(size or 0) for name, size in _by_table(client, "pg_table_size(oid)").items()}
+
+
+def _by_table(client: SqlClient, value: str) -> dict[str, str]:
+    sql = f"{_RELATIONS} SELECT name, {value} FROM own WHERE {TABLES} ORDER BY 2, 1"
+    return {row[0]: row[1] for row in text_rows(client, sql)}
 
 
 def some_of(names: list[str], limit: int = 10) -> str:

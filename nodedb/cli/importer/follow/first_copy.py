@@ -71,7 +71,8 @@ class FirstCopy:
                 f"ONLY {each}" for each in catalog.relations_where(source, condition)
             )
             source.run(f"CREATE PUBLICATION {self.move.name} {tables and 'FOR TABLE'} {tables}")
-            self.move.write_record(source, MoveRecord(catalog.definition_digests(source)))
+            definitions, marks = catalog.definition_digests(source), catalog.storage_marks(source)
+            self.move.write_record(source, MoveRecord(definitions, storages=marks))
 
     def _create_slot(self, holder: SqlClient) -> str:
         """Return the name of the slot's snapshot, which lasts until the holder's next statement.

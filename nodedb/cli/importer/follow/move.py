@@ -31,7 +31,9 @@ class MoveRecord(NamedTuple):
     """The digests of the source's definitions at the time of the copy."""
     switched_at: str = ""
     """The cluster's time at the switch. From then on the application may write here."""
-    version: int = 1
+    storages: dict[str, str] | None = None
+    """The ``storage_marks`` at the time of the copy. Version 1 has none."""
+    version: int = 2
 
 
 class DatabaseMove:
@@ -78,7 +80,7 @@ class DatabaseMove:
         if not comment:
             return None
         fields = json.loads(comment)
-        if fields["version"] != MoveRecord({}).version:
+        if fields.pop("version") > MoveRecord({}).version:
             raise ImportStopped("a later release of nodedb has begun this move: use that one")
         return MoveRecord(**fields)
 

@@ -24,6 +24,12 @@ def add_move_options(parser: argparse.ArgumentParser) -> None:
     for step, text in _STEPS.items():
         steps.add_argument(f"--{step}", dest="step", action="store_const", const=step, help=text)
     group.add_argument(
+        "--compare",
+        choices=("before", "after"),
+        help="whether --finish compares all rows before or after it switches "
+        "(default: altered and small tables before, the others after)",
+    )
+    group.add_argument(
         "--identity-full",
         action="store_true",
         help="set REPLICA IDENTITY FULL on the source's tables that have no key",
@@ -39,6 +45,8 @@ def check_move_options(arguments: argparse.Namespace) -> None:
     """Refuse flags that contradict each other. Raises BadUrl."""
     if not arguments.step and (arguments.identity_full or arguments.source_for_nodes):
         raise BadUrl("--identity-full and --source-for-nodes need --follow")
+    if arguments.compare and arguments.step != "finish":
+        raise BadUrl("--compare needs --finish")
     if arguments.step and (arguments.add or len(arguments.sources) > 1):
         raise BadUrl(f"--{arguments.step} takes one source, and no --add")
     if arguments.step and arguments.keep_going:

@@ -43,7 +43,7 @@ def run_step(
         move = DatabaseMove(parse_source(arguments.sources[0]), cluster, database)
         if arguments.step == "follow":
             return _follow(move, arguments, copy)
-        return _finish(move) if arguments.step == "finish" else _abandon(move)
+        return _finish(move, arguments.compare) if arguments.step == "finish" else _abandon(move)
     except ImportStopped as error:
         warn(str(error))
     except SqlFailed as error:
@@ -105,7 +105,7 @@ def _begin(
     raise ImportStopped(f"nothing was imported in {COPY_ATTEMPTS_MAX} attempts")
 
 
-def _finish(move: DatabaseMove) -> int:
+def _finish(move: DatabaseMove, compare: str | None) -> int:
     with move.claimed():
         if through_failures(move.subscribed_database) != move.database:
             raise ImportStopped(
@@ -113,7 +113,7 @@ def _finish(move: DatabaseMove) -> int:
                 "--database that --follow had. --abandon removes what a move has left behind"
             )
         try:
-            return 0 if finish_move(move) else _INCOMPLETE
+            return 0 if finish_move(move, compare) else _INCOMPLETE
         except (KeyboardInterrupt, ConnectionFailed, SqlFailed):
             warn("the move is not finished and keeps its slot: run --finish again, or --abandon")
             raise

@@ -1,6 +1,7 @@
 """Ends a move: makes sure that the last change has arrived, hands over, and compares the rows.
 
-Writes have to stop only until the handover. The comparison reads the snapshots of that moment.
+Writes have to stop only until the handover. What is compared after it is read in the snapshots of
+that moment.
 """
 
 from __future__ import annotations
@@ -11,7 +12,6 @@ from typing import TYPE_CHECKING, Final
 from nodedb.cli.importer.findings import ImportStopped
 from nodedb.cli.importer.follow import catalog, unfollowed
 from nodedb.cli.importer.follow.catalog import relations_where, some_of
-from nodedb.cli.importer.follow.comparison import compare_rows
 from nodedb.cli.importer.follow.connections import (
     announce,
     connected,
@@ -21,6 +21,7 @@ from nodedb.cli.importer.follow.connections import (
     warn,
 )
 from nodedb.cli.importer.follow.lag import wait_until_applied
+from nodedb.cli.importer.follow.verification import MoveVerification
 from nodedb.cli.importer.quoting import quoted_text
 from nodedb.cli.sql_client import SqlFailed
 from nodedb.runtime.clock import SystemClock
@@ -40,9 +41,9 @@ _BEING_WRITTEN: Final = f"""{catalog.TABLES} AND oid IN (
 """
 
 
-def finish_move(move: DatabaseMove) -> bool:
+def finish_move(move: DatabaseMove, compare: str | None) -> bool:
     """Switch, compare and clean up. Returns whether nothing is left for the operator to look at."""
-    differences, is_complete = through_failures(lambda: _switch_and_compare(move))
+    differences, is_complete = through_failures(lambda: _switch_and_compare(move, compare))
     through_failures(move.unsubscribe)
     through_failures(move.clear_source)
     announce("Removed the subscription, the slot and the publication.")
@@ -51,19 +52,23 @@ def finish_move(move: DatabaseMove) -> bool:
     return is_complete
 
 
-def _switch_and_compare(move: DatabaseMove) -> tuple[list[str], bool]:
+def _switch_and_compare(move: DatabaseMove, compare: str | None) -> tuple[list[str], bool]:
     with connected(move.source) as source, connected(move.target) as target:
         record = move.read_record(source)
         if record is None:
             raise ImportStopped(f"the source has no publication {move.name}: run --abandon")
         if record.switched_at:
             _return_to_switch(source, target, record)
+            rows = MoveVerification(source, target)
         else:
-            _switch(move, source, target, record)
-        announce(f'Switched: start the application on "{move.database}". Comparing the rows.')
+            rows = _switch(move, source, target, record, compare)
+        left = sorted(rows.tables.keys() - rows.verdicts.keys())
+        rest = f"Not compared yet: {some_of(left)}." if left else ""
+        announce(f'Switched: start the application on "{move.database}". {rest}'.rstrip())
         with connected(move.target) as writer:
             are_views_fresh = unfollowed.refresh_views(source, writer)
-        differences = _compare(source, target)
+        differences = list(rows.differences(rows.tables).values())
+        announce(rows.summary())
         source.run("COMMIT")
         _refuse_late_writes(move, source)
         changed = catalog.changed_definitions(source, record.definitions)
@@ -72,9 +77,15 @@ def _switch_and_compare(move: DatabaseMove) -> tuple[list[str], bool]:
     return differences, are_views_fresh and not changed
 
 
-def _switch(move: DatabaseMove, source: SqlClient, target: SqlClient, record: MoveRecord) -> None:
+def _switch(
+    move: DatabaseMove,
+    source: SqlClient,
+    target: SqlClient,
+    record: MoveRecord,
+    compare: str | None,
+) -> MoveVerification:
     """Make both sides equal, and leave each connection in a snapshot of that state."""
-    tables = catalog.columns_by_table(source)
+    rows = MoveVerification(source, target)
     if mismatches := list(_schema_mismatches(source, target, record)):
         lead = "not switched, because the schemas differ. Make the same changes here first:"
         raise ImportStopped("\n  ".join([lead, *mismatches]))
@@ -88,18 +99,32 @@ def _switch(move: DatabaseMove, source: SqlClient, target: SqlClient, record: Mo
             move.wait_for_free_slot(witness)
             quiet_until = SystemClock.monotonic() + QUIET_SECONDS
             source.run(_SNAPSHOT)
-            for table in sorted(tables.keys() - _followed_tables(move, source, target)):
-                unfollowed.copy_table(source, target, table, tables[table])
+            followed = _followed_tables(move, source, target)
+            for table in sorted(rows.tables.keys() - followed):
+                unfollowed.copy_table(source, target, table, rows.tables[table])
+            altered = rows.altered_tables(record) & followed
+            if diverged := rows.differences(altered):
+                # The slot must not hold a change that the copy has too, or it would arrive twice.
+                move.write_record(witness, record)
+                _refuse_writers(move, witness)
+                for table in diverged:
+                    announce(f"Copying {table} again: it was altered, and its rows differ.")
+                    unfollowed.copy_table(source, target, table, rows.tables[table])
+                rows.verdicts.clear()
             unfollowed.copy_large_objects(source, target)
             unfollowed.copy_sequences(source, target)
+            early = rows.tables if compare == "before" else altered | rows.small_tables()
+            differences = {} if compare == "after" else rows.differences(early)
             time.sleep(max(quiet_until - SystemClock.monotonic(), 0))
             _refuse_writers(move, witness)
+            _refuse_differences(differences)
             target.run(_SNAPSHOT)
             switched_at = first_value(target, "SELECT clock_timestamp() FROM pg_class LIMIT 1")
         except BaseException:
             through_failures(move.resume)
             raise
         move.write_record(witness, record._replace(switched_at=switched_at))
+    return rows
 
 
 def _return_to_switch(source: SqlClient, target: SqlClient, record: MoveRecord) -> None:
@@ -181,11 +206,10 @@ def _refuse_late_writes(move: DatabaseMove, source: SqlClient) -> None:
         )
 
 
-def _compare(source: SqlClient, target: SqlClient) -> list[str]:
-    verdicts = {
-        table: compare_rows(source, target, catalog.copy_out_statement(table, columns))
-        for table, columns in catalog.columns_by_table(source).items()
-    }
-    equal = [verdict.row_count for verdict in verdicts.values() if not verdict.difference]
-    announce(f"Equal: {len(equal):,} of {len(verdicts):,} tables, with {sum(equal):,} rows.")
-    return [f"{table}: {each.difference}" for table, each in verdicts.items() if each.difference]
+def _refuse_differences(differences: dict[str, str]) -> None:
+    if differences:
+        lead = (
+            "not switched, because rows differ; the database goes on following. Correct them here "
+            "and run --finish again, or add --compare after to switch all the same:"
+        )
+        raise ImportStopped("\n  ".join([lead, *differences.values()]))

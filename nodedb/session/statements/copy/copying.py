@@ -121,6 +121,8 @@ def _acting(session: SessionContext, statement: u.Copy) -> _Acting:
     name = statement.table if statement.is_from else None
     if isinstance(statement.query, q.Insert):
         name = statement.query.table
+    elif isinstance(statement.query, q.Delete):
+        name = statement.query.table.name
     table = None if name is None else session.catalog().find_relation(name)
     if not (isinstance(table, Table) and is_owner_asked_for(session, table)):
         return nullcontext
