@@ -16,6 +16,9 @@ session ends.
 A batch with a ``RequestName`` commits at its end, when its answer is known, and the commit's log
 entry records that answer (``nodedb.kv.completions``). If the batch is sent again, it is answered
 from the record.
+
+Before a batch has an effect outside its transaction, it waits until its gateway knows that. The
+gateway then never runs it again, even if this node dies in the next moment (PROTOCOL rule 92).
 """
 
 from __future__ import annotations
@@ -29,10 +32,11 @@ from nodedb.pgwire.connection import Connection
 from nodedb.pgwire.errors import ConnectionLost, FatalError
 from nodedb.pgwire.forwarding.channel import Channel
 from nodedb.pgwire.forwarding.loopback import ADDRESS, ForwardingLeadership, Loopback
+from nodedb.pgwire.forwarding.lost_batches import take_recorded
 from nodedb.runtime.errors import SurelyNotCommitted
 from nodedb.runtime.waiter import Waiter
 from nodedb.session.peers import message as f
-from nodedb.session.state import StateSync, pinned_by, without_texts
+from nodedb.session.state import StateSync, pinned_by
 from nodedb.txn.leadership import AlwaysLeader
 from sql.errors import SqlError, StatementCompletionUnknown
 
@@ -115,7 +119,12 @@ class ForwardedSession:
         self._is_direct = False
         self._draft: bytes | None = None
         self._request: f.RequestName | None = None
-        self._sequences_version = 0
+        self._hears_effects = prime.hears_effects
+        self._has_outside_effect = False
+        self._effect_heard: Waiter[None] | None = None
+        self._unheard_count = 0
+        """The EFFECT frames that have no answer yet, also those of cancelled batches."""
+        session.announce_effect = self._announce_effect
         self._is_refusing = False
         self._lent_count = 0
         self._armed_guard: AnswerGuard | None = None
@@ -160,6 +169,10 @@ class ForwardedSession:
             self.context.cancel(header.message)
         elif kind == f.PING:
             self._send_now(f.PONG_FRAME)
+        elif kind == f.EFFECT:
+            self._unheard_count -= 1
+            if not self._unheard_count and self._effect_heard is not None:
+                self._effect_heard.set_result(None)
         elif kind == f.TAKEN:
             self._take_lent()
             self.connection.deliver_asynchronous()
@@ -205,7 +218,7 @@ class ForwardedSession:
         self._lasting_count = block.lasting_count
         self._number, self.is_login = header.number, header.is_login
         self.is_in_batch, self._has_begun, self._has_sent = True, True, False
-        self._sent_bytes = 0
+        self._sent_bytes, self._has_outside_effect = 0, False
         self.connection.start_batch()
         if self._take_request(header):
             return
@@ -238,6 +251,14 @@ class ForwardedSession:
         for frame in f.frames(f.REFUSED, refusal, b""):
             self._send(frame)
 
+    async def _announce_effect(self) -> None:
+        if self._hears_effects and not self._has_outside_effect:
+            heard = self._effect_heard = Waiter()
+            self._unheard_count += 1
+            self._send_now(f.EFFECT_FRAME)
+            await self.context.interrupts.wait(heard)
+        self._has_outside_effect = True
+
     # Requests
 
     def _take_request(self, header: f.BatchBegin) -> bool:
@@ -259,14 +280,16 @@ class ForwardedSession:
                 self.connection.lost()
                 return True
         self._request = request
-        self._sequences_version = self.context.sequence_values.version
         self.context.block.completes = self._completes
         return False
 
     def _answer_again(self, recorded: f.Recorded) -> None:
         session = self.context
-        if recorded.sequences is not None:
-            session.sequence_values.restore(recorded.sequences)
+        try:
+            take_recorded(session, recorded)
+        except FatalError as ending:
+            self.connection.terminate(ending)
+            return
         # If it changed the catalog, the gateway is to have that; which change it was is forgotten.
         session.block.catalog_index = self._node.metadata.catalog.schema_version
         self._end(recorded.data)
@@ -282,10 +305,12 @@ class ForwardedSession:
         answer = b""
         data = bytes(self.connection.out) if self._draft is None else self._draft
         if self.connection.is_ending and not self._has_sent and len(data) <= RECORDED_BYTES_MAX:
-            values = self.context.sequence_values
-            sequences = values.export() if values.version != self._sequences_version else None
-            answer = f.encode_recorded(f.Recorded(data, sequences))
+            answer = self._record_of(data)
         return CompletionRecord(request.origin, request.number, answer)
+
+    def _record_of(self, data: bytes) -> bytes:
+        has_effects = self.context.block.lasting_count != self._lasting_count
+        return f.encode_recorded(self._sync.record(data, self._sent_bytes, has_effects=has_effects))
 
     def begin_commit(self) -> Waiter[Any] | None:
         """Begin to commit what the fast path has written; None if that is over already."""
@@ -394,9 +419,9 @@ class ForwardedSession:
         self.is_in_batch = False
         session.block.completes = None
         is_idle = session.block.state == "idle"
-        changes = self._sync.export_changes(is_in_block=not is_idle)
-        if changes is not None and self.connection.encoding is None:
-            changes = without_texts(changes)  # The gateway reads Parse messages only in UTF-8.
+        # The gateway reads Parse messages only in UTF-8.
+        with_texts = self.connection.encoding is not None
+        changes = self._sync.export_changes(is_in_block=not is_idle, with_texts=with_texts)
         pinned, acquired = self._tied_state()
         end = f.BatchEnd(
             number,
@@ -453,7 +478,7 @@ class ForwardedSession:
             (is_surely_not or is_known_there)
             and self.is_in_batch
             and self._was_idle
-            and not self._has_sent
+            and not (self._has_sent or self._has_outside_effect)
         ):
             self.connection.out.clear()
             self._refuse("it has lost the group", is_open=not is_surely_not)

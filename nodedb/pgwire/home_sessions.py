@@ -193,7 +193,6 @@ class HomeSession(ForwardedSession):
         block = self.context.block
         self.has_heard = True
         self._may_refuse = (self._was_idle or header.block is not None) and not self._is_pinned
-        self._sequences_version = self.context.sequence_values.version
         if header.at_home is None:
             self._home_request = None
             block.record_request = self._forbid_effects if self._may_refuse else None
@@ -226,16 +225,19 @@ class HomeSession(ForwardedSession):
 
     async def recover(self, error: Exception) -> bool:
         """Refuse the batch in place of an error that the gateway may be able to avoid."""
-        block = self.context.block
-        may_have_committed = block.lasting_count != self._lasting_count
-        is_open = self._home_request is not None and (
-            isinstance(error, StatementCompletionUnknown)
-            or (isinstance(error, LeaderChanged) and may_have_committed)
+        block, transaction = self.context.block, self.context.block.transaction
+        has_effects = block.lasting_count != self._lasting_count or (
+            transaction is not None and transaction.has_other_effects
         )
-        is_harmless = isinstance(error, LeaderChanged) or (
-            isinstance(error, SurelyNotCommitted | StoreCorrupted)
-            and block.may_repeat
-            and not may_have_committed
+        is_open = (
+            self._home_request is not None
+            and isinstance(error, StatementCompletionUnknown)
+            # A gateway of an earlier release would run it again if it has not committed.
+            and (self._hears_effects or not self._has_outside_effect)
+        )
+        is_harmless = not has_effects and (
+            isinstance(error, LeaderChanged)
+            or (isinstance(error, SurelyNotCommitted | StoreCorrupted) and block.may_repeat)
         )
         if self.is_in_batch and (
             is_open or (is_harmless and self._may_refuse and not self._has_sent)
@@ -294,8 +296,7 @@ class HomeSession(ForwardedSession):
                 self._draft = b""
                 self.write(data)
             data = b""
-        recorded = state.recorded(self.context, data, self._sent_bytes, self._sequences_version)
-        return f.encode_recorded(recorded)
+        return self._record_of(data)
 
     def begin_commit(self) -> Waiter[Any] | None:
         """Begin to commit what the fast path has written; None if that is over already."""

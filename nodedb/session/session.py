@@ -385,7 +385,7 @@ class Session:
         statement = reading.parse_one(session, text)
         declared = declared_types(session.catalog(), parameter_oids)
         prepared = PreparedStatement(name, text, statement, declared)
-        prepared.prepared_at = session.query_start
+        prepared.prepared_at, prepared.rules = session.query_start, self._settings.rules
         if self._block.state == "failed":
             running.check_usable(session, statement)
         if statement is not None and is_dml(statement):

@@ -4,75 +4,52 @@ A session's state belongs to its gateway, the node that the client is connected 
 session works on a copy: it is primed with the state, and gives back what a batch has changed. Each
 side remembers what the other has seen (``StateSync``), so that little travels when little changes.
 
-Moves: variables with role and session authorization, prepared statements,
-what currval returns, a transaction block that has touched no rows.
-
-Where one node coordinates, these do not move, and pin the session to that node: session-level
-advisory locks, cursors WITH HOLD, temporary tables, channels. The seed of random() stays where it
-was set.
-
-Under distributed coordination a session that has any of them is not forwarded (``may_leave``). What
-it acquires at its executor returns to the gateway (``tied_state``), except for cursors and
-temporary replication slots.
+``nodedb.session.state_parts`` declares what is copied, and what ties a session to a process. Where
+one node coordinates, a tie pins the session to that node (``pinned_by``). Under distributed
+coordination a session with a tie is not forwarded (``may_leave``), and what it acquires at its
+executor either returns to the gateway or keeps the session there (``tied_state``).
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
-from zlib import crc32
+from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
 from cluster.follower_read import Strong
 from nodedb.runtime.waiter import Interrupts
+from nodedb.session import prepared_state
 from nodedb.session.context import roles
 from nodedb.session.context.prepared import (
-    LiteralSettings,
     PreparedNames,
-    PreparedStatement,
-    declared_type,
 )
-from nodedb.session.execution.preparing import PARAMETRIZED
-from nodedb.session.execution.result_shape import shape_of
 from nodedb.session.peers.message import (
     AcquiredState,
     BlockState,
     GatewayFacts,
-    PreparedState,
     Recorded,
     SessionState,
     SettingsState,
 )
-from nodedb.session.plans.plan_cache import is_dml
+from nodedb.session.state_parts import HOLDS_LOCKS, TIES, WHOLE_COPIES
 from nodedb.session.variables.client_socket import TCP_OPTIONS
 from nodedb.session.variables.newer_variables import known_everywhere, known_here
-from sql.ast import utility as u
-from sql.binder.enum_literals import EnumLiterals
 from sql.catalog.derived import derived
 from sql.catalog.foreign import ForeignServer
 from sql.catalog.groups import written_in
 from sql.catalog.routines import PYTHON_LANGUAGE, Routine
 from sql.errors import SqlError
-from sql.parser import parse_statements
 from sql.parser.rules import STANDARD
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Collection
 
     from nodedb.session.context.context import SessionContext
-    from sql.ast.query import DmlStatement
-    from sql.ast.utility import Statement
+    from nodedb.session.prepared_state import ParsedTexts
     from sql.catalog.snapshot import CatalogSnapshot
-    from sql.parser.rules import Rules
 
-ParsedTexts = dict[int, tuple[str, tuple[int, ...]]]
-"""Texts of Parse messages and the type OIDs of their parameters, by ``checksum_of``."""
-HOLDS_LOCKS: Final = "it holds session-level advisory locks"
 BLOCK_HOLDS_LOCKS: Final = "its transaction holds advisory locks"
-LISTENS: Final = "it listens, and may have missed notifications"
-_HOLDS_CURSORS: Final = "it has open cursors declared WITH HOLD"
-_HOLDS_ORIGIN: Final = "it has set up a replication origin"
-_HOLDS_SLOTS: Final = "it has a temporary replication slot"
+_STAYING_TIES: Final = tuple(tie for tie in TIES if not tie.returns)
 
 
 class StateSync:
@@ -82,28 +59,27 @@ class StateSync:
     """
 
     def __init__(self, session: SessionContext) -> None:
+        assert isinstance(session.prepared, PreparedNames)
         self._session = session
+        self._prepared = session.prepared
         self._settings_version = -1
         self._committed_version = -1
-        self._channels_version = -1
-        self._sequences_version = -1
+        self._versions: list[object] = [None] * len(WHOLE_COPIES)
 
     def export_all(self) -> SessionState:
         """Return the whole state, for a new forwarded session."""
         session = self._session
-        prepared = tuple(_prepared_state(each) for each in session.prepared.values())
         settings = session.settings.export()
         defaults = known_everywhere(settings.defaults, session.node.metadata.cluster)
         state = SessionState(
             msgspec.structs.replace(settings, defaults=defaults),
-            prepared,
-            (),
-            tuple(session.channels),
-            session.sequence_values.export(),
-            (session.session_user_id, session.user_id),
-            _gateway_facts(session),
+            roles=(session.session_user_id, session.user_id),
+            gateway=_gateway_facts(session),
+            **self._statements(session.prepared, with_texts=True),
+            **{copy.field: copy.export(session) for copy in WHOLE_COPIES},
         )
-        self._note_all()
+        self._note_settings()
+        self._note_rest(self._present_versions())
         return state
 
     def export_defaults(self) -> SessionState:
@@ -113,34 +89,44 @@ class StateSync:
         settings.new_defaults.clear()
         return SessionState(defaults=defaults)
 
-    def export_changes(self, *, is_in_block: bool = False) -> SessionState | None:
+    def export_changes(
+        self, *, is_in_block: bool = False, with_texts: bool = True
+    ) -> SessionState | None:
         """Return what changed since the other side saw it, None for nothing.
 
         In a block the variables are those that a rollback would leave: the others are not settled.
         """
-        session = self._session
+        session, versions = self._session, self._present_versions()
         settings = self._changed_settings(is_in_block=is_in_block)
-        changed = session.prepared.changed if isinstance(session.prepared, PreparedNames) else {}
-        if (
-            settings is None
-            and not changed
-            and session.channels_version == self._channels_version
-            and session.sequence_values.version == self._sequences_version
-        ):
+        if settings is None and not self._prepared.changed and versions == self._versions:
             return None
-        prepared = [session.prepared[name] for name in changed if name in session.prepared]
-        dropped = tuple(name for name in changed if name not in session.prepared)
-        channels = sequences = None
-        if session.channels_version != self._channels_version:
-            channels = tuple(session.channels)
-        if session.sequence_values.version != self._sequences_version:
-            sequences = session.sequence_values.export()
-        states = tuple(_prepared_state(each) for each in prepared)
-        self._note_rest()
-        ids = (
-            None if settings is None or is_in_block else (session.session_user_id, session.user_id)
-        )
-        return SessionState(settings, states, dropped, channels, sequences, ids)
+        fields = self._changed_copies(versions)
+        if self._prepared.changed:
+            fields |= self._statements(self._prepared.changed, with_texts=with_texts)
+        if settings is not None and not is_in_block:
+            fields["roles"] = session.session_user_id, session.user_id
+        self._note_rest(versions)
+        return SessionState(settings, **fields)
+
+    def record(self, data: bytes, sent_bytes: int, *, has_effects: bool) -> Recorded:
+        """Return a request's record: the rest of its answer, and the state after its commit.
+
+        Without ``has_effects`` only Parse messages have made statements, and the gateway has those.
+        """
+        session, versions = self._session, self._present_versions()
+        settings, fields = session.settings, self._changed_copies(versions)
+        if has_effects and self._prepared.changed:
+            fields |= self._statements(self._prepared.changed, with_texts=True)
+        if (sequences := fields.pop("sequences", None)) is not None and sequences.cached:
+            sequences = msgspec.structs.replace(sequences, cached={})  # More may be drawn.
+        pinned = ""
+        for tie in TIES:
+            if (tie.after_commit or tie.holds)(session):
+                pinned = tie.reason
+                break
+        variables = settings.export().session if settings.mark() else None
+        rest = SessionState(**fields) if fields else None
+        return Recorded(data, sequences, sent_bytes, variables, pinned, rest)
 
     def take(self, state: SessionState, parsed: ParsedTexts) -> None:
         """Take over what the other side has changed; ``parsed``: the batch's Parse messages."""
@@ -153,23 +139,10 @@ class StateSync:
             return  # What has changed here is still news to the other side.
         if state.roles is not None:
             roles.continue_as(session, *state.roles)
-        for name in state.dropped:
-            session.prepared.pop(name, None)
-        for each in state.prepared:
-            text, oids = each.text, each.parameter_oids
-            if each.checksum:
-                text, oids = parsed.get(each.checksum, ("", ()))
-            prepared = _restored(session, each, text, oids)
-            if prepared is not None:
-                session.prepared[each.name] = prepared
-        if state.channels is not None:
-            session.channels = dict.fromkeys(state.channels)
-            session.channels_version += 1
-        if state.sequences is not None:
-            session.sequence_values.restore(state.sequences)
+        _take_rest(session, state, parsed)
         if state.settings is not None:
             self._note_settings()
-        self._note_rest()
+        self._note_rest(self._present_versions())
 
     def note_committed(self) -> None:
         """Note that the other side has this session's variables but for an open block's."""
@@ -187,9 +160,26 @@ class StateSync:
         self._note_settings()
         return settings.export()
 
-    def _note_all(self) -> None:
-        self._note_settings()
-        self._note_rest()
+    def _present_versions(self) -> list[object]:
+        session = self._session
+        return [copy.version(session) for copy in WHOLE_COPIES]
+
+    def _changed_copies(self, versions: list[object]) -> dict[str, Any]:
+        if versions == self._versions:
+            return {}
+        pairs = zip(WHOLE_COPIES, versions, self._versions, strict=True)
+        return {copy.field: copy.export(self._session) for copy, now, seen in pairs if now != seen}
+
+    def _statements(self, names: Collection[str], *, with_texts: bool) -> dict[str, Any]:
+        prepared, described, dropped = self._prepared, [], []
+        sources: dict[str, int] = {}
+        for name in names:
+            if (found := prepared.get(name)) is None:
+                dropped.append(name)
+            else:
+                with_text = with_texts or not prepared.changed[name]
+                described.append(prepared_state.describe(found, sources, with_text=with_text))
+        return {"prepared": tuple(described), "dropped": tuple(dropped), "sources": tuple(sources)}
 
     def _note_settings(self) -> None:
         settings = self._session.settings
@@ -197,12 +187,20 @@ class StateSync:
         self._committed_version = settings.committed_version
         settings.new_defaults.clear()
 
-    def _note_rest(self) -> None:
-        session = self._session
-        if isinstance(session.prepared, PreparedNames):
-            session.prepared.changed.clear()
-        self._channels_version = session.channels_version
-        self._sequences_version = session.sequence_values.version
+    def _note_rest(self, versions: list[object]) -> None:
+        self._prepared.changed.clear()
+        self._versions = versions
+
+
+def _take_rest(session: SessionContext, state: SessionState, parsed: ParsedTexts) -> None:
+    """Take over all parts but the variables and roles."""
+    for name in state.dropped:
+        session.prepared.pop(name, None)
+    for each in state.prepared:
+        prepared_state.restore(session, each, state.sources, parsed)
+    for copy in WHOLE_COPIES:
+        if (value := getattr(state, copy.field)) is not None:
+            copy.take(session, value)
 
 
 def _gateway_facts(session: SessionContext) -> GatewayFacts | None:
@@ -211,92 +209,6 @@ def _gateway_facts(session: SessionContext) -> GatewayFacts | None:
         return None
     options = {name: (settings.get(name), settings.show(name)) for name in TCP_OPTIONS}
     return GatewayFacts(node.node_id, node.started_us, tuple(settings.given_at_start), options)
-
-
-def without_texts(state: SessionState | None) -> SessionState | None:
-    """Leave out the texts that came in Parse messages, which the gateway has."""
-    if state is None or not state.prepared:
-        return state
-    prepared = tuple(
-        each
-        if each.is_sql
-        else PreparedState(
-            each.name,
-            "",
-            (),
-            is_sql=False,
-            prepared_at=each.prepared_at,
-            checksum=checksum_of(each.text, each.parameter_oids),
-            shape=each.shape,
-            literal_settings=each.literal_settings,
-            settled_oids=each.settled_oids,
-            enum_literals=each.enum_literals,
-        )
-        for each in state.prepared
-    )
-    return msgspec.structs.replace(state, prepared=prepared)
-
-
-def checksum_of(text: str, oids: Sequence[int]) -> int:
-    """Return what tells the Parse messages of a batch apart; never 0."""
-    return crc32(text.encode(), crc32(b"".join(oid.to_bytes(4, "big") for oid in oids))) | 1 << 32
-
-
-def _prepared_state(prepared: PreparedStatement) -> PreparedState:
-    oids = tuple(0 if each is None else each.oid for each in prepared.declared_types)
-    shape = prepared.shape
-    if prepared.name and prepared.plan is not None and prepared.columns is not None:
-        shape = shape_of(prepared.columns)
-    return PreparedState(
-        *(prepared.name, prepared.text, oids, prepared.from_sql, prepared.prepared_at),
-        shape=shape,
-        literal_settings=prepared.literal_settings,
-        settled_oids=prepared.settled_oids,
-        enum_literals=prepared.enum_literals,
-    )
-
-
-def _restored(
-    session: SessionContext, state: PreparedState, text: str, oids: Sequence[int]
-) -> PreparedStatement | None:
-    """Make a statement again; it is planned when it is first used."""
-    statement: Statement | None
-    try:
-        if state.is_sql:
-            statement = _sql_prepared(text, state.name, session.settings.rules)
-        else:
-            statement = session.node.plans.parse_one(text, session.settings.rules)
-    except SqlError:
-        return None
-    types = tuple(declared_type(oid) for oid in oids)
-    prepared = PreparedStatement(state.name, text, statement, types)
-    prepared.from_sql, prepared.shape = state.is_sql, state.shape
-    if state.literal_settings is not None:
-        prepared.literal_settings = LiteralSettings(*state.literal_settings)
-    prepared.settled_oids = state.settled_oids
-    if state.enum_literals is not None:
-        prepared.enum_literals = EnumLiterals(*state.enum_literals)
-    prepared.prepared_at = state.prepared_at or session.query_start
-    prepared.is_unplanned = statement is not None and (
-        is_dml(statement) or isinstance(statement, PARAMETRIZED)
-    )
-    return prepared
-
-
-def keep_parsed(session: SessionContext, name: str, text: str, oids: Sequence[int]) -> None:
-    """Make a statement that a Parse message brought, without executing anything."""
-    state = PreparedState(name, text, tuple(oids), is_sql=False, prepared_at=session.query_start)
-    prepared = _restored(session, state, text, oids)
-    if prepared is not None:
-        session.prepared[name] = prepared
-
-
-def _sql_prepared(text: str, name: str, rules: Rules) -> DmlStatement | None:
-    """Return the statement that a PREPARE in the text gives a name."""
-    for parsed in parse_statements(text, rules):
-        if isinstance(parsed.statement, u.PrepareStatement) and parsed.statement.name == name:
-            return parsed.statement.statement
-    return None
 
 
 def block_state(session: SessionContext) -> BlockState | None:
@@ -309,13 +221,10 @@ def block_state(session: SessionContext) -> BlockState | None:
 
 def pinned_by(session: SessionContext) -> str:
     """Return why a session cannot go to another node, half a sentence; "" if it can."""
-    if session.advisory_locks.are_held:
-        return HOLDS_LOCKS
-    if any(portal.was_committed for portal in session.portals.values()):
-        return _HOLDS_CURSORS
-    if session.catalog().temp_schema_id:
-        return "it uses temporary tables"
-    return LISTENS if session.channels else ""
+    for tie in TIES:
+        if tie.ends_with_leader and tie.holds(session):
+            return tie.reason
+    return ""
 
 
 # Forwarding to a home's leader
@@ -332,17 +241,14 @@ def may_leave(session: SessionContext) -> bool:
         or settings.as_of
         or settings.injects_errors
         or settings.rules is not STANDARD
-        or session.channels
-        or session.advisory_locks.are_held
-        or session.random.is_seeded
-        or session.node.slots.are_held_by(session.process_id)
         or (session.portals and any(n or p.execution for n, p in session.portals.items()))
     ):
         return False
-    catalog = session.catalog()
-    return not catalog.temp_schema_id and not derived(
-        catalog.snapshot, "keeps state in processes", _keeps_state_in_processes
-    )
+    for tie in TIES:
+        if tie.holds(session):
+            return False
+    snapshot = session.catalog().snapshot
+    return not derived(snapshot, "keeps state in processes", _keeps_state_in_processes)
 
 
 def _keeps_state_in_processes(snapshot: CatalogSnapshot) -> bool:
@@ -357,12 +263,9 @@ def _keeps_state_in_processes(snapshot: CatalogSnapshot) -> bool:
 
 def tied_state(session: SessionContext) -> tuple[str, AcquiredState | None]:
     """Return why a session needs its executor after a batch, or else what its gateway must take."""
-    if session.portals and any(portal.was_committed for portal in session.portals.values()):
-        return _HOLDS_CURSORS, None
-    if session.node.slots.are_held_by(session.process_id):
-        return _HOLDS_SLOTS, None
-    if session.block.origin is not None:
-        return _HOLDS_ORIGIN, None
+    for tie in _STAYING_TIES:
+        if tie.holds(session):
+            return tie.reason, None
     locks = session.advisory_locks
     if session.block.state != "idle":
         return HOLDS_LOCKS if locks.are_held else "", None
@@ -401,34 +304,13 @@ async def take_acquired(session: SessionContext, acquired: AcquiredState) -> boo
     return not (acquired.advisory_locks and liveness.has_ended(acquired.epoch))
 
 
-def recorded(
-    session: SessionContext, data: bytes, sent_bytes: int, sequences_version: int
-) -> Recorded:
-    """Return a request's record: the rest of its answer, and the state after its commit."""
-    values, settings = session.sequence_values, session.settings
-    pinned = ""
-    if session.advisory_locks.are_held:
-        pinned = HOLDS_LOCKS
-    elif session.portals and any(portal.is_held for portal in session.portals.values()):
-        pinned = _HOLDS_CURSORS
-    elif session.node.slots.are_held_by(session.process_id):
-        pinned = _HOLDS_SLOTS
-    elif session.has_on_commit_tables or session.node.notifications.is_about_to_listen(session):
-        pinned = "it has begun to listen, or to use temporary tables"
-    return Recorded(
-        data,
-        values.export() if values.version != sequences_version else None,
-        sent_bytes,
-        settings.export().session if settings.mark() else None,
-        pinned,
-    )
-
-
 def take_recorded(session: SessionContext, record: Recorded) -> None:
     """Give a session the state that the commit of its request has left."""
     settings = session.settings
     if record.sequences is not None:
         session.sequence_values.restore(record.sequences)
+    if record.rest is not None:
+        _take_rest(session, record.rest, {})
     settings.end_transaction(committed=True)
     if record.variables is not None:
         settings.restore(msgspec.structs.replace(settings.export(), session=record.variables))

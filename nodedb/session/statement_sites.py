@@ -82,14 +82,9 @@ def _site_of_utility(session: SessionContext, statement: Statement | None) -> Si
     def place_execute(execute: ExecutePrepared) -> ExecutionSite:
         if any(isinstance(node, FunctionCall) for node in walk(execute)):
             return ExecutionSite.EFFECTS  # The arguments are not planned here.
-        prepared = preparing.find(session, execute.name)
-        text, prepared.text = prepared.text, "" if prepared.from_sql else prepared.text
-        try:
-            sited = _site_of_one(session, prepared)
-            relations.extend(sited.relations)
-            return sited.site
-        finally:
-            prepared.text = text
+        sited = site_of_prepared(session, execute.name)
+        relations.extend(sited.relations)
+        return sited.site
 
     is_in_block = session.block.state == "open"
     site = site_of_statement(statement, place_query, place_execute, is_in_block=is_in_block)

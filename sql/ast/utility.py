@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, Literal, Union
+from typing import TYPE_CHECKING, Any, Final, Literal, Union
 
 from sql.ast.ddl import CreateTableAs, DdlStatement
 from sql.ast.node import Node
@@ -190,6 +190,9 @@ class PrepareStatement(Node, frozen=True, tag="Prepare"):
     types: tuple[TypeName, ...]
     statement: DmlStatement
     span: Span = NO_SPAN
+    source: str = ""
+    """The whole text that was parsed. With ``rules``, it lets another node parse this again."""
+    rules: tuple[Any, ...] = ()
 
 
 class ExecutePrepared(Node, frozen=True):

@@ -464,7 +464,8 @@ class SessionParser(CursorStatementParser):
             types = self.parse_list(self.parse_type_name)
             self.expect(")")
         self.expect("as")
-        return PrepareStatement(name, types, self.parse_dml(), self.span(start))
+        statement, rules = self.parse_dml(), tuple(self.tokens.rules)
+        return PrepareStatement(name, types, statement, self.span(start), self.text, rules)
 
     def parse_execute(self) -> ExecutePrepared:
         """EXECUTE."""

@@ -17,7 +17,7 @@ from nodedb.pgwire.errors import log_unless_expected
 from nodedb.session import statement_sites
 from nodedb.session.context.prepared import declared_type
 from nodedb.session.plans.execution_site import ExecutionSite, changes_transaction, is_recordable
-from nodedb.session.state import checksum_of
+from nodedb.session.prepared_state import checksum_of
 from nodedb.session.statement_sites import SitedStatement
 from sql.ast.utility import (
     Begin,
@@ -36,8 +36,8 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from nodedb.session.peers.message import RequestName
+    from nodedb.session.prepared_state import ParsedTexts
     from nodedb.session.session import Session
-    from nodedb.session.state import ParsedTexts
     from sql.ast.utility import Statement
 
 _UNKNOWN: Final = SitedStatement(ExecutionSite.EFFECTS, None)

@@ -2,6 +2,9 @@
 
 The transport's coroutines are driven over waiters (``nodedb.runtime.waiter.Runner``), as statements
 are. No task is created, and a chunk is handled in the loop iteration in which it arrives.
+
+A frame may be longer than a chunk if it has much session state. It is then sent in pieces, whose
+first byte is no kind of frame.
 """
 
 from __future__ import annotations
@@ -11,6 +14,7 @@ from collections import deque
 from typing import TYPE_CHECKING, Final, Protocol
 
 from cluster.transport.api import TransportError
+from cluster.transport.config import CHUNK_BYTES_MAX
 from nodedb.runtime.waiter import Runner, Waiter
 
 if TYPE_CHECKING:
@@ -22,6 +26,10 @@ _LOGGER: Final = logging.getLogger("nodedb.gateway")
 QUEUE_BYTES_HIGH: Final = 512 * 1024
 """What may wait for the stream's window before its owner should stop adding to it."""
 QUEUE_BYTES_LOW: Final = 128 * 1024
+_PIECE: Final = b"+"
+_LAST_PIECE: Final = b"="
+_PIECES: Final = _PIECE, _LAST_PIECE
+_PIECE_BYTES: Final = 256 * 1024
 
 
 class ChannelOwner(Protocol):
@@ -53,6 +61,7 @@ class Channel:
         self._stream: Stream | None = None
         self._queue: deque[bytes] = deque()
         self._queued_bytes = 0
+        self._pieces: list[bytes] = []
         self._is_full = False
         self._is_paused = False
         self._is_finishing = False
@@ -74,6 +83,11 @@ class Channel:
     def send(self, chunk: bytes) -> None:
         """Send a chunk, or queue it; nothing happens behind the end."""
         if self._is_finishing:
+            return
+        if len(chunk) > CHUNK_BYTES_MAX:
+            for start in range(0, len(chunk), _PIECE_BYTES):
+                end = start + _PIECE_BYTES
+                self.send((_PIECE if end < len(chunk) else _LAST_PIECE) + chunk[start:end])
             return
         stream = self._stream
         if self._writer is not None and stream is not None and stream.try_send(chunk):
@@ -138,13 +152,18 @@ class Channel:
                 if self._owner is not None:
                     self._owner.on_finished()
                 return
+            if chunk.startswith(_PIECES):
+                self._pieces.append(chunk[1:])
+                if chunk.startswith(_PIECE):
+                    continue
+                chunk, self._pieces = b"".join(self._pieces), []
             if self._owner is not None:
                 self._owner.on_chunk(chunk)
 
     def _take(self, chunk: bytes) -> bool:
-        """Pass a chunk on without waking ``_read``, unless that has to pause."""
+        """Pass a chunk on without waking ``_read``, unless that has to pause or to join pieces."""
         owner = self._owner
-        if self._is_paused or owner is None:
+        if self._is_paused or owner is None or chunk.startswith(_PIECES):
             return False
         try:
             owner.on_chunk(chunk)

@@ -17,6 +17,7 @@ If the leader is lost, the outcome depends on the batch:
   client has received none of its answer.
 * A batch that commits by itself goes there too. Its commit has recorded it, so the next leader
   either answers from that record or executes it.
+* Neither goes there if it has announced an effect outside its transaction.
 * Any other batch may or may not have committed, and fails with 40003.
 * A transaction block is lost with its leader and fails with 40001, unless its COMMIT was on the
   way.
@@ -59,7 +60,8 @@ from nodedb.session.context.api import Notification
 from nodedb.session.peers import message as f
 from nodedb.session.peers.retry import HERE, NotServed, budget_seconds
 from nodedb.session.plans.execution_site import ExecutionSite
-from nodedb.session.state import BLOCK_HOLDS_LOCKS, HOLDS_LOCKS, LISTENS, block_state, pinned_by
+from nodedb.session.state import BLOCK_HOLDS_LOCKS, block_state, pinned_by
+from nodedb.session.state_parts import HOLDS_LOCKS, LISTENS
 from nodedb.txn.leadership import WithReplica
 from sql.errors import CannotConnectNow, QueryCanceled
 
@@ -539,8 +541,7 @@ class Forwarder:
         session.block.forwarded_state = BLOCK_STATES[end.status]
         if session.block.forwarded_state == "idle" and session.block.state != "idle":
             session.block.abandon()
-        if end.state is not None:
-            link.sync.take(end.state, {} if batch is None else batch.parsed)
+        link.take_state(end, {} if batch is None else batch.parsed)
         # An executor of an earlier release reports neither channels nor a transaction's locks.
         self._pinned = end.pinned or (LISTENS if session.channels else "")
         link.is_relied_on = end.holds_locks or end.pinned == HOLDS_LOCKS or bool(session.channels)
@@ -584,13 +585,13 @@ class Forwarder:
         if session.block.forwarded_state != "idle" or session.block.state != "idle":
             self._lose_block(batch, was_sent=True)
             return
-        if batch.may_repeat:
+        if batch.may_repeat and not link.has_effects:
             batch.repeat()
             raise NotServed(f"the leader at {link.address} was lost: {link.broken_by}")
         if batch.statements is None:
             batch.statements = statements_in(self._front, batch)
         if batch.site < ExecutionSite.EFFECTS or batch.statements == []:
-            raise LeaderChanged  # Some of the answer has left.
+            raise LeaderChanged  # It has committed nothing.
         if batch.begins_block:
             session.block.begin(session.now())
             raise LeaderChanged

@@ -79,7 +79,7 @@ class BatchSurvey:
         if statement is None or not is_dml(statement) or as_of.text_of(session, statement):
             self.may_move = False
             return
-        plan = current_plan(session, prepared) or preparing.plan_by_itself(session, prepared)
+        plan = current_plan(session, prepared) or preparing.plan(session, prepared)
         self.is_by_key &= plan.is_by_key
         if len(self.statements) == 1:
             self.sole_plan = plan

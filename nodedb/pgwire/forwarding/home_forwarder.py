@@ -42,6 +42,7 @@ from nodedb.session.context.home_leaders import LINKS_MAX
 from nodedb.session.peers import message as f
 from nodedb.session.plans.execution_site import ExecutionSite
 from nodedb.session.plans.plan_cache import is_dml
+from nodedb.session.state_parts import HOLDS_LOCKS
 from sql.errors import QueryCanceled, StatementCompletionUnknown
 
 if TYPE_CHECKING:
@@ -54,6 +55,7 @@ if TYPE_CHECKING:
     from nodedb.session.context.home_leaders import HomeLeaders
     from nodedb.session.context.prepared import PreparedStatement
     from nodedb.session.plans.plan_cache import PreparedPlan
+    from nodedb.session.prepared_state import ParsedTexts
     from nodedb.session.session import Session
     from nodedb.txn.home_requests import HomeRequest
 
@@ -328,7 +330,7 @@ class HomeForwarder:
             if not batch.is_first:
                 home_losses.answer_in_block(connection, self._front, batch, answer, link)
                 return False
-            elapsed_ms = self._elapsed_ms(batch)
+            elapsed_ms, batch.has_effects = self._elapsed_ms(batch), link.has_effects
             home_losses.answer_first(connection, self._front, batch, answer, elapsed_ms)
             return bool(answer)
         except FatalError as ending:
@@ -407,7 +409,7 @@ class HomeForwarder:
         if end.acquired is not None:
             is_taken = await state.take_acquired(session, end.acquired)
             if not is_taken or (link.is_over and end.acquired.advisory_locks):
-                raise pinned_lost(state.HOLDS_LOCKS)
+                raise pinned_lost(HOLDS_LOCKS)
             self.let_go()
         if end.catalog_index:
             # It is committed: there is nothing to cancel any more.
@@ -482,7 +484,7 @@ class HomeForwarder:
         link.send(f.BATCH, begin, b"".join(batch.kept))
         batch.is_streaming = True
 
-    def _take_end(self, link: ForwardingLink, end: f.BatchEnd, parsed: state.ParsedTexts) -> None:
+    def _take_end(self, link: ForwardingLink, end: f.BatchEnd, parsed: ParsedTexts) -> None:
         """Take over what the batch has changed."""
         session = self._session
         session.block.forwarded_state = BLOCK_STATES[end.status]
@@ -490,13 +492,12 @@ class HomeForwarder:
         session.holds_elsewhere = link.is_relied_on = end.holds_locks
         if end.holds_locks:
             session.note_hold(link.epoch)
-        if end.state is not None:
-            listens_anew = end.state.channels is not None
-            if listens_anew:
-                session.node.notifications.detach(session)
-            link.sync.take(end.state, parsed)
-            if listens_anew:
-                session.node.notifications.attach(session)
+        listens_anew = end.state is not None and end.state.channels is not None
+        if listens_anew:
+            session.node.notifications.detach(session)
+        link.take_state(end, parsed)
+        if listens_anew:
+            session.node.notifications.attach(session)
         session.seen_timestamp = max(session.seen_timestamp, end.timestamp)
 
     def _forget_batch(self) -> None:

@@ -7,6 +7,7 @@
                                              answered from its record, or it surely did not commit
     any other batch of a block               fails with 40001, or 40003 if it may have committed
 
+A batch that has announced an effect outside its transaction never runs again, and gets 40001.
 Each function answers the batch, puts it back into the connection's input, or raises its error.
 """
 
@@ -19,16 +20,15 @@ from nodedb.pgwire.forwarding.lost_batches import (
     fail_lost_block,
     keep_parsed_of,
     outcome_unknown,
-    pinned_lost,
+    take_recorded,
 )
 from nodedb.runtime.errors import LeaderChanged
-from nodedb.session import state
 from nodedb.session.peers import message as f
+from nodedb.session.prepared_state import keep_parsed
 
 if TYPE_CHECKING:
     from nodedb.pgwire.forwarding.link import ForwardingLink
     from nodedb.pgwire.gate import Gated
-    from nodedb.session.context.context import SessionContext
     from nodedb.session.session import Session
     from nodedb.txn.home_requests import HomeRequest
     from sql.errors import QueryCanceled
@@ -39,6 +39,8 @@ class HomeBatch(ClientBatch):
 
     is_first = False
     """The executor had nothing open before it."""
+    has_effects = False
+    """Its executor has announced an effect outside the transaction."""
     block: f.BlockState | None = None
     """The block that was begun here, and has left with it."""
     home_request: HomeRequest | None = None
@@ -59,6 +61,7 @@ def answer_first(
         session.block.adopt(block.started_at, has_snapshot=block.has_snapshot)
     if batch.has_relayed:
         keep_parsed_of(session, batch)
+    if batch.has_relayed or batch.has_effects:
         if batch.begins_block:
             session.block.begin(session.now())
         raise batch.cancel or LeaderChanged()
@@ -82,7 +85,7 @@ def answer_in_block(
         return
     # The COMMIT has taken effect. It gets its answer by ending an empty block here.
     session.block.forwarded_state = "idle"
-    _take_recorded(session, f.decode_recorded(answer))
+    take_recorded(session, f.decode_recorded(answer))
     if batch.has_relayed:
         raise outcome_unknown(None)
     session.block.begin(session.now())
@@ -92,16 +95,10 @@ def answer_in_block(
 def _answer_from(connection: Gated, front: Session, batch: HomeBatch, recorded: f.Recorded) -> None:
     """Finish the answer of a write outside a block that has committed."""
     session = front.context
-    _take_recorded(session, recorded)
+    take_recorded(session, recorded)
     for name, (text, oids) in batch.named.items():
-        state.keep_parsed(session, name, text, oids)
+        keep_parsed(session, name, text, oids)
     if batch.relayed_bytes != recorded.sent_bytes:
         raise outcome_unknown(None)
     connection.out += recorded.data
     connection.end_batch(front, front.transaction_status)
-
-
-def _take_recorded(session: SessionContext, recorded: f.Recorded) -> None:
-    if recorded.pinned:
-        raise pinned_lost(recorded.pinned)
-    state.take_recorded(session, recorded)

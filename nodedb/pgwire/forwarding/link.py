@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from nodedb.runtime.timers import Timer
     from nodedb.session.context.context import SessionContext
     from nodedb.session.context.forwarding import Forwarding
+    from nodedb.session.prepared_state import ParsedTexts
 
 PING_SECONDS: Final = 0.5
 SILENCE_SECONDS_MAX: Final = 4.0
@@ -80,6 +81,9 @@ class ForwardingLink:
         self.pong_count = 0
         self.batch_number = 0
         """The number of the last batch that was sent."""
+        self._ended_number = 0
+        self._effect_number = -1
+        self._sequence_values = session.sequence_values
         self.is_on_hold = False
         self.is_relied_on = False
         """The session has advisory locks or channels there, so silence counts between batches."""
@@ -126,6 +130,17 @@ class ForwardingLink:
         """Tell whether it need not be asked before a batch is sent."""
         return self._clock.monotonic() - self.heard_at < TRUST_SECONDS
 
+    @property
+    def has_effects(self) -> bool:
+        """Tell whether the last batch may have had an effect outside its transaction."""
+        return self._effect_number == self.batch_number
+
+    def take_state(self, end: f.BatchEnd, parsed: ParsedTexts) -> None:
+        """Take over the state that a batch has left."""
+        self._ended_number = end.number or self._ended_number
+        if end.state is not None:
+            self.sync.take(end.state, parsed)
+
     def send(self, kind: int, header: f.Header | None, data: bytes = b"") -> None:
         """Send a frame, or as many as the data take."""
         for frame in f.frames(kind, header, data):
@@ -164,6 +179,8 @@ class ForwardingLink:
 
     def close(self) -> None:
         """Close the stream. The forwarded session then rolls back what is open."""
+        if self._ended_number != self.batch_number:
+            self._sequence_values.drop_all_cached()
         self._owner = None
         self._is_doubted = bool  # It refers to the owner.
         self._held.release()
@@ -210,6 +227,10 @@ class ForwardingLink:
             self.pong_count += 1
         elif frame.kind in (f.HOLD, f.GO):
             self.is_on_hold = frame.kind == f.HOLD
+        elif frame.kind == f.EFFECT:
+            self._effect_number = self.batch_number
+            self._channel.send(f.EFFECT_FRAME)
+            return
         elif frame.kind in f.NEWS:
             self.on_news(frame.header, frame.data)
             return

@@ -10,11 +10,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from nodedb.pgwire.codec import FrontendDecoder
-from nodedb.pgwire.forwarding.batch import ClientBatch, statements_in
+from nodedb.pgwire.forwarding.batch import ClientBatch
 from nodedb.runtime.errors import SurelyNotCommitted
 from nodedb.runtime.waiter import Waiter
 from nodedb.session.plans.execution_site import ExecutionSite
-from sql.ast.utility import PrepareStatement
 from sql.errors import CannotConnectNow, ObjectNotInPrerequisiteState, SnapshotTooOld
 
 if TYPE_CHECKING:
@@ -36,6 +35,8 @@ class LocalBatch:
         self._is_running = False
         self._was_idle = True
         self._lasting_count = 0
+        self._series: tuple[int, ...] = ()
+        """Where a seeded ``random()`` stood."""
         self.has_entered = False
         """It runs here though another node coordinates."""
         self.was_refused = False
@@ -43,7 +44,8 @@ class LocalBatch:
 
     def begin(self) -> None:
         """Note that this node runs the messages that come next."""
-        block = self._session.context.block
+        block, random = self._session.context.block, self._session.context.random
+        self._series = random.export() if random.is_seeded else ()
         self._connection.start_batch()
         self._connection.decoder.mark()
         self._was_idle = block.state == "idle"
@@ -70,12 +72,13 @@ class LocalBatch:
         ):
             return False
         raw = connection.decoder.since_mark()
-        names = None if raw is None else _parsed_names(self._session, raw)
         # Only then: a client that has got part of the answer knows the statements it has prepared.
-        if raw is None or names is None or not connection.take_back_batch():
+        if raw is None or not connection.take_back_batch():
             return False
         self.was_refused = self.has_entered
-        for name in names:
+        if self._series:
+            session.random.restore(self._series)
+        for name in _parsed_names(raw):
             session.prepared.pop(name, None)
         session.forget_program_notices()
         await self._session.on_error(error)
@@ -88,15 +91,13 @@ class LocalBatch:
         return True
 
 
-def _parsed_names(session: Session, raw: bytes) -> list[str] | None:
-    """Return the statements that Parse messages of a batch name; None if it has a PREPARE."""
+def _parsed_names(raw: bytes) -> list[str]:
+    """Return the statements that Parse messages of a batch name."""
     batch = ClientBatch("", ExecutionSite.EFFECTS, None)
     decoder = FrontendDecoder()
     decoder.feed(raw)
     while (each := decoder.take_raw()) is not None:
         batch.add(each)
-    if any(isinstance(each, PrepareStatement) for each in statements_in(session, batch) or ()):
-        return None
     return list(batch.parsed_names)
 
 

@@ -7,9 +7,10 @@ from typing import TYPE_CHECKING, Final, Literal
 from nodedb.pgwire.errors import FatalError
 from nodedb.pgwire.forwarding.batch import statements_in
 from nodedb.runtime.errors import LeaderChanged
+from nodedb.session import state
 from nodedb.session.peers import message as f
 from nodedb.session.peers.retry import NotServed
-from nodedb.session.state import keep_parsed
+from nodedb.session.prepared_state import keep_parsed
 from sql.errors import AdminShutdown, StatementCompletionUnknown
 
 if TYPE_CHECKING:
@@ -43,8 +44,7 @@ async def is_settled_here(
     answer = transactions.find_request(request.origin, request.number, request.since)
     if answer:
         recorded = f.decode_recorded(answer)
-        if recorded.sequences is not None:
-            context.sequence_values.restore(recorded.sequences)
+        take_recorded(context, recorded)
         keep_parsed_of(context, batch)
         connection.out += recorded.data
         connection.end_batch(session, session.transaction_status)
@@ -84,6 +84,13 @@ def fail_lost_block(
     session.block.begin(session.now())
     session.block.is_lost = True
     raise LeaderChanged
+
+
+def take_recorded(session: SessionContext, recorded: f.Recorded) -> None:
+    """Give a session the state in a commit's record, or end it if the record lacks a part."""
+    if recorded.pinned:
+        raise pinned_lost(recorded.pinned, may_have_committed=True)
+    state.take_recorded(session, recorded)
 
 
 def keep_parsed_of(session: SessionContext, batch: ClientBatch) -> None:

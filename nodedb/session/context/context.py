@@ -38,7 +38,7 @@ from sql.functions.context import ExecutionContext, MemoryBudget
 from sql.planner.emptiness import executed_typmods
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Awaitable, Callable
 
     from nodedb.runtime.tracing import TraceSpan
     from nodedb.session.context.api import Notification
@@ -70,6 +70,7 @@ class SessionContext:
         "_catalog_key",
         "_new_temporary_file",
         "advisory_locks",
+        "announce_effect",
         "block",
         "ceilings",
         "channels",
@@ -84,6 +85,7 @@ class SessionContext:
         "foreign_sides",
         "gateway",
         "has_on_commit_tables",
+        "has_python_entries",
         "held_snapshots",
         "holds_elsewhere",
         "in_multi_statement",
@@ -193,6 +195,10 @@ class SessionContext:
         """Above 0 it is time to count what the session holds (``session.context.holdings``)."""
         self.sequence_values = SequenceValues()
         self.foreign_sides: dict[str, ForeignSide] = {}
+        self.has_python_entries = False
+        """PL/Python's GD or SD may have entries."""
+        self.announce_effect: Callable[[], Awaitable[None]] | None = None
+        """In a forwarded session, has the gateway promise not to run the batch again."""
         self.held_snapshots: dict[object, tuple[int, float]] = {}
         """By open large object: the timestamp that it reads at, and since when (monotonic)."""
         self.random = SessionRandom(client.secret_key, lambda: settings.format.postgres)
@@ -501,6 +507,23 @@ class SessionContext:
                 for c, typmod in zip(plan.bound.columns, typmods, strict=True)
             )
         return plan.columns
+
+    def deallocate_all(self) -> None:
+        """Forget the prepared statements that have names."""
+        for name in list(filter(None, self.prepared)):
+            del self.prepared[name]
+
+    # Effects that keep a statement from running again (PROTOCOL rule 26)
+
+    def note_effect(self) -> None:
+        """Note a change of the session's own state that no rollback undoes, such as PREPARE."""
+        self.block.lasting_count += 1
+
+    async def before_outside_effect(self) -> None:
+        """Prepare for an effect that outlasts a rollback and this process, such as setval."""
+        if self.announce_effect is not None:
+            await self.announce_effect()
+        self.note_effect()
 
     # Transactions; see ``nodedb.session.statements.transaction_control.committing`` too.
 

@@ -83,6 +83,7 @@ class Forwarding:
             client.server_address,
             epoch,
             client.system_user,
+            hears_effects=True,
         )
         method = EXECUTE_AT_HOME if epoch else EXECUTE
         return self.transport.open_stream(address, method, encode_prime(prime))

@@ -28,7 +28,8 @@ class Portals(dict[str, "Portal"]):
 
         It is made when the client next names any portal, since few clients ever ask for it.
         """
-        self._named_count = 0
+        self.named_count = 0
+        """The number in the last name that ``new_name`` has given."""
 
     def keep(self, portal: Portal) -> None:
         """Give a portal to the running transaction."""
@@ -60,8 +61,8 @@ class Portals(dict[str, "Portal"]):
     def new_name(self) -> str:
         """Return a name for a program's cursor that was given none."""
         while True:
-            self._named_count += 1
-            if (name := f"<unnamed portal {self._named_count}>") not in self:
+            self.named_count += 1
+            if (name := f"<unnamed portal {self.named_count}>") not in self:
                 return name
 
     def close_those_of_programs(self) -> None:

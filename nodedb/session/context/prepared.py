@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from sql.catalog.snapshot import CatalogSnapshot
     from sql.executor.pace import Pace
     from sql.functions.context import ExecutionContext
+    from sql.parser.rules import Rules
     from sql.planner import PhysicalPlan
 
 Decoder = Callable[[bytes], Datum]
@@ -81,6 +82,7 @@ class PreparedStatement:
         "rules",
         "settled_oids",
         "shape",
+        "start",
         "statement",
         "text",
     )
@@ -106,8 +108,8 @@ class PreparedStatement:
         self.plan_key: object = None
         self.plan_snapshot: CatalogSnapshot | None = None
         self.plan_epoch = -1
-        self.rules: object = None
-        """The parser's rules when it was first planned, which are those that it was read by."""
+        self.rules: Rules | None = None
+        """The rules by which it was parsed; by default those under which it is first planned."""
         self.reads_times_once = False
         """Whether it keeps what it has read of its literals, although it has no name."""
         self.literal_settings: LiteralSettings | None = None
@@ -116,7 +118,7 @@ class PreparedStatement:
         self.fixed_parameters = False
         self.names: ProgramNames | None = None
         self.from_sql = False
-        self.length = len(text)
+        self.start, self.length = 0, len(text)
         """Of the statement alone: the text of a PREPARE is all that was sent with it."""
         self.is_shared = False
         """Other sessions have it too: none may see it while it is being planned."""
@@ -287,27 +289,28 @@ class PreparedNames(dict[str, PreparedStatement]):
 
     def __init__(self) -> None:
         super().__init__()
-        self.changed: dict[str, None] = {}
+        self.changed: dict[str, bool] = {}
+        """False for a statement that is not new, but has read its literals again."""
 
     def __setitem__(self, name: str, prepared: PreparedStatement) -> None:
         """Add a statement, or replace it."""
-        self.changed[name] = None
+        self.changed[name] = True
         super().__setitem__(name, prepared)
 
     def __delitem__(self, name: str) -> None:
         """Remove a statement."""
-        self.changed[name] = None
+        self.changed[name] = True
         super().__delitem__(name)
 
     def pop(self, name: str, *default: Any) -> Any:
         """Remove a statement and return it."""
         if name in self:
-            self.changed[name] = None
+            self.changed[name] = True
         return super().pop(name, *default)
 
     def clear(self) -> None:
         """Remove all statements."""
-        self.changed.update(dict.fromkeys(self))
+        self.changed.update(dict.fromkeys(self, True))
         super().clear()
 
 

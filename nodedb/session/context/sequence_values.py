@@ -34,12 +34,13 @@ class SequenceValues:
     def __init__(self) -> None:
         self._values: dict[int, int] = {}
         self._last: int | None = None
-        self._cached: dict[int, Iterator[int]] = {}
+        self._cached: dict[int, tuple[int, int, int]] = {}
+        """By storage: the first unused value of a CACHE, the step, and how many are left."""
         self._expected: dict[int, int] = {}
         """By sequence: how many values the running batch has still to ask for."""
         self._ahead: dict[int, Iterator[int]] = {}
         self.version = 0
-        """Grows whenever what currval or lastval returns may have changed."""
+        """Grows whenever what ``export`` returns may have changed."""
         self.tentative: Callable[[Sequence], int] | None = None
         """Stands in for ``nextval`` while a compiled write runs."""
         self.undo: list[tuple[Callable[[], None], Callable[[], None]]] = []
@@ -48,15 +49,24 @@ class SequenceValues:
     async def draw(self, sequence: Sequence, keeper: SequenceKeeper, interrupts: Interrupts) -> int:
         """Return a shared sequence's next value; the rest of a CACHE stays with the session."""
         storage_id, step = sequence.storage_id or sequence.id, sequence.increment
-        stock = self._cached if sequence.cache > 1 else self._ahead
-        for value in stock.get(storage_id, ()):
+        if storage_id in self._cached:
+            return self._take_cached(storage_id, *self._cached.pop(storage_id))
+        for value in self._ahead.get(storage_id, ()):
             return value
         expected = self._expected.get(sequence.id, 0)
         first, count = await keeper.draw(sequence, max(sequence.cache, expected), interrupts)
         if expected:
             self._expected[sequence.id] = expected - count
+        if sequence.cache > 1:
+            return self._take_cached(storage_id, first, step, count)
         if count > 1:
-            stock[storage_id] = iter(range(first + step, first + count * step, step))
+            self._ahead[storage_id] = iter(range(first + step, first + count * step, step))
+        return first
+
+    def _take_cached(self, storage_id: int, first: int, step: int, count: int) -> int:
+        if count > 1:
+            self._cached[storage_id] = first + step, step, count - 1
+        self.version += 1
         return first
 
     @contextmanager
@@ -75,9 +85,20 @@ class SequenceValues:
         """Give up the values that the session has in store."""
         self._cached.pop(sequence.storage_id or sequence.id, None)
         self._expected, self._ahead = {}, {}
+        self.version += 1
+
+    def drop_all_cached(self) -> None:
+        """Give up all unused values, because a lost executor may have drawn them."""
+        self._cached.clear()
+        self.version += 1
+
+    def note_set(self, sequence: Sequence, value: int) -> None:
+        """Note the value of a setval. As in PostgreSQL, lastval stays with its sequence."""
+        self._values[sequence.id] = value
+        self.version += 1
 
     def note(self, sequence: Sequence, value: int) -> None:
-        """Note a value that was drawn, or set."""
+        """Note a value that was drawn."""
         self._values[sequence.id] = value
         self._last = sequence.id
         self.version += 1
@@ -118,11 +139,13 @@ class SequenceValues:
 
     def export(self) -> SequenceState:
         """Return all of it, for the session's next node."""
-        return SequenceState(self._values.copy(), self._last or 0)
+        return SequenceState(self._values.copy(), self._last or 0, self._cached.copy())
 
     def restore(self, state: SequenceState) -> None:
-        """Have currval and lastval return what they did on another node."""
-        if self._cached and state.values != self._values:
+        """Go on where the session has left off on another node."""
+        if state.cached is not None:
+            self._cached = state.cached
+        elif state.values != self._values:
             self._cached.clear()  # They may be below what was drawn there.
         self._values = state.values
         self._last = state.last or None

@@ -282,6 +282,7 @@ async def fetch(session: SessionContext, statement: u.Fetch, run: RunPortal) -> 
         if portal.prepared.columns is None:
             raise cannot_be_run(portal)
         await _begin(session, portal, run)
+    note_use(session, portal)
     plan_log.note_read(session, portal.opened_plan)
     try:
         count, rows = await go(portal, statement)
@@ -319,6 +320,7 @@ async def execute(
         answer = await _begin(session, portal, run)
         if answer is not None:
             return answer
+    note_use(session, portal)
     plan_log.note_read(session, portal.opened_plan)
     result = Result("", portal.prepared.columns)
     if 0 < row_limit <= BATCH_ROWS:
@@ -357,11 +359,20 @@ async def close(session: SessionContext, statement: u.CloseCursor) -> Result:
         for portal in session.portals.values():
             if portal.is_pinned:
                 check_closable(portal)
+            note_use(session, portal)
         session.portals.close_all()
         return Result("CLOSE CURSOR ALL")
-    check_closable(_find(session, statement.name))
+    portal = _find(session, statement.name)
+    check_closable(portal)
+    note_use(session, portal)
     session.portals.close(statement.name)
     return Result("CLOSE CURSOR")
+
+
+def note_use(session: SessionContext, portal: Portal) -> None:
+    """Note that a cursor moves or closes. No rollback undoes that for an earlier transaction's."""
+    if portal.was_committed:
+        session.note_effect()
 
 
 def check_closable(portal: Portal) -> None:

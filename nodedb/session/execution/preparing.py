@@ -22,6 +22,7 @@ from nodedb.session.context.prepared import (
     LiteralSettings,
     PlannedCall,
     Portal,
+    PreparedNames,
     PreparedStatement,
     declared_types,
 )
@@ -119,7 +120,12 @@ def plan(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan:
     if known is not None and key is not None and key == prepared.plan_key:
         prepared.plan_epoch = settings.search_path_version
         return known
+    literals = prepared.literal_settings, prepared.enum_literals
     made, key, snapshot = _plan_anew(session, prepared)
+    if prepared.name and literals != (prepared.literal_settings, prepared.enum_literals):
+        names = session.prepared
+        if isinstance(names, PreparedNames):
+            names.changed.setdefault(prepared.name, False)
     if key is None:
         admit(session, made)
     columns = session.result_columns(made)
@@ -156,7 +162,8 @@ def _plan_anew(
     if prepared.rules is None:
         prepared.rules = rules
     # Under other rules the text means something else, so the cache must not know the plan by it.
-    text = prepared.text if prepared.rules == rules else ""
+    # Nor by the text of a PREPARE, which may have other statements.
+    text = prepared.text if prepared.rules == rules and not prepared.from_sql else ""
     while True:
         snapshot, key = session.catalog().all_databases, _cache_key(session)
         catalog, statement = _readable_catalog(session), with_present_labels(session, prepared)
@@ -269,14 +276,19 @@ def find(session: SessionContext, name: str) -> PreparedStatement:
     """Find a prepared statement. Raises InvalidSqlStatementName (26000)."""
     found = session.prepared.get(name)
     if found is None:
-        if not name:
-            raise InvalidSqlStatementName("unnamed prepared statement does not exist")
-        error = InvalidSqlStatementName(f'prepared statement "{name}" does not exist')
-        error.routine = "FetchPreparedStatement"  # postgres.js prepares again by that.
-        raise error
+        raise missing_statement(name)
     if found.is_unplanned:
         plan_restored(session, found)
     return found
+
+
+def missing_statement(name: str) -> InvalidSqlStatementName:
+    """Return the error for a name that no prepared statement has."""
+    if not name:
+        return InvalidSqlStatementName("unnamed prepared statement does not exist")
+    error = InvalidSqlStatementName(f'prepared statement "{name}" does not exist')
+    error.routine = "FetchPreparedStatement"  # postgres.js prepares again by that.
+    return error
 
 
 def plan_restored(session: SessionContext, prepared: PreparedStatement) -> None:
@@ -286,24 +298,12 @@ def plan_restored(session: SessionContext, prepared: PreparedStatement) -> None:
         settled = declared_types(session.catalog(), prepared.settled_oids)
         prepared.parameter_types = tuple(filter(None, settled)) or plan_carried(session, prepared)
     else:
-        plan_by_itself(session, prepared)
+        plan(session, prepared)
         if prepared.shape and prepared.shape != shape_of(prepared.columns or ()):
             prepared.plan = prepared.columns = None
             raise changed_result_type()
     prepared.settle_types()
     prepared.is_unplanned = False
-
-
-def plan_by_itself(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan:
-    """Plan a statement that PREPARE may have made.
-
-    The text of a PREPARE is not that of the statement, so nothing is cached for it.
-    """
-    text, prepared.text = prepared.text, "" if prepared.from_sql else prepared.text
-    try:
-        return plan(session, prepared)
-    finally:
-        prepared.text = text
 
 
 def plan_carried(session: SessionContext, prepared: PreparedStatement) -> tuple[SqlType, ...]:

@@ -7,8 +7,8 @@ snapshot, instead of being reported. It keeps its age, for deadlocks, and its lo
 lost are its own by then, and it cannot lose them a second time.
 
 Not started again: a statement whose effects are not all in the write buffer (it drew from a
-sequence, took or released a session's advisory lock), and whatever stands in a block, whose earlier
-answers the client has already used (PROTOCOL rule 26).
+sequence, moved a held cursor, consumed a slot's changes), and whatever stands in a block, whose
+earlier answers the client has already used (PROTOCOL rule 26). A seeded ``random()`` goes back.
 
 ``nodedb.inject_retry_errors`` is for applications that have to repeat transactions themselves and
 want to see that they do: the first statement of a block fails with 40001, three times in a row; the
@@ -42,6 +42,8 @@ async def run_alone(
     ``attempt`` runs it up to its commit, ``reset`` makes it ready to be run again. Raises what the
     last attempt did.
     """
+    lasting_count = session.block.lasting_count
+    series = session.random.is_seeded and session.random.export()
     for _ in range(RESTARTS_MAX):
         try:
             answer = await attempt()
@@ -54,9 +56,12 @@ async def run_alone(
                 session.block.state != "implicit"
                 or transaction is None
                 or transaction.has_other_effects
+                or session.block.lasting_count != lasting_count
             ):
                 raise
             reset()
+            if series:
+                session.random.restore(series)
             session.portals.close_those_of_programs()
             if isinstance(error, LeaderChanged):
                 session.node.transactions.let_go(transaction)

@@ -124,7 +124,7 @@ class RemoteSession:
         """Run a command that writes, once for each list of parameters."""
         self.write_count += 1
         # The server commits before the node does: the statement must never be run again.
-        self._session.block.note_other_effects()
+        await self._session.before_outside_effect()
         return await self.work(partial(self._run_each, command, parameters))
 
     def _run_each(

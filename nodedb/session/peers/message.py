@@ -12,6 +12,7 @@ From the gateway::
     CANCEL    the running statement is to fail
     TAKEN     the client has got all notifications of NOTIFY
     PING      is anybody there?
+    EFFECT    the gateway will not run the batch again
 
 From the forwarded session::
 
@@ -27,8 +28,11 @@ From the forwarded session::
     PONG      the answer to PING
     NUMBER    a transaction has got a number, or has ended with it
     LOG       an event for the gateway's log, or a part of one
+    EFFECT    the batch is about to have an effect outside its transaction, and awaits EFFECT
 
 NUMBER and LOG go only to a gateway that has sent ``GatewayFacts``; earlier ones do not know them.
+EFFECT goes only to one whose ``Prime`` asks for it. A frame whose header makes it too long for a
+chunk is cut into pieces (``nodedb.pgwire.forwarding.channel``).
 
 The stream's request is a ``Prime``. When the forwarded session finishes the stream in order, the
 session is over; when it breaks, the forwarded session is lost, and with it what it had open. HOLD
@@ -57,6 +61,7 @@ HOLD: Final = ord("H")
 GO: Final = ord("O")
 NUMBER: Final = ord("I")
 LOG: Final = ord("L")
+EFFECT: Final = ord("Y")
 NEWS: Final = (NUMBER, LOG)
 KINDS: Final = frozenset(
     (
@@ -77,6 +82,7 @@ KINDS: Final = frozenset(
         PONG,
         NUMBER,
         LOG,
+        EFFECT,
     )
 )
 
@@ -91,6 +97,7 @@ PONG_FRAME: Final = _prefix.pack(PONG, 0)
 SKIP_FRAME: Final = _prefix.pack(SKIP, 0)
 TURN_FRAME: Final = _prefix.pack(TURN, 0)
 HOLD_FRAME: Final = _prefix.pack(HOLD, 0)
+EFFECT_FRAME: Final = _prefix.pack(EFFECT, 0)
 GO_FRAME: Final = _prefix.pack(GO, 0)
 
 
@@ -130,6 +137,10 @@ class PreparedState(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """The types by which the client encodes the parameters, if it has not declared them all."""
     enum_literals: tuple[tuple[tuple[int, int, str], ...], tuple[int, ...], int] | None = None
     """The fields of ``sql.binder.enum_literals.EnumLiterals``."""
+    rules: tuple[bool, bool, bool, bool, str] | None = None
+    """The fields of the ``sql.parser.rules.Rules`` by which the text was parsed."""
+    place: tuple[int, int] | None = None
+    """For a PREPARE within a longer text: which of the ``sources`` that is, and its offset."""
 
 
 class SequenceState(msgspec.Struct, frozen=True, gc=False, array_like=True):
@@ -137,6 +148,8 @@ class SequenceState(msgspec.Struct, frozen=True, gc=False, array_like=True):
 
     values: dict[int, int]
     last: int
+    cached: dict[int, tuple[int, int, int]] | None = None
+    """By storage: the first unused value of a CACHE, the step and the count. None: not told."""
 
 
 class BlockState(msgspec.Struct, frozen=True, gc=False, array_like=True):
@@ -171,6 +184,9 @@ class SessionState(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """Only in the request that opens a stream to a home's leader."""
     defaults: dict[str, str] | None = None
     """The defaults that have changed at the gateway while the executor had a block."""
+    sources: tuple[str, ...] = ()
+    named_cursors: int | None = None
+    random: tuple[int, ...] | None = None
 
 
 class Prime(msgspec.Struct, frozen=True, gc=False, array_like=True):
@@ -187,6 +203,8 @@ class Prime(msgspec.Struct, frozen=True, gc=False, array_like=True):
     epoch: int = 0
     """The gateway's epoch, if it forwards to a home's leader."""
     system_user: str = ""
+    hears_effects: bool = False
+    """The gateway answers EFFECT frames."""
 
 
 class RequestName(msgspec.Struct, frozen=True, gc=False, array_like=True):
@@ -213,6 +231,8 @@ class Recorded(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """What SET has given the session, if the transaction has set anything."""
     pinned: str = ""
     """Why the session cannot go on without its executor, "" if it can."""
+    rest: SessionState | None = None
+    """The other parts of the state that the request has changed."""
 
 
 class AcquiredState(msgspec.Struct, frozen=True, gc=False, array_like=True):

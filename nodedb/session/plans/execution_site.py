@@ -59,8 +59,7 @@ class ExecutionSite(IntEnum):
     """May write, or do what cannot be taken back, or nobody knows."""
 
 
-# Volatile functions, and functions of the transaction, that need nothing but their node. A signal
-# that is sent twice, for a leader was lost behind it, says nothing new.
+# Volatile functions, and functions of the transaction, that need nothing but their node.
 _HARMLESS: Final = frozenset(
     (
         "amvalidate",

@@ -130,7 +130,8 @@ class ProgramCache:
 
             self._languages[name] = plpgsql
         if name == PYTHON_LANGUAGE and name not in self._languages:
-            self._languages[name] = PythonLanguage(self._host.session)
+            session, running = self._host.session, self._host.activations
+            self._languages[name] = PythonLanguage(session, lambda: running[-1].is_volatile)
         if name not in self._languages:
             raise FeatureNotSupported(f'functions in language "{name}" cannot be called here')
         return self._languages[name]

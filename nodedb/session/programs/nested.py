@@ -436,6 +436,7 @@ class NestedCursor:
             self._stack.before_effect()
             if not self._is_owner:
                 cursors.check_closable(self._portal)
+            cursors.note_use(self._stack.session, self._portal)
             portals.close(self.name)
 
 

@@ -20,9 +20,14 @@ if TYPE_CHECKING:
     from nodedb.session.context.prepared import Portal
     from nodedb.session.programs.call_stack import CallStack
 
-_OF_SESSION: Final = (u.PrepareStatement, u.Deallocate, u.Discard)
-"""No rollback undoes these."""
-_RESTRICTED: Final = (*_OF_SESSION, u.Listen, u.Unlisten, u.CloseCursor)
+_RESTRICTED: Final = (
+    u.PrepareStatement,
+    u.Deallocate,
+    u.Discard,
+    u.Listen,
+    u.Unlisten,
+    u.CloseCursor,
+)
 _IN_BLOCK: Final = "cannot run inside a transaction block"
 
 
@@ -42,8 +47,6 @@ async def run_utility(
     session, statement = stack.session, portal.prepared.statement
     assert statement is not None
     _check_allowed(session, statement)
-    if isinstance(statement, _OF_SESSION):
-        session.block.note_other_effects()
     is_alone = (
         may_commit
         and not stack.in_subtransaction

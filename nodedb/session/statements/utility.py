@@ -11,7 +11,8 @@ import msgspec
 
 from nodedb.backup.scheduled.settings import check_backup_text
 from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_SHARE, SHARE
-from nodedb.session.context import assignment, holdings, roles
+from nodedb.session import state_parts
+from nodedb.session.context import assignment, holdings
 from nodedb.session.context.api import Result, ResultColumn
 from nodedb.session.context.prepared import Portal, PreparedStatement
 from nodedb.session.execution import admission, as_of, constraints, cursors, plan_log, preparing
@@ -22,7 +23,6 @@ from nodedb.session.statements.arguments import evaluate_arguments, explain_colu
 from nodedb.session.statements.copy import copying
 from nodedb.session.statements.ddl.ddl_statement import run_ddl
 from nodedb.session.statements.ddl.lock_modes import LOCK_MODES
-from nodedb.session.statements.ddl.temporary import drop_temporary
 from nodedb.session.statements.explaining import explain
 from nodedb.session.statements.transaction_control import snapshots, transactions
 from nodedb.session.statements.views import cluster_rows
@@ -48,6 +48,7 @@ from sql.errors import (
 )
 from sql.functions.reg import is_index_name
 from sql.parser.counterparts import counterpart_of
+from sql.parser.rules import Rules
 from sql.types.catalog import TEXT
 
 if TYPE_CHECKING:
@@ -281,19 +282,11 @@ async def _discard(
     session: SessionContext, statement: u.Discard, *, in_multi_statement: bool
 ) -> Result:
     what = statement.what
-    if what == "all":
-        if session.block.state == "open" or in_multi_statement:
-            raise ActiveSqlTransaction("DISCARD ALL cannot run inside a transaction block")
-        roles.set_session_authorization(session, None)
-        session.settings.reset_all()
-        session.prepared.clear()
-        session.portals.close_all()
-        session.node.notifications.unlisten(session, "")
-        session.services.advisory_unlock_all()
-    if what in ("all", "sequences"):
-        session.sequence_values.forget()
-    if what in ("all", "temp"):
-        await drop_temporary(session)
+    if what == "all" and (session.block.state == "open" or in_multi_statement):
+        raise ActiveSqlTransaction("DISCARD ALL cannot run inside a transaction block")
+    if what == "sequences":
+        session.note_effect()
+    await state_parts.discard(session, what)
     return Result(f"DISCARD {what.upper()}")
 
 
@@ -304,8 +297,8 @@ async def _prepare(session: SessionContext, statement: u.PrepareStatement) -> Re
     if statement.name in session.prepared:
         raise DuplicatePreparedStatement(f'prepared statement "{statement.name}" already exists')
     types = tuple(resolve_type(session.catalog(), name)[0] for name in statement.types)
-    prepared = PreparedStatement(statement.name, "", statement.statement, types)
-    prepared.from_sql = True
+    prepared = PreparedStatement(statement.name, statement.source, statement.statement, types)
+    prepared.from_sql, prepared.rules = True, Rules(*statement.rules)
     prepared.prepared_at = session.query_start
     plan = preparing.plan(session, prepared)
     manager = session.node.transactions
@@ -321,10 +314,11 @@ async def _prepare(session: SessionContext, statement: u.PrepareStatement) -> Re
             await admission.new_context(session, (), None)
             session.block.has_snapshot = True
     prepared.settle_types()
-    prepared.text = session.query_text
+    prepared.start = statement.span.start
     prepared.length = statement.span.end - statement.span.start
     holdings.grow(session, holdings.statement_bytes(prepared))
     session.prepared[statement.name] = prepared
+    session.note_effect()
     return Result("PREPARE")
 
 
@@ -333,7 +327,7 @@ async def _execute_prepared(
 ) -> Result:
     prepared = preparing.find(session, statement.name)
     parameters = await evaluate_arguments(session, prepared, statement)
-    preparing.plan_by_itself(session, prepared)
+    preparing.plan(session, prepared)
     counted = session.row_count
     portal = Portal("", prepared, parameters, ())
     portal.is_simple_query = outer.is_simple_query
@@ -344,11 +338,12 @@ async def _execute_prepared(
 
 
 def _deallocate(session: SessionContext, statement: u.Deallocate) -> Result:
+    session.note_effect()
     if not statement.name:
-        session.prepared.clear()
+        session.deallocate_all()
         return Result("DEALLOCATE ALL")
-    preparing.find(session, statement.name)
-    del session.prepared[statement.name]
+    if session.prepared.pop(statement.name, None) is None:
+        raise preparing.missing_statement(statement.name)
     return Result("DEALLOCATE")
 
 

@@ -36,6 +36,7 @@ class Interpreter:
             self._saving_ended = Waiter()
             await interrupts.wait(self._saving_ended)
         process = self._process = PythonProcess()
+        self._session.has_python_entries = True
         self._session.on_request_end.append(self._end_statement)
         if self._saved:
             try:
@@ -64,6 +65,7 @@ class Interpreter:
             timer.cancel()
             process.kill()
             self._is_saving = False
+            self._session.has_python_entries = bool(self._saved)
             self._saving_ended.set_result(None)
 
         self._is_saving = True

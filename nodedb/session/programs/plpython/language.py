@@ -31,7 +31,9 @@ _NO_EVENT_TRIGGERS: Final = "PL/Python functions cannot return type event_trigge
 class PythonLanguage:
     """The language in one session."""
 
-    def __init__(self, session: SessionContext) -> None:
+    def __init__(self, session: SessionContext, is_volatile: Callable[[], bool]) -> None:
+        """``is_volatile`` tells that of the running program."""
+        self._is_volatile = is_volatile
         self._session = session
         self._interpreter = Interpreter(session)
 
@@ -123,6 +125,8 @@ class PythonLanguage:
         message: PlainMessage,
         on_item: Callable[[object], None] | None = None,
     ) -> Any:
+        if message[0] != "check" and self._is_volatile():  # It may write a file, or send mail.
+            host.wait(self._session.before_outside_effect())
         process = host.wait(self._interpreter.process())
         return PythonCall(self._session, host, plans, on_item).run(process, message)
 

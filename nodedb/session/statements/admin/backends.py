@@ -40,6 +40,7 @@ async def terminate_backend(session: SessionContext, process_id: int, timeout_ms
 
 async def _signal(session: SessionContext, signal: Signal) -> bool:
     """Deliver a signal here or elsewhere. Raises InsufficientPrivilege (42501)."""
+    await session.before_outside_effect()
     node, process_id = session.node, signal.process_id
     node_id = node_of(process_id) if process_id > 0 else node.node_id
     is_here = node_id == node.node_id or node.signals is None

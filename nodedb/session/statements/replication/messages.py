@@ -47,7 +47,7 @@ async def _commit_alone(session: SessionContext, message: MessageStep) -> int:
     node, manager = session.node, session.node.transactions
     if not node.metadata.records_changes:
         return await node.slots.current_lsn(session.interrupts)
-    session.block.note_other_effects()
+    await session.before_outside_effect()
     transaction = manager.begin(session.process_id, session.interrupts)
     try:
         _add(session, transaction, message)

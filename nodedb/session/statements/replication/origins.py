@@ -114,6 +114,7 @@ class SessionOrigins:
     def replay_at(self, lsn: int, commit_time: int) -> None:
         """Have the commits that write anything move the selected origin up to an LSN."""
         assert self.selected is not None
+        self._session.note_effect()
         block = self._session.block
         block.origin = CommitOrigin(self.selected, lsn, commit_time)
         block.record_progress = self._record_progress if lsn else None

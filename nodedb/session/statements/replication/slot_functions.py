@@ -54,7 +54,7 @@ class SessionSlots:
         self, name: str, plugin: str, *, is_temporary: bool, two_phase: bool, failover: bool
     ) -> int:
         """Make a slot; returns where it begins."""
-        session = self._enter()
+        session = await self._enter()
         if two_phase:
             raise refuse_two_phase()
         slot = await create_slot(
@@ -66,7 +66,7 @@ class SessionSlots:
         self, source: str, name: str, plugin: str | None, *, is_temporary: bool | None
     ) -> int:
         """Make a slot that stands where another does; returns that position."""
-        session = self._enter()
+        session = await self._enter()
         if plugin is not None:
             require_plugin(plugin)
         slot = await self._slots.copy(
@@ -76,29 +76,31 @@ class SessionSlots:
 
     async def drop(self, name: str) -> None:
         """Drop a slot."""
-        session = self._enter()
+        session = await self._enter()
         await self._slots.drop(name, session.process_id, session.interrupts)
 
     async def advance(self, name: str, lsn: int) -> int:
         """Move a slot on; returns where it stands then."""
-        session = self._enter()
+        session = await self._enter()
         return await self._slots.advance(
             name, lsn, session.database_id, session.process_id, session.interrupts
         )
 
     async def reset_statistics(self, name: str | None) -> None:
         """Forget what was counted for a slot, or for all."""
+        await self._session.before_outside_effect()
         await reset_decoded(self._session, name)
 
     async def reset_subscription_statistics(self, subscription_id: int | None) -> None:
         """Forget the errors and conflicts that were counted for a subscription, or for all."""
+        await self._session.before_outside_effect()
         await reset_failure_counts(self._session, subscription_id)
 
     async def changes(
         self, wanted: ChangesWanted, memory: MemoryBudget
     ) -> list[tuple[int, int, bytes]]:
         """Return (LSN, transaction, message) of whole transactions."""
-        session = self._enter()
+        session = await self._enter(changes_slot=wanted.consumes)
         limit = await self.current_lsn()
         limit = min(limit, wanted.last_lsn or limit)
         reader = await open_slot(session, wanted.slot, wanted.options, is_for_text=wanted.is_text)
@@ -110,11 +112,13 @@ class SessionSlots:
             await reader.feed.close()
         return rows
 
-    def _enter(self) -> SessionContext:
+    async def _enter(self, *, changes_slot: bool = True) -> SessionContext:
         session = self._session
         require_replication(session)
         self._before_effect()
         session.block.note_other_effects()
+        if changes_slot:
+            await session.before_outside_effect()
         return session
 
 

@@ -15,11 +15,18 @@ STATE = f.SessionState(
     f.SequenceState({16384: 7}, 16384),
 )
 STATE_HEX = (
+    "9b95"
+    "81a161a131" "81a162a132" "81a163a133" "9193a164c0a134" "91a3652e66"
+    "919ca170a853454c454354203192" "1700" "c2050000c090c0c0c0"
+    "91a4676f6e65" "91a76368616e6e656c" "9381cd400007cd4000c0" "c0c0c090c0c0"
+)  # fmt: skip
+EARLIER_HEX = (
     "9895"
     "81a161a131" "81a162a132" "81a163a133" "9193a164c0a134" "91a3652e66"
-    "919aa170a853454c454354203192" "1700" "c2050000c090c0"
+    "9198a170a853454c454354203192" "1700" "c2050000c0"
     "91a4676f6e65" "91a76368616e6e656c" "9281cd400007cd4000c0" "c0c0"
 )  # fmt: skip
+"""The same state in wire version 14."""
 GOLDEN: list[tuple[int, f.Header | None, bytes, str]] = [
     (f.DATA, None, b"abc", "4400000000616263"),
     (f.PART, None, b"abc", "5400000000616263"),
@@ -38,6 +45,7 @@ GOLDEN: list[tuple[int, f.Header | None, bytes, str]] = [
     (f.SKIP, None, b"", "5300000000"),
     (f.TURN, None, b"", "4600000000"),
     (f.HOLD, None, b"", "4800000000"),
+    (f.EFFECT, None, b"", "5900000000"),
     (f.GO, None, b"", "4f00000000"),
     (
         f.END,
@@ -90,14 +98,14 @@ def test_frames_from_before_homes_are_understood() -> None:
         ("520000000693a26e6fc2c2", f.RefusalHeader("no")),
     ):
         assert f.decode_frame(bytes.fromhex(golden))[1] == header
-    state = STATE_HEX.replace("919aa170", "9196a170").replace("c2050000c090c0", "c20500")
+    state = EARLIER_HEX.replace("9198a170", "9196a170").replace("c2050000c0", "c20500")
     state = "95" + state[2:-6]  # Without the roles, and what follows them.
     before = bytes.fromhex(f"97cd03e80a05ab3139322e302e322e313a377b{state}a0")
     assert f.decode_prime(before) == f.Prime(1000, 10, 5, "192.0.2.1:7", 123, STATE)
 
 
 def test_frames_from_before_the_gateways_facts_are_understood() -> None:
-    state = "96" + STATE_HEX[2:-4]
+    state = "96" + EARLIER_HEX[2:-4]
     before = bytes.fromhex(f"42{len(state) // 2 + 10:08x}9703{state}9209c3ccfac0a0c0")
     header = f.BatchBegin(3, STATE, f.BlockState(9, has_snapshot=True), 250)
     assert f.decode_frame(before) == (f.BATCH, header, b"")
@@ -110,13 +118,13 @@ def test_every_kind_has_golden_bytes() -> None:
 def test_golden_bytes_of_a_request() -> None:
     prime = f.Prime(1000, 10, 5, "192.0.2.1:7", 123, STATE)
     payload = f.encode_prime(prime)
-    assert payload.hex() == f"99cd03e80a05ab3139322e302e322e313a377b{STATE_HEX}a000a0"
+    assert payload.hex() == f"9acd03e80a05ab3139322e302e322e313a377b{STATE_HEX}a000a0c2"
     without_system_user = f"98cd03e80a05ab3139322e302e322e313a377b{STATE_HEX}a000"
     assert f.decode_prime(bytes.fromhex(without_system_user)) == prime
     assert f.decode_prime(payload) == prime
     # The release before has no ``server_address``.
     # Nor has it ``literal_settings``.
-    state_hex = STATE_HEX.replace("919aa170", "9197a170").replace("c2050000c090c0", "c2050000")
+    state_hex = EARLIER_HEX.replace("9198a170", "9197a170").replace("c2050000c0", "c2050000")
     before = bytes.fromhex(f"96cd03e80a05ab3139322e302e322e313a377b{state_hex}")
     assert f.decode_prime(before) == prime
 

@@ -1,0 +1,246 @@
+"""Declares each part of a session's state that outlasts a transaction (ADR 0135).
+
+Forwarding (``nodedb.session.state``) and DISCARD go through ``PARTS``. A part is *copied* between
+gateway and executor, or it *ties* the session to the process that has it, or both. Each also says
+what DISCARD ALL does to it, which is how a pool readies a connection for its next client.
+
+To add state, add its part here and its steps to ``tests/fuzz/session_steps.py``.
+``tests/tidy/test_session_state.py`` fails for an attribute of a session that is not accounted for.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from operator import attrgetter
+from typing import TYPE_CHECKING, Any, Final
+
+from nodedb.session.context import roles
+from nodedb.session.statements.ddl.temporary import drop_temporary
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from nodedb.session.context.context import SessionContext
+
+HOLDS_LOCKS: Final = "it holds session-level advisory locks"
+LISTENS: Final = "it listens, and may have missed notifications"
+
+
+@dataclass(frozen=True, slots=True)
+class WholeCopy:
+    """A part that is sent whole, in a field of ``SessionState``, when its version has changed."""
+
+    field: str
+    version: Callable[[SessionContext], object]
+    export: Callable[[SessionContext], Any]
+    take: Callable[[SessionContext, Any], None]
+
+
+@dataclass(frozen=True, slots=True)
+class ProcessTie:
+    """A part that lives in one process. While a gateway has it, the session is not forwarded."""
+
+    holds: Callable[[SessionContext], object]
+    reason: str
+    """Why the session cannot go on without that process, as half a sentence."""
+    returns: bool = False
+    """The gateway takes it over from an executor. Otherwise the session stays at the executor."""
+    ends_with_leader: bool = True
+    """Where one node coordinates, the session ends with that leader. Otherwise it goes on."""
+    after_commit: Callable[[SessionContext], object] | None = None
+    """Whether a commit's record would lack some of it. By default that is so if it ``holds``."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class StatePart:
+    """One kind of state."""
+
+    name: str
+    attributes: tuple[str, ...]
+    """Where it is kept, as ``Class.attribute``."""
+    copy: WholeCopy | tuple[str, ...] | None
+    """Names stand for the fields of ``SessionState`` in which ``StateSync`` sends its changes."""
+    tie: ProcessTie | None
+    discard: Callable[[SessionContext], Awaitable[None] | None] | None
+    """None if it outlasts DISCARD ALL, as in PostgreSQL."""
+    keyword: str = ""
+    """What DISCARD calls this part alone."""
+
+
+def _take_channels(session: SessionContext, channels: tuple[str, ...]) -> None:
+    session.channels = dict.fromkeys(channels)
+    session.channels_version += 1
+
+
+PARTS: Final = (
+    StatePart(
+        name="roles",
+        attributes=("SessionContext.session_user_id", "SessionContext.user_id"),
+        copy=("roles",),
+        tie=None,
+        discard=lambda s: roles.set_session_authorization(s, None),
+    ),
+    StatePart(
+        name="variables",
+        attributes=("SessionContext.settings", "SessionContext.gateway"),
+        copy=("settings", "defaults", "gateway"),
+        tie=None,
+        discard=lambda s: s.settings.reset_all(),
+    ),
+    StatePart(
+        name="prepared statements",
+        attributes=("SessionContext.prepared",),
+        copy=("prepared", "dropped", "sources"),
+        tie=None,
+        discard=lambda s: s.deallocate_all(),
+    ),
+    StatePart(
+        name="sequence values",
+        attributes=(
+            "SessionContext.sequence_values",
+            "SequenceValues._values",
+            "SequenceValues._last",
+            "SequenceValues._cached",
+            "SequenceValues.version",
+        ),
+        copy=WholeCopy(
+            "sequences",
+            attrgetter("sequence_values.version"),
+            lambda s: s.sequence_values.export(),
+            lambda s, values: s.sequence_values.restore(values),
+        ),
+        tie=None,
+        discard=lambda s: s.sequence_values.forget(),
+        keyword="sequences",
+    ),
+    StatePart(
+        name="names of cursors",
+        attributes=("Portals.named_count",),
+        copy=WholeCopy(
+            "named_cursors",
+            attrgetter("portals.named_count"),
+            attrgetter("portals.named_count"),
+            lambda s, count: setattr(s.portals, "named_count", count),
+        ),
+        tie=None,
+        discard=None,
+    ),
+    StatePart(
+        name="advisory locks",
+        attributes=(
+            "SessionContext.advisory_locks",
+            "AdvisoryLocks._counts",
+            "AdvisoryLocks._owner",
+        ),
+        copy=None,
+        tie=ProcessTie(attrgetter("advisory_locks.are_held"), HOLDS_LOCKS, returns=True),
+        discard=lambda s: s.services.advisory_unlock_all(),
+    ),
+    StatePart(
+        name="held cursors",
+        attributes=("SessionContext.portals",),
+        copy=None,
+        tie=ProcessTie(
+            lambda s: s.portals and any(each.was_committed for each in s.portals.values()),
+            "it has open cursors declared WITH HOLD",
+            after_commit=lambda s: s.portals and any(each.is_held for each in s.portals.values()),
+        ),
+        discard=lambda s: s.portals.close_all(),
+    ),
+    StatePart(
+        name="temporary objects",  # They are in the catalog, which every process has.
+        attributes=("SessionContext.has_on_commit_tables",),
+        copy=None,
+        tie=ProcessTie(
+            lambda s: s.catalog().temp_schema_id,
+            "it uses temporary tables",
+            returns=True,
+            after_commit=attrgetter("has_on_commit_tables"),
+        ),
+        discard=drop_temporary,
+        keyword="temp",
+    ),
+    StatePart(
+        name="channels",
+        attributes=(
+            "SessionContext.channels",
+            "SessionContext.channels_version",
+            "SessionContext.notifications",
+        ),
+        copy=WholeCopy(
+            "channels", attrgetter("channels_version"), lambda s: tuple(s.channels), _take_channels
+        ),
+        tie=ProcessTie(
+            attrgetter("channels"),
+            LISTENS,
+            returns=True,
+            after_commit=lambda s: s.node.notifications.is_about_to_listen(s),
+        ),
+        discard=lambda s: s.node.notifications.unlisten(s, ""),
+    ),
+    StatePart(
+        name="seed",
+        attributes=("SessionContext.random", "SessionRandom.is_seeded", "SessionRandom._words"),
+        copy=WholeCopy(
+            "random",
+            lambda s: s.random.is_seeded and s.random.export(),
+            lambda s: s.random.export() or None,
+            lambda s, series: s.random.restore(series),
+        ),
+        # An executor of an earlier release would ignore the copy.
+        tie=ProcessTie(
+            attrgetter("random.is_seeded"),
+            "it has set a seed",
+            returns=True,
+            ends_with_leader=False,
+            after_commit=lambda _: False,
+        ),
+        discard=None,
+    ),
+    StatePart(
+        name="temporary slots",
+        attributes=("Services.slots",),
+        copy=None,
+        tie=ProcessTie(
+            lambda s: s.node.slots.are_held_by(s.process_id),
+            "it has a temporary replication slot",
+            ends_with_leader=False,
+        ),
+        discard=None,
+    ),
+    StatePart(
+        name="replication origin",
+        attributes=(
+            "Services.origins",
+            "TransactionBlock.origin",
+            "TransactionBlock.record_progress",
+        ),
+        copy=None,
+        tie=ProcessTie(
+            attrgetter("block.origin"), "it has set up a replication origin", ends_with_leader=False
+        ),
+        discard=None,
+    ),
+    StatePart(
+        name="Python dictionaries",
+        attributes=("SessionContext.has_python_entries",),
+        copy=None,
+        tie=ProcessTie(
+            attrgetter("has_python_entries"),
+            "it has entries in PL/Python's GD or SD",
+            ends_with_leader=False,
+        ),
+        discard=None,
+    ),
+)
+WHOLE_COPIES: Final = tuple(part.copy for part in PARTS if isinstance(part.copy, WholeCopy))
+TIES: Final = tuple(part.tie for part in PARTS if part.tie is not None)
+
+
+async def discard(session: SessionContext, keyword: str) -> None:
+    """Discard the parts that a keyword of DISCARD names."""
+    for part in PARTS:
+        if part.discard is not None and keyword in ("all", part.keyword):
+            waiting = part.discard(session)
+            if waiting is not None:
+                await waiting
