@@ -23,6 +23,7 @@ from nodedb.session.statements import maintenance
 from nodedb.session.statements.admin import backends
 from nodedb.session.statements.admin.alter_system import reload_conf
 from nodedb.session.statements.ddl.ddl import newest_sequence, open_sequence
+from nodedb.session.statements.ddl.definition_ceilings import charge_definition
 from nodedb.session.statements.transaction_control import snapshots, status
 from nodedb.session.statements.views import activity_rows, statement_rows, system_rows
 from nodedb.session.statements.views.database_rows import reset_everywhere
@@ -311,6 +312,8 @@ class Services:
     def store_statistics(self, table: Table) -> None:
         """Put that table, with other statistics, into the transaction's catalog."""
         overlay = self._session.block.ensure_overlay()
+        if self._session.ceilings:
+            charge_definition(self._session, overlay.get(table.id), table)
         overlay.put(table)
         overlay.statements.append("ANALYZE")
 

@@ -26,6 +26,9 @@ DELETING_FACTOR: Final = 1.1
 """A transaction that deletes rows may go so far, for its triggers and ON DELETE SET NULL."""
 UNMEASURED_SHARE: Final = 8
 """A process measures again when it has committed one part in so many of the remaining room."""
+SMALL_CHANGE_BYTES: Final = 256
+OVERDRAFT_BYTES: Final = 256 << 10
+"""A full database takes small changes of definitions, such as REVOKE, up to this sum."""
 _MIB: Final = 1 << 20
 
 
@@ -44,6 +47,10 @@ class SizeAccount:
         self.buffered_bytes = 0
         self.has_refused = False
         """No write has committed since the last refusal."""
+        self.definition_bytes = 0
+        """The part of the size that is in the catalog."""
+        self._open_definition_bytes = 0
+        self._overdraft_bytes = 0
 
     @property
     def limit_bytes(self) -> int:
@@ -82,12 +89,45 @@ class SizeAccount:
             self.has_refused = True
             raise self._refusal()
 
+    def reserve_definition(self, growth: int, superseded: int, memory_share: int) -> None:
+        """Take room for a change of the catalog, until ``settle_definition``. Raises 53100.
+
+        The ``superseded`` bytes only take memory, and only until their transaction ends.
+        """
+        held = growth + superseded
+        exceeds_share = self.definition_bytes + self._open_definition_bytes + held > memory_share
+        is_full = self.measured_at == -inf or self.used_bytes + growth > self.limit_bytes
+        if not (exceeds_share or is_full):
+            self._overdraft_bytes = 0
+        elif held <= min(SMALL_CHANGE_BYTES, OVERDRAFT_BYTES - self._overdraft_bytes):
+            self._overdraft_bytes += held
+        elif is_full and growth:
+            raise self._refusal()
+        elif exceeds_share:
+            assert self.ceiling.database is not None
+            raise DiskFull(
+                f'the definitions in database "{self.ceiling.database.name}" would exceed'
+                f" their share of the node's memory ({memory_share / _MIB:.0f} MB)",
+                hint="Drop objects or comments, or change fewer of them in one transaction.",
+            )
+        self.buffered_bytes += growth
+        self._open_definition_bytes += held
+
+    def settle_definition(self, growth: int, superseded: int, *, committed: bool) -> None:
+        """Note that such a change was committed or undone."""
+        self.buffered_bytes -= growth
+        self._open_definition_bytes -= growth + superseded
+        if committed:
+            self.committed_bytes += growth
+            self.definition_bytes += growth
+
     def _refusal(self) -> DiskFull:
         assert self.ceiling.database is not None
         return DiskFull(
             f'database "{self.ceiling.database.name}" would exceed the {self.ceiling}',
             detail=f"It has {self.measured_bytes / _MIB:.1f} MB, and recent or open transactions"
-            f" have written {(self.used_bytes - self.measured_bytes) / _MIB:.1f} MB.",
+            f" have written {(self.used_bytes - self.measured_bytes) / _MIB:.1f} MB."
+            f" Definitions and comments take {self.definition_bytes / _MIB:.1f} MB.",
             hint=f"DELETE, TRUNCATE and DROP make room. {self.ceiling.hint}",
         )
 

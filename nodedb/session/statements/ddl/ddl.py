@@ -24,6 +24,7 @@ from nodedb.session.context.cluster_version import has_version, require_version
 from nodedb.session.execution import constraints
 from nodedb.session.statements.ddl import online_index
 from nodedb.session.statements.ddl.ddl_environment import LookAgain, SessionDdlEnvironment
+from nodedb.session.statements.ddl.definition_ceilings import charge_statement
 from nodedb.session.variables.newer_variables import known_since
 from sql.catalog.changes import OutOfIds
 from sql.catalog.descriptor import Sequence, Table
@@ -117,6 +118,8 @@ async def change_catalog(
                     _require_versions(session.node, after)
             for claim in claims(changed, overlay.replaced_since(before)):
                 await environment.lock(claim)
+            if session.ceilings and not environment.has_run_script:
+                await charge_statement(session, before, tag)
             overlay = block.ensure_overlay()
             if overlay.new_conflict() is None:
                 environment.release_unclaimed()

@@ -14,6 +14,7 @@ from nodedb.session.statements.admin.node_reports import Pacer, peer_reports, re
 from nodedb.storage.long_values import chunks_prefix
 from nodedb.txn.liveness.calls import started
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Sequence, Table
+from sql.catalog.footprint import definitions_in, footprint
 from sql.errors import CannotConnectNow
 
 if TYPE_CHECKING:
@@ -156,7 +157,12 @@ async def measure_database(
                 floor = account.used_bytes - account.buffered_bytes
         total += sum(map(sum, found.values()))
         await pace()
-    account.note_size(max(total, floor), began_at, committed_before)
+    defined = 0
+    for descriptor in definitions_in(node.metadata.catalog, account.database_id):
+        defined += footprint(descriptor)
+        await pace()
+    account.definition_bytes = defined
+    account.note_size(max(total + defined, floor), began_at, committed_before)
 
 
 def _database_prefixes(catalog: CatalogSnapshot, database_id: int) -> tuple[int, ...]:
