@@ -8,6 +8,7 @@ table is found by the home in its own descriptor, so no race between owners can 
 
 from __future__ import annotations
 
+from operator import countOf
 from typing import TYPE_CHECKING, Final
 
 from cluster.ids import VSHARD_COUNT, VSHARD_LIMIT
@@ -17,7 +18,8 @@ from cluster.metadata.reservations import ANYWHERE, LocalityConstraint
 from nodedb.session.context.cluster_version import has_version, require_version
 from nodedb.session.statements.admin.localities import can_reserve, constraint_of
 from nodedb.session.statements.admin.rebalancing import least_loaded_group, reserved_groups
-from sql.catalog.descriptor import Database, Sequence, Table
+from sql.access import acl
+from sql.catalog.descriptor import Database, Schema, Sequence, Table
 from sql.errors import ProgramLimitExceeded
 
 if TYPE_CHECKING:
@@ -25,13 +27,14 @@ if TYPE_CHECKING:
 
     from cluster.metadata.data import ClusterData
     from nodedb.session.context.context import SessionContext
-    from sql.catalog.descriptor import Schema
     from sql.catalog.snapshot import CatalogSnapshot
 
 HOME_VARIABLE: Final = "nodedb.home"
 HOMES_MAX: Final = VSHARD_LIMIT - VSHARD_COUNT
 UNUSED_KEPT: Final = 16
 """So many unused homes are left alone, the newest: their owners may be about to commit."""
+RESERVED_SHARE: Final = 8
+"""One part in so many of all homes is not created for the schemas of ordinary roles."""
 ATTEMPTS_MAX: Final = 8
 """A proposal is refused if another one has just taken its home, or begun to empty its group."""
 
@@ -114,10 +117,31 @@ async def _found_or_made(
         command = home_command(
             metadata.cluster, (metadata.catalog, planned), owner_id, group_id, used
         )
-        if command is None:
+        if command is None or not _may_take(session, planned, command):
             break
         await session.node.propose_metadata(command)
     return metadata.cluster.home_of(owner_id)
+
+
+def _may_take(session: SessionContext, planned: CatalogSnapshot, command: CreateHome) -> bool:
+    """Tell whether an owner may have a home, so that one tenant's schemas cannot take them all.
+
+    A schema gets one while its database uses fewer than are left: a lone tenant gets half of them.
+    Open transactions do not see each other's homes, which is why the last ones are reserved too.
+    """
+    schema, metadata = planned.get(command.owner_id), session.node.metadata
+    homes = metadata.cluster.homes
+    if not isinstance(schema, Schema) or 2 * len(homes) < HOMES_MAX:
+        return True
+    if acl.is_superuser(metadata.catalog, session.session_user_id):
+        return True
+    if command.group_id and len(homes) >= HOMES_MAX - HOMES_MAX // RESERVED_SHARE:
+        return False
+    holders = [(n, planned.get(home.owner_id)) for n, home in enumerate(homes, VSHARD_COUNT)]
+    holders += [(each.home, each) for each in planned.all(Table)]
+    holders += [(each.home, each) for each in planned.all(Sequence)]
+    databases = {n: planned.database_of(each) for n, each in holders if n and each is not None}
+    return countOf(databases.values(), schema.database_id) < HOMES_MAX - len(databases)
 
 
 def home_command(

@@ -83,6 +83,22 @@ def test_without_a_free_home_a_schema_shares_its_databases(
     assert placed(user)["shared"] == (1024, False)
 
 
+def test_one_tenant_takes_at_most_half_of_the_homes(
+    user: User, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(homes, "HOMES_MAX", 16)
+    user.run("CREATE ROLE tenant; ALTER DATABASE nodedb OWNER TO tenant; CREATE TABLE t ()")
+    user.run("SET SESSION AUTHORIZATION tenant; SET nodedb.home = schema")
+    for n in range(20):
+        user.run(f"CREATE SCHEMA s{n}; CREATE TABLE s{n}.t{n} ()")
+        if n % 2:  # The table keeps the home of its former schema.
+            user.run(f"ALTER TABLE s{n}.t{n} SET SCHEMA public; DROP SCHEMA s{n}")
+    assert len(set(placed(user).values())) == 8
+    assert placed(user)["t19"] == placed(user)["t"]
+    user.run("RESET SESSION AUTHORIZATION; CREATE SCHEMA s; CREATE TABLE s.own ()")
+    assert len(set(placed(user).values())) == 9
+
+
 def test_without_any_home_a_table_is_hashed_unless_it_insists(
     user: User, monkeypatch: pytest.MonkeyPatch
 ) -> None:
