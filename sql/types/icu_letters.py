@@ -22,6 +22,8 @@ _MIDDLE_DOTS: Final = ("l·", "L·")
 _SEPARATOR: Final = "\x01"
 """Has no weight, but keeps its neighbours from forming one letter."""
 _LOOKAHEAD: Final = 4
+PREPARED_AT_ONCE: Final = 256
+"""One call of the library costs as much as a hundred keys in it."""
 
 
 class TextPiece(NamedTuple):
@@ -47,7 +49,10 @@ def _decomposed(character: str) -> str:
 class MovedLetters:
     """The moved letters of one order, in normal form D."""
 
-    def __init__(self, locale_key: Callable[[str], bytes]) -> None:
+    def __init__(
+        self, locale_key: Callable[[str], bytes], prepare: Callable[[list[str]], None]
+    ) -> None:
+        self._prepare = prepare
         self._locale_key = locale_key
         self._sorts_marks = locale_key("0\u0301\u0323") == locale_key("0\u0323\u0301")
         self._moved: set[str] = set()
@@ -114,9 +119,16 @@ class MovedLetters:
 
     def _length_in_locale(self, characters: list[str], at: int) -> int:
         """Count the characters up to the first place where a cut changes no weight."""
+        if len(characters) > PREPARED_AT_ONCE and not at % PREPARED_AT_ONCE:
+            ahead = range(at, at + PREPARED_AT_ONCE)
+            self._prepare([text for n in ahead for text in _whole_and_cut(characters, n, n + 1)])
         for end in range(at + 1, len(characters)):
-            left, right = "".join(characters[at:end]), "".join(characters[end : end + _LOOKAHEAD])
-            whole, cut = kept_apart([left + right]), kept_apart([left, right])
+            whole, cut = _whole_and_cut(characters, at, end)
             if self._locale_key(whole) == self._locale_key(cut):
                 return end - at
         return len(characters) - at
+
+
+def _whole_and_cut(characters: list[str], at: int, end: int) -> tuple[str, str]:
+    left, right = "".join(characters[at:end]), "".join(characters[end : end + _LOOKAHEAD])
+    return kept_apart([left + right]), kept_apart([left, right])

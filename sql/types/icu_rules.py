@@ -14,6 +14,7 @@ from sql.types import unicode
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+RELATIONS_MAX: Final = 10_000
 PRIMARY: Final = 0
 SECONDARY: Final = 1
 TERTIARY: Final = 2
@@ -68,6 +69,13 @@ class _Parser:
     def __init__(self, rules: str) -> None:
         self._rules = rules
         self._at = 0
+        self._relation_count = 0
+
+    def _count(self, relations: int) -> None:
+        """Refuse too many relations before they are made: one range can stand for a million."""
+        self._relation_count += relations
+        if self._relation_count > RELATIONS_MAX:
+            refuse(f"more than {RELATIONS_MAX} relations")
 
     def _take(self, pattern: str) -> re.Match[str] | None:
         found = re.compile(pattern, re.DOTALL).match(self._rules, self._at)
@@ -102,6 +110,7 @@ class _Parser:
             if operator[0].endswith("*"):
                 yield from (RuleRelation(level, each) for each in self._listed())
                 continue
+            self._count(1)
             text = self._text()
             if self._take(r"\|"):
                 refuse(f'the context "{text}|"')
@@ -111,11 +120,13 @@ class _Parser:
         """Read the characters after a starred operator, where ``a-d`` stands for ``abcd``."""
         self._take(_SPACE)
         listed = unused = self._string()
+        self._count(len(listed))
         while self._take("-"):
             following = self._string()
             if not unused or following[0] < listed[-1]:
                 raise MalformedRules
             unused = following[1:]
+            self._count(ord(following[0]) - ord(listed[-1]) + len(unused))
             listed += "".join(map(chr, range(ord(listed[-1]) + 1, ord(following[0]) + 1))) + unused
         if _RESERVED.search(listed) or unicode.normalize("NFD", listed) != listed:
             raise MalformedRules

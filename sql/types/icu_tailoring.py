@@ -14,13 +14,12 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
 from sql.types import unicode
-from sql.types.icu_letters import MovedLetters, TextPiece, kept_apart
+from sql.types.icu_letters import PREPARED_AT_ONCE, MovedLetters, TextPiece, kept_apart
 from sql.types.icu_rules import EQUAL, PRIMARY, SECONDARY, TERTIARY, RuleChain, parse_rules, refuse
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
-RELATIONS_MAX: Final = 10_000
 ELEMENTS_MAX: Final = 31
 """For one letter, as in ICU."""
 _LEVELS: Final = (PRIMARY, SECONDARY, TERTIARY)
@@ -83,12 +82,14 @@ class TailoredKeys:
 
     def __init__(self, locale: OrderKeys, rules: str) -> None:
         self._locale = locale
-        self._letters = MovedLetters(locale.key)
+        self._letters = MovedLetters(locale.key, locale.prepare)
         self._moved: dict[str, list[_Element]] = {}
         self._gaps: dict[tuple[object, ...], list[_Place]] = {}
         chains = parse_rules(rules)
-        if sum(len(chain.relations) for chain in chains) > RELATIONS_MAX:
-            refuse(f"more than {RELATIONS_MAX} relations")
+        texts = [chain.reset for chain in chains]
+        texts += [each.text for chain in chains for each in chain.relations]
+        for at in range(0, len(texts), PREPARED_AT_ONCE):
+            locale.prepare(texts[at : at + PREPARED_AT_ONCE])
         for chain in chains:
             self._follow(chain)
         for gap in self._gaps.values():
@@ -144,7 +145,11 @@ class TailoredKeys:
         if len(elements) > ELEMENTS_MAX:
             refuse(f"an expansion to more than {ELEMENTS_MAX} letters")
         # Characters that have these weights anyway do not become one letter.
-        if list(map(self._identity, elements)) != list(map(self._identity, self._spelled(text))):
+        before = self._spelled(text)
+        if len(before) != len(elements) or any(
+            self._identity(old) != self._identity(new)
+            for old, new in zip(before, elements, strict=True)
+        ):
             self._moved[text] = elements
             self._letters.add(text)
 
@@ -176,7 +181,8 @@ class TailoredKeys:
             refuse(f"[before {level + 1}] at an accent or a variant of a letter")
         if old is not None:
             new = _Place(old.gap, old.is_before, old.is_beside_usual)
-            old.gap.insert(old.gap.index(old) + (not is_before), new)
+            at = len(old.gap) - 1 if old.gap[-1] is old else old.gap.index(old)
+            old.gap.insert(at + (not is_before), new)
             return new
         gap = self._gaps.setdefault((is_before, *self._identity(beside)[: level + 1]), [])
         new = _Place(gap, is_before, level != PRIMARY and weight == _USUAL)
