@@ -15,6 +15,7 @@ from nodedb.pgwire import message as m
 from nodedb.pgwire.buffers import SMALL_BYTES
 from nodedb.pgwire.errors import ConnectionLost, FatalError, error_fields, framing_lost
 from sql.errors import ProtocolViolation, SqlError
+from sql.functions.long_calls import answering
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Sequence
@@ -99,6 +100,7 @@ async def _write_result_sets(
     await write_simple_result(connection, session, result)
 
 
+@answering
 async def write_result(
     connection: ResultSink, session: FrontEndSession, result: Result, formats: Sequence[int]
 ) -> None:
@@ -114,8 +116,7 @@ async def write_result(
         if rows or result.more is not None:
             encode = connection.shapes.find(session.format, columns, formats).encode
             if result.more is None and len(rows) <= _ROWS_FIRST:
-                start = len(out)
-                encode(rows, out)
+                start = encode(rows, out)
                 if len(out) > SMALL_BYTES:
                     # Encoded they are needed no more, while the client may take its time.
                     del rows
@@ -158,14 +159,14 @@ async def _stream(connection: ResultSink, result: Result, encode: RowEncoder) ->
         result.rows = ()
 
 
+@answering
 async def _write_rows(connection: ResultSink, rows: Sequence[Row], encode: RowEncoder) -> None:
     limit = connection.settings.output_bytes_flush
     out = connection.out
     step = _ROWS_FIRST
     start = 0
     while start < len(rows):
-        before = len(out)
-        encode(rows[start : start + step], out)
+        before = encode(rows[start : start + step], out)
         start += step
         # Wide rows must not pile up to a multiple of the flush size, nor narrow ones cost a
         # call each.

@@ -33,7 +33,8 @@ from sql.types.base import Datum, Row, SqlType
 from sql.types.encoding import Encoding
 from sql.types.io import FormatContext, client_binary_output, wire_text_output
 
-RowEncoder = Callable[[Sequence[Row], bytearray], None]
+RowEncoder = Callable[[Sequence[Row], bytearray], int]
+"""Returns the length that the buffer had before the rows. It may be sent while they are encoded."""
 
 TEXT_FORMAT: Final = 0
 BINARY_FORMAT: Final = 1
@@ -100,10 +101,10 @@ def _client_text_output(
     return write if encoding is None else lambda value: encoding.from_utf8(write(value))
 
 
-def _encode_as_far(encode: RowEncoder, rows: Sequence[Row], out: bytearray) -> None:
+def _encode_as_far(encode: RowEncoder, rows: Sequence[Row], out: bytearray) -> int:
     """Encode rows; those before one that the client's encoding lacks a character for are sent."""
     try:
-        encode(rows, out)
+        return encode(rows, out)
     except UntranslatableCharacter:
         # Nothing has been appended.
         for row in rows:
@@ -159,7 +160,8 @@ def _source(shape: str) -> str:
     pairs = "".join(f", b{index}, d{index}" for index in range(count))
     lines += [
         f'      parts += (b"D", LENGTHS[n] if n < TABLE else int32(n), COUNT{pairs})',
-        '    out += b"".join(parts)',
+        '    data = b"".join(parts); start = len(out); out += data',
+        "    return start",
         "  return encode",
     ]
     return "\n".join(lines) + "\n"

@@ -65,6 +65,8 @@ class Fiber(greenlet):
         self.gr_context = copy_context()
         self.caller: greenlet = getcurrent()
         self.runner: FiberRunner | None = None
+        self.is_answering = False
+        """During a pause: it is writing a result (``sql.functions.long_calls.answering``)."""
 
     def run(self) -> None:
         """Run steps for ever."""
@@ -150,6 +152,18 @@ def own_fiber() -> Fiber | None:
     return fiber if isinstance(fiber, Fiber) and fiber.has_begun(frame) else None
 
 
+def continues_call() -> bool:
+    """Tell, during a pause, whether nothing but one call has run since the pause before."""
+    fiber = getcurrent()
+    return isinstance(fiber, Fiber) and fiber.runner is not None and fiber.runner.continues_call
+
+
+def is_answering() -> bool:
+    """Tell, during a pause, whether a result is being written."""
+    fiber = getcurrent()
+    return isinstance(fiber, Fiber) and fiber.is_answering
+
+
 def never_suspended_caller(frame: FrameType | None) -> FrameType | None:
     """Return the frame of such a function that a frame works for, within one runner's step."""
     while frame is not None and frame.f_code is not _STEP:
@@ -178,8 +192,10 @@ class FiberRunner(Runner):
         "_fiber",
         "check_memory",
         "client",
+        "continues_call",
         "index_caller",
         "on_pause",
+        "paused_call",
         "tick_count",
     )
 
@@ -198,6 +214,10 @@ class FiberRunner(Runner):
         """Holds a value that is computed to its session's limit (``sql.types.memory_check``)."""
         self.tick_count = 0
         """Ticks of ``nodedb.runtime.preemption`` since it last waited."""
+        self.paused_call = 0
+        """The ``id`` of the frame in which the timer has paused it; 0 after any other wait."""
+        self.continues_call = False
+        """During a pause: nothing but one call has run since the pause before."""
 
     def charge_to(self, meter: CpuMeter, job: Job) -> None:
         """Run the further steps as a job of the scheduler."""
@@ -205,7 +225,7 @@ class FiberRunner(Runner):
 
     def step(self) -> None:
         """Run until the coroutine, or a function that it has called, waits or ends."""
-        self.tick_count = 0
+        self.tick_count = self.paused_call = 0
         fiber, self._fiber = self._fiber, None
         if fiber is None:
             fiber = _idle.pop() if _idle else Fiber()

@@ -12,6 +12,7 @@ running, the innermost first:
   reading parameters. Plain functions of the session may stand between that and its coroutine.
 * The same, called where nothing may happen in between: ``sql.functions.long_calls.TakesLong``
   ends it, and its caller does without, or goes another way.
+* So is DDL inside ``sql.functions.long_calls.restartable``, whose caller decides when it pauses.
 * Anything else runs on: it works on what sessions share.
 
 The alarm of a short turn (``nodedb.runtime.scheduling``) suspends by the same rules.
@@ -40,6 +41,7 @@ from nodedb.runtime.fibers import Fiber, never_suspended_caller
 from nodedb.runtime.scheduling.alarm import ALARM
 from nodedb.runtime.workers.library_calls import ComputingProcesses
 from sql.functions.long_calls import (
+    ANSWERING,
     FALLING_BACK,
     ON_LIBRARY_CALL,
     ON_TICK,
@@ -47,6 +49,7 @@ from sql.functions.long_calls import (
     Interrupted,
     LibraryCall,
     TakesLong,
+    restartable,
     self_contained,
 )
 from sql.functions.short_turns import TURN
@@ -128,6 +131,8 @@ _PATHS: Final = (
 )
 _ASYNCHRONOUS: Final = CO_COROUTINE | CO_ASYNC_GENERATOR
 _SELF_CONTAINED: Final = self_contained.__code__
+_RESTARTABLE: Final = restartable.__code__
+_DDL_PATH: Final = f"{_ROOT}/sql/ddl/"
 _SAMPLERS: Final[list[Callable[[FrameType | None], None]]] = []
 
 
@@ -166,7 +171,8 @@ class Watch:
             self._hurry()
             return
         self._collect_early()
-        self._suspend(frame, self._pause, self._has_had)
+        if not self._suspend_ddl(frame):
+            self._suspend(frame, self._pause, self._has_had)
 
     def on_alarm(self, _signal: int, frame: FrameType | None) -> None:
         """End a short turn if what is running can be suspended. Nothing falls back for that."""
@@ -189,7 +195,8 @@ class Watch:
         thread.start()
         while thread.is_alive():
             thread.join(HURRIED_SECONDS)
-            self._suspend(caller, self._pause, _at_once)
+            if not self._suspend_ddl(caller):
+                self._suspend(caller, self._pause, _at_once)
 
     def _pause(self, fiber: Fiber) -> None:
         self._hurry()
@@ -202,12 +209,44 @@ class Watch:
         call = self._self_contained_call(frame)
         if call is None:
             fiber = self._suspendable(frame, is_value=False, falls_back=falls_back)
-            return None if fiber is None else wait(fiber)
+            return None if fiber is None else _wait_in(self._value_call(frame), fiber, wait)
         try:
             fiber = self._suspendable(self._caller_of(call), is_value=True, falls_back=falls_back)
-            return None if fiber is None else wait(fiber)
+            return None if fiber is None else _wait_in(call, fiber, wait)
         except Exception as error:  # noqa: BLE001  raised again where the call ends
             raise Interrupted(error) from None
+
+    def _value_call(self, innermost: FrameType) -> FrameType:
+        """Return the frame of the compiled expression, or other computation, that is running."""
+        frame = innermost
+        while frame.f_code.co_filename != "<plan>" and frame.f_back is not None:
+            if self._kind(frame.f_back.f_code) not in (_OUTSIDE, _VALUES):
+                break
+            frame = frame.f_back
+        return frame
+
+    def _suspend_ddl(self, innermost: FrameType) -> bool:
+        """Offer a pause to a restartable call, if nothing inside it is shared; tell if so."""
+        frame: FrameType | None = innermost
+        is_in_ddl = has_left_ddl = False
+        while frame is not None and frame.f_code is not _RESTARTABLE:
+            code = frame.f_code
+            if code.co_filename.startswith(_DDL_PATH) and not has_left_ddl:
+                is_in_ddl = True
+            elif is_in_ddl and self._kind(code) == _SESSION and code.co_flags & _ASYNCHRONOUS:
+                has_left_ddl = True
+            elif code in FALLING_BACK or self._kind(code) > _VALUES:
+                return False
+            frame = frame.f_back
+        fiber = getcurrent()
+        if not (frame and is_in_ddl and isinstance(fiber, Fiber) and fiber.has_begun(frame)):
+            return False
+        pause = frame.f_locals["pause"]
+        try:
+            _wait_in(frame, fiber, lambda own: own.wait(pause()))
+        except Exception as error:  # noqa: BLE001  raised again where the call ends
+            raise Interrupted(error) from None
+        return True
 
     def _collect_early(self) -> None:
         """Give the garbage collector what long work has made since the last ticks.
@@ -279,6 +318,7 @@ class Watch:
                         return self._suspendable(caller, is_value=True, falls_back=falls_back)
                     fiber = getcurrent()
                     if isinstance(fiber, Fiber) and fiber.has_begun(frame):
+                        fiber.is_answering = code in ANSWERING
                         return fiber
                 if not is_suspendable:
                     return None
@@ -304,6 +344,22 @@ class Watch:
             self._seen, self._ticks = id(frame), 0
         self._ticks += 1
         return self._ticks >= ticks
+
+
+def _wait_in(call: FrameType, fiber: Fiber, wait: Callable[[Fiber], bytes | None]) -> bytes | None:
+    """Wait, and tell the runner whether its last pause was in this call too.
+
+    The frame is marked by another flag for tracers, for the reason given in ``Watch._has_had``.
+    """
+    runner = fiber.runner
+    assert runner is not None
+    runner.continues_call = runner.paused_call == id(call) and call.f_trace_opcodes
+    try:
+        return wait(fiber)
+    finally:
+        fiber.is_answering = False
+        call.f_trace_opcodes = True
+        runner.paused_call, runner.continues_call = id(call), False
 
 
 def _at_once(_frame: FrameType, _ticks: int) -> bool:

@@ -12,7 +12,7 @@ A caller that can stand a wait amid them calls them through ``self_contained``.
 
 import importlib
 import sys
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable, Coroutine
 from types import CodeType, FrameType
 from typing import Any, Final, NamedTuple, ParamSpec, TypeVar
 
@@ -28,6 +28,8 @@ NEVER_SUSPENDED: Final[set[CodeType]] = set()
 """Those of them under which not even a ``suspendable`` function lets others run."""
 SUSPENDABLE: Final[set[CodeType]] = set()
 """Plain functions of the node in which a value may be computed bit by bit."""
+ANSWERING: Final[set[CodeType]] = set()
+"""Those of them that write a result: no cancellation ends them."""
 ON_TICK: Final[list[Callable[[int, FrameType | None], None]]] = []
 """The handler of the timer, in a process that has one."""
 
@@ -75,6 +77,17 @@ def self_contained(
         raise error.with_traceback(None) from None
 
 
+async def restartable(
+    work: Awaitable[_Result],
+    pause: Callable[[], Coroutine[Any, None, None]],  # noqa: ARG001  the timer's handler reads it
+) -> _Result:
+    """Await DDL's planning. The timer awaits ``pause`` amid it, and what that raises ends it."""
+    try:
+        return await work
+    except Interrupted as end:
+        raise end.error from None
+
+
 def offer_pause() -> None:
     """Do as at a tick of the timer, which does not count the time of page faults."""
     for on_tick in ON_TICK:
@@ -111,3 +124,9 @@ def suspendable(function: FunctionT) -> FunctionT:
     """Mark a function that lets others run while it computes a value."""
     SUSPENDABLE.add(function.__code__)
     return function
+
+
+def answering(function: FunctionT) -> FunctionT:
+    """Mark a suspendable function whose statement may have committed, so it is not cancelled."""
+    ANSWERING.add(function.__code__)
+    return suspendable(function)

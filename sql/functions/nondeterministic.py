@@ -7,6 +7,7 @@ Source: PostgreSQL docs, "LIKE", "Nondeterministic Collations".
 
 import re
 from collections.abc import Iterator
+from itertools import compress, count
 from typing import Final
 
 from sql.errors import InvalidEscapeSequence, InvalidParameterValue
@@ -14,6 +15,7 @@ from sql.functions.context import ExecutionContext, check_buffer
 from sql.types.array import ArrayValue
 from sql.types.collated import CollationKey
 from sql.types.locales import Locale
+from sql.types.memory_check import UNCOUNTED_CHARACTERS_MAX, ask_for
 
 _LIKE_PART: Final = re.compile(r"(?:[^%_\\]|\\.)+|.", re.DOTALL)
 _ESCAPED: Final = re.compile(r"\\(.)", re.DOTALL)
@@ -56,20 +58,26 @@ class Searches:
 
     def like(self, text: str, pattern: str) -> bool:
         """Match what stands between wildcards as a whole; ``_`` is always one character."""
-        reached = {0}
+        if len(text) > UNCOUNTED_CHARACTERS_MAX:
+            ask_for(2 * len(text))
+        reached = bytearray(b"\1")  # For each place, whether the pattern so far can end there.
         for part in _LIKE_PART.findall(pattern):
             if part == "%":
-                reached = set(range(min(reached), len(text) + 1))
+                reached = reached[: reached.index(1)].ljust(len(text) + 1, b"\1")
             elif part == "_":
-                reached = {at + 1 for at in reached if at < len(text)}
+                reached.insert(0, 0)
+                del reached[len(text) + 1 :]
             elif part == "\\":
                 raise InvalidEscapeSequence("LIKE pattern must not end with escape character")
             else:
                 wanted = self._key(_ESCAPED.sub(r"\1", part))
-                reached = {end for at in reached for end in self._ends(text, at, wanted)}
-            if not reached:
+                starts, reached = compress(count(), reached), bytearray(len(text) + 1)
+                for at in starts:
+                    for end in self._ends(text, at, wanted):
+                        reached[end] = 1
+            if 1 not in reached:
                 break
-        return len(text) in reached
+        return 1 in reached[len(text) :]
 
     def notlike(self, text: str, pattern: str) -> bool:
         """Negate ``like``."""

@@ -99,6 +99,11 @@ class FlowCompiler:
             return
         for statement in body:
             self._statement(statement)
+            self._check_variables()
+
+    def _check_variables(self) -> None:
+        if (check := self._environment.host.variable_check) is not None:
+            self._writer.line(f"{self._writer.constant(check)}()")
 
     def _statement(self, statement: s.PlStatement) -> None:
         node = statement.node
@@ -144,6 +149,7 @@ class FlowCompiler:
     def _block(self, node: s.PlBlock) -> None:
         for variable in node.variables:
             self._initialize(variable)
+            self._check_variables()
         if not node.label.is_used:
             self._block_body(node)
             return

@@ -85,12 +85,13 @@ class _CompiledBody:
         flow = FlowCompiler(environment, result, is_trigger=source.kind == "trigger")
         self._run = flow.compile(program.block)
         self._program, self._types, self._result = program, types, result
+        self._variable_check = host.variable_check
         self._first_frame = new_frame(program.slot_count)
 
     def _enter(self) -> Frame:
         host = self._host
         if host.epoch is not self._epoch:
-            if self._types.have_changed():
+            if self._types.have_changed() or self._variable_check != host.variable_check:
                 self._compile()
             self._epoch = host.epoch
         frame = self._first_frame.copy()

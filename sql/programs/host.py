@@ -189,6 +189,10 @@ class ProgramHost(Protocol):
     def new_result_set(self) -> ReturnedSet:
         """Return an empty set for a function to fill and return."""
 
+    @property
+    def variable_check(self) -> Callable[[], None] | None:
+        """What a program calls between its statements; None without a memory ceiling."""
+
     def checkpoint(self) -> None:
         """Let others run and raise a cancellation; loops call it every thousand turns or so."""
 

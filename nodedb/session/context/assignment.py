@@ -32,6 +32,7 @@ from sql.errors import (
     InsufficientPrivilege,
     InvalidParameterValue,
     ObjectNotInPrerequisiteState,
+    ProgramLimitExceeded,
     SqlError,
 )
 from sql.functions.reg import split_name
@@ -59,6 +60,8 @@ _SECRET: Final = frozenset(
 )
 """Variables that tell of the server's machine."""
 _WITHOUT_RESET: Final = (*CHARACTERISTICS, "seed")
+_PARSED_LENGTH_MAX: Final = 128 << 10
+"""Names, and values of built-in variables, are checked without a pause."""
 
 
 def assign(session: SessionContext, name: str, value: str | None, *, local: bool = False) -> None:
@@ -67,6 +70,11 @@ def assign(session: SessionContext, name: str, value: str | None, *, local: bool
     Errors: 42704 unknown, 22023 bad value, 55P02 fixed, 42501.
     """
     key = name.lower()
+    if (
+        len(value or "" if key in BY_NAME else name) > _PARSED_LENGTH_MAX
+        and key != "application_name"
+    ):
+        raise ProgramLimitExceeded(f"a setting may have at most {_PARSED_LENGTH_MAX} characters")
     holdings.grow(session, holdings.ITEM_BYTES + len(value or ""))
     if value is not None:
         check_cluster_knows(session, key, value)

@@ -52,6 +52,11 @@ class Ceiling(NamedTuple):
         words = (f"{kind} {quote_identifier(each.name)}" for kind, each in holders if each)
         return f"A superuser can raise the ceiling with ALTER {' IN '.join(words)} SET {self.name}."
 
+    def out_of_memory(self, detail: str) -> OutOfMemory:
+        """Return the error for a statement that has exceeded this ceiling on memory."""
+        message = f"out of memory: the statement exceeds the {self}"
+        return OutOfMemory(message, detail=detail, hint=self.hint)
+
     def covers(self, role_id: int, database_id: int) -> bool:
         """Tell whether it was set for this role's work in this database."""
         return (self.role is None or self.role.id == role_id) and (

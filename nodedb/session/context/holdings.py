@@ -11,7 +11,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.runtime.memory import STEP_BYTES
+from sql.catalog.ceilings import QUERY_MEMORY
 from sql.errors import OutOfMemory
+from sql.executor.node import datum_bytes
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
@@ -27,6 +29,8 @@ ITEM_BYTES: Final = 400
 SAVEPOINT_BYTES: Final = 1024
 LIMIT_BYTES_MIN: Final = 64 << 20
 """A low ``query_memory_limit`` is meant for queries."""
+CEILING_BYTES_MIN: Final = 16 << 20
+"""A lower ceiling still leaves room for the statements that a driver prepares."""
 NODE_SHARE: Final = 8
 STEP_SHARE: Final = 8
 
@@ -41,6 +45,8 @@ def grow(session: SessionContext, byte_count: int) -> None:
 def _check(session: SessionContext, wanted_bytes: int) -> None:
     memory = session.node.transactions.memory
     limit = max(session.settings.query_memory_bytes, LIMIT_BYTES_MIN)
+    if (ceiling := session.ceilings.get(QUERY_MEMORY)) is not None:
+        limit = min(limit, max(ceiling.value * 1024, CEILING_BYTES_MIN))
     limit = min(limit, memory.limit_bytes // NODE_SHARE)
     held = _held(session)
     total = sum(held.values())
@@ -75,7 +81,7 @@ def _held(session: SessionContext) -> dict[str, int]:
 def cursor_bytes(portal: Portal) -> int:
     """Return about how much a portal holds: its parameters, its operators and its rows."""
     execution: Any = portal.execution
-    given = sum(len(value) for value in portal.parameters if isinstance(value, str | bytes))
+    given = datum_bytes(portal.parameters)
     rows: int = portal.kept_bytes if execution is None else execution.memory.used_bytes
     return CURSOR_BYTES + given + rows
 

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
+from nodedb.runtime.fibers import continues_call, is_answering
 from nodedb.runtime.memory import STEP_BYTES, UNLIMITED, NodeMemory
 from nodedb.runtime.scheduling.accounts import BACKGROUND, Job
 from nodedb.runtime.scheduling.meter import SLICE_SECONDS
@@ -14,19 +15,26 @@ if TYPE_CHECKING:
 
     from nodedb.runtime.scheduling.scheduler import FairScheduler
     from nodedb.runtime.waiter import Interrupts
+    from nodedb.session.context.ceilings import Ceiling
+
+CALL_SLACK_BYTES: Final = 64 << 20
+"""A call may grow the process by so much beyond a ceiling: it may load a library or fill caches."""
 
 
 class TimeSlice:
     """The present slice of one session's statement."""
 
     __slots__ = (
+        "_call_bytes",
         "_interrupts",
         "_last_pause",
         "_memory",
         "_meter",
         "_monotonic",
+        "_resumed_bytes",
         "job",
         "leave_queue",
+        "memory_ceiling",
         "scheduler",
         "start",
     )
@@ -48,6 +56,10 @@ class TimeSlice:
         self._memory = memory
         self._last_pause = -1.0, 0
         """The ``start`` of the slice that followed it, and the node's available memory then."""
+        self.memory_ceiling: Ceiling | None = None
+        self._call_bytes = 0
+        """How much the process has grown while the present long call was running."""
+        self._resumed_bytes = 0
         self.start = 0.0
         """On the monotonic clock; the code that begins a statement sets it."""
 
@@ -71,18 +83,33 @@ class TimeSlice:
         no memory, so it ends here (53200) if it is what grows into the node's reserve.
         """
         start, room = self._last_pause
+        if self.memory_ceiling is not None:
+            self._charge_call(self.memory_ceiling, is_same=start == self.start and continues_call())
         if start == self.start and self._memory.available_bytes() < min(room, 0):
             self._memory.ensure(STEP_BYTES)
         try:
-            self._interrupts.check()
-            if self._has_used(1 / 2):
-                await self.give_way()
+            if not is_answering():
+                self._interrupts.check()
+                if self._has_used(1 / 2):
+                    await self.give_way()
+            elif self._has_used(1 / 2):
+                await self.scheduler.give_way()
+                self.start = self._monotonic()
         except QueryCanceled as error:
             # Some callers take an expression's error for its own, and go on: the next checkpoint
             # has to stop them.
             self._interrupts.pending = error
             raise
         self._last_pause = self.start, self._memory.available_bytes()
+        if self.memory_ceiling is not None:
+            self._resumed_bytes = self._memory.used_bytes()
+
+    def _charge_call(self, ceiling: Ceiling, *, is_same: bool) -> None:
+        """Nobody else has run between two pauses of one call, so the growth is that call's own."""
+        grown = self._memory.used_bytes() - self._resumed_bytes
+        self._call_bytes = self._call_bytes + grown if is_same else 0
+        if self._call_bytes > ceiling.value * 1024 + CALL_SLACK_BYTES:
+            raise ceiling.out_of_memory(f"One computation has taken {self._call_bytes} bytes.")
 
     async def give_way(self) -> None:
         """Let others run. Raises what has interrupted the statement."""

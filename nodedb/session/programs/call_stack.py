@@ -18,7 +18,9 @@ from nodedb.runtime.errors import SurelyNotCommitted
 from nodedb.runtime.fibers import own_fiber
 from nodedb.runtime.scheduling.meter import SLICE_SECONDS
 from nodedb.session.context.timeouts import TimeCeilingReached
+from nodedb.session.programs.variable_meter import VariableMeter
 from nodedb.txn.transaction import COMMAND_STEP
+from sql.catalog.ceilings import QUERY_MEMORY
 from sql.errors import (
     AdminShutdown,
     CannotConnectNow,
@@ -36,7 +38,7 @@ if TYPE_CHECKING:
     from nodedb.session.context.prepared import Portal
     from nodedb.txn.rows.store import StatementStore
     from sql.executor.at_once import Allowance
-    from sql.functions.context import ExecutionContext
+    from sql.functions.context import ExecutionContext, MemoryBudget
     from sql.functions.programs import TriggerCall
     from sql.types.base import Datum, Row
 
@@ -62,6 +64,7 @@ _Value = TypeVar("_Value")
 class Activation:
     """One call of a program. Most have what the class has, which makes a call cheap."""
 
+    arguments: Sequence[Datum] = ()
     may_commit = False
     ignores_version = False
     trigger: TriggerCall | None = None
@@ -92,6 +95,19 @@ class CallStack:
         """The positions of the savepoints that the first of them have."""
         self._calls_left = _CALLS_PER_CHECKPOINT
         self._unwaiting_since = 0.0
+        self._meter = VariableMeter(session.node, self._held)
+        self._meter.ceiling = session.ceilings.get(QUERY_MEMORY)
+
+    @property
+    def variable_check(self) -> Callable[[], None] | None:
+        """What a program calls between its statements; None without a memory ceiling."""
+        return None if self._meter.ceiling is None else self._meter.look
+
+    def _held(self) -> tuple[list[object], set[MemoryBudget]]:
+        values: list[object] = [each.arguments for each in self.activations]
+        # PL/pgSQL binds its line of context to the list of its variables.
+        values += [getattr(line, "__self__", None) for line in self.frames]
+        return values, {each.caller.memory for each in self.activations}
 
     @property
     def ignores_version(self) -> bool:
@@ -109,6 +125,9 @@ class CallStack:
             context.may_wait, self._unwaiting_since = False, 0.0
         activations.append(activation)
         try:
+            if self._meter.ceiling is not None:
+                activation.arguments = arguments
+                self._meter.look()
             if not len(activations) % _LEVELS_PER_PROBE:
                 self._check_depth()
             self._calls_left -= 1
@@ -160,6 +179,7 @@ class CallStack:
         context, fresh = self.context, self.session.make_context((), None)
         context.catalog, context.memory, context.cache = fresh.catalog, fresh.memory, {}
         context.format = fresh.format
+        self._meter.ceiling = self.session.ceilings.get(QUERY_MEMORY)
 
     def _snapshot_owner(self) -> Activation:
         """Return the outermost of the running programs that share their caller's snapshot."""

@@ -9,6 +9,7 @@ from nodedb.session.statements.ddl.ddl import change_catalog, commit_step
 from nodedb.session.statements.ddl.events import WatchedCommand
 from nodedb.session.statements.ddl.job_ceilings import check_jobs
 from nodedb.session.statements.ddl.online_distribution import move_large_tables
+from nodedb.session.statements.ddl.pauses import PausingPlan
 from sql.ast.ddl import AlterTable, CreateIndex, Drop
 from sql.catalog.routines import EventTrigger
 from sql.ddl.command_names import command_name
@@ -46,7 +47,7 @@ async def run_ddl(
             await commit_step(session)
     transaction = session.block.ensure_transaction(session.query_start)
     plan = partial(execute_ddl, statement) if command is None else command.plan
-    tag = await change_catalog(session, plan, in_block=in_block)
+    tag = await change_catalog(session, PausingPlan(session, statement, plan), in_block=in_block)
     if session.node.ceilings.all:
         check_jobs(session)
     if command is not None:

@@ -18,8 +18,10 @@ from nodedb.pgwire.single_calls import statements_of
 from nodedb.runtime.fibers import FiberRunner
 from nodedb.runtime.preemption import QUIET_TICKS, YOUNG_OBJECTS_MAX, Watch
 from nodedb.session.execution.preparing import PAUSED_ATTEMPTS_MAX
+from nodedb.session.statements.ddl import pauses
 from nodedb.txn.table_codec import index_values
 from sql.binder import literal, statement
+from sql.ddl import binding
 from sql.errors import QueryCanceled
 from sql.functions.long_calls import TakesLong, falls_back, never_suspended
 from sql.parser import cursor
@@ -321,3 +323,31 @@ def test_nothing_is_suspended_under_a_compiled_plan(world: World) -> None:
     compiled = never_suspended(lambda *arguments: index_values(*arguments))  # noqa: PLW0108
     assert world.run(write(index_values)) is None
     assert world.run(write(compiled)) == TakesLong.sqlstate
+
+
+@pytest.mark.parametrize(
+    ("meanwhile", "error", "attempts"),
+    [
+        ("SELECT 1", None, 1),
+        ("CREATE TEMP TABLE own (id serial)", None, 1),
+        ("ALTER TABLE t ALTER n TYPE text", None, 2),
+        ("ALTER TABLE t DROP n", "42703", 1),
+        ("DROP TABLE t", "42P01", 1),
+        ("cancel", "57014", 1),
+    ],
+)
+def test_long_ddl_begins_again_if_its_database_changes_during_a_pause(
+    world: World, monkeypatch: pytest.MonkeyPatch, meanwhile: str, error: str | None, attempts: int
+) -> None:
+    monkeypatch.setattr(pauses, "UNBROKEN_SECONDS", 0)
+    world.tick_in(binding, "require_type_usage")  # The query is bound, and nothing is locked yet.
+    answer = world.run(
+        "CREATE VIEW v AS SELECT n FROM t", meanwhile.replace("cancel", world.cancel)
+    )
+    assert world.pause_count == attempts
+    if error is None:
+        types = "SELECT DISTINCT atttypid FROM pg_attribute WHERE attname = 'n'"
+        assert len(world.other.run(types)) == 1
+        assert world.other.run("TABLE v") == world.other.run("SELECT n FROM t")
+    else:
+        assert answer == error
