@@ -163,9 +163,10 @@ def numeric_const(text: str, span: Span) -> Const:
 
     An integer type where it has the form of one and fits.
     """
-    if text.lstrip("-").isdigit():
-        return integer_const(int(text), span)
-    return Const(numeric_in(text), NUMERIC, span=span)
+    value = numeric_in(text)
+    if text.lstrip("-").isdigit() and value.copy_abs() <= INT8_MAX + 1:
+        return integer_const(int(value), span)
+    return Const(value, NUMERIC, span=span)
 
 
 def _string(_: BindState, node: StringLiteral, __: Scope) -> BoundExpr:

@@ -18,14 +18,15 @@ from sql.errors import (
     NumericValueOutOfRange,
 )
 from sql.functions.implementation import implements, register
+from sql.functions.trimming import trim_both, trim_left, trim_right
 from sql.types.base import SqlType
 from sql.types.catalog import INT2, INT4, INT8
 from sql.types.encoding import Encoding, encoding_named
 
 register("byteacat(bytea,bytea)", operator.add, inline="({0} + {1})")
-register("btrim(bytea,bytea)", bytes.strip)
-register("ltrim(bytea,bytea)", bytes.lstrip)
-register("rtrim(bytea,bytea)", bytes.rstrip)
+register("btrim(bytea,bytea)", trim_both)
+register("ltrim(bytea,bytea)", trim_left)
+register("rtrim(bytea,bytea)", trim_right)
 register("length(bytea)", len, inline="len({0})")
 register("octet_length(bytea)", len, inline="len({0})")
 register("bit_length(bytea)", lambda value: len(value) * 8)

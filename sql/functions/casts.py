@@ -17,6 +17,7 @@ from sql.functions.arithmetic import INT_NAMES, check_int, round_float4
 from sql.functions.implementation import implements, register
 from sql.functions.registry import Function
 from sql.types.json import JsonObject, parse_json
+from sql.types.long_integers import integer_of
 from sql.types.scalar_text import char_in, char_out
 
 NAME_BYTES_MAX: Final = 63
@@ -28,7 +29,7 @@ def numeric_to_int(value: Decimal, size: int) -> int:
     if not value.is_finite():
         kind = "NaN" if value.is_nan() else "infinity"
         raise FeatureNotSupported(f"cannot convert {kind} to {INT_NAMES[size]}")
-    return check_int(int(value.to_integral_value(rounding=ROUND_HALF_UP)), size)
+    return check_int(integer_of(value.to_integral_value(rounding=ROUND_HALF_UP)), size)
 
 
 def float_to_int(value: float, size: int) -> int:

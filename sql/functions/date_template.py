@@ -8,8 +8,9 @@ Source: PostgreSQL docs, "Template Patterns for Date/Time Formatting".
 
 import re
 from dataclasses import dataclass
-from functools import lru_cache
 from typing import Final
+
+from sql.types.text_cache import text_cache
 
 _NAMES: Final = ("MONTH", "MON", "DAY", "DY")
 _KEYWORDS: Final = (
@@ -60,7 +61,7 @@ def is_separator(char: str) -> bool:
     return char in SPACES or ("!" <= char <= "~" and not char.isalnum())
 
 
-@lru_cache(maxsize=256)
+@text_cache(maxsize=256)
 def parse_template(template: str) -> tuple[TemplateItem, ...]:
     """Cut a template into its items."""
     items: list[TemplateItem] = []

@@ -3,7 +3,6 @@
 Source: PostgreSQL docs, "System Catalog Information Functions".
 """
 
-from functools import lru_cache
 from typing import Final
 
 from sql.ast.deparse_names import (
@@ -42,6 +41,7 @@ from sql.functions.reg import RegResolver
 from sql.functions.stored_text import check_text, shown, statement_text, tree_text, validity_text
 from sql.parser import parse_statements
 from sql.types.catalog import REGCLASS
+from sql.types.text_cache import text_cache
 
 _BARE_KEYS: Final = (FunctionCall, ColumnRef, Coalesce, MinMax, NullIf)
 
@@ -283,7 +283,7 @@ def _expression_text(
     return shown(context, expression)
 
 
-@lru_cache(maxsize=1000)
+@text_cache(maxsize=1000)
 def _laid_out(text: str, *, bare: bool, style: object) -> str:
     del style  # A part of the key.
     [parsed] = parse_statements(f"SELECT {text}")

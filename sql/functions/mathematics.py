@@ -31,6 +31,7 @@ from sql.types.array import ArrayValue
 from sql.types.base import SqlType
 from sql.types.compare import compare
 from sql.types.floats import float_overflow, float_underflow
+from sql.types.long_integers import decimal_of, integer_of
 
 _OUT_OF_DOMAIN: Final = "input is out of range"
 
@@ -410,7 +411,7 @@ def _factorial(value: int) -> Decimal:
         raise NumericValueOutOfRange("factorial of a negative number is undefined")
     if value > 32177:
         raise NumericValueOutOfRange("value overflows numeric format")
-    return Decimal(math.factorial(value))
+    return decimal_of(math.factorial(value))
 
 
 def _integer_gcd(size: int) -> Callable[[int, int], int]:
@@ -447,13 +448,13 @@ def _unscaled(value: Decimal, scale: int) -> int:
     """Return a value times a power of ten that makes it whole."""
     sign, digits, exponent = value.as_tuple()
     assert isinstance(exponent, int)
-    whole = int(Decimal((0, digits, scale + exponent)))
+    whole = integer_of(Decimal((0, digits, scale + exponent)))
     return -whole if sign else whole
 
 
 def _scaled(whole: int, scale: int) -> Decimal:
     """Undo ``_unscaled``, whatever the number of digits: arithmetic would round to 28."""
-    return Decimal((0, Decimal(whole).as_tuple().digits, -scale))
+    return Decimal((0, decimal_of(whole).as_tuple().digits, -scale))
 
 
 def _check_buckets(count: int) -> None:

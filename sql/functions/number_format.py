@@ -17,6 +17,7 @@ from sql.functions.casts import numeric_to_int
 from sql.functions.implementation import implements
 from sql.types import numeric
 from sql.types.catalog import NUMERIC
+from sql.types.text_cache import text_cache
 from sql.types.typmod import apply_typmod, numeric_typmod
 
 _KEYWORDS: Final = "EEEE|FM|RN|PR|MI|PL|SG|SP|TH|[SLDGVBC"
@@ -56,7 +57,7 @@ class NumberTemplate:
     blank: bool = False
 
 
-@lru_cache(maxsize=256)
+@text_cache(maxsize=256)
 def parse_template(text: str) -> NumberTemplate:
     """Read a template; SqlSyntaxError (42601) for contradictions in it."""
     template = NumberTemplate()

@@ -5,7 +5,6 @@ Source: PostgreSQL docs, "Pattern Matching".
 
 import re
 from collections.abc import Callable, Iterator
-from functools import lru_cache
 from typing import Any, Final
 
 from sql.errors import InvalidEscapeSequence, InvalidParameterValue, InvalidUseOfEscapeCharacter
@@ -14,13 +13,16 @@ from sql.functions.implementation import implements, register
 from sql.functions.prepared import prepares
 from sql.functions.regex_translate import RegexFlags, compile_matcher, compile_regex, parse_flags
 from sql.types.array import ArrayValue
-from sql.types.memory_check import PART_BYTES, gathered
+from sql.types.memory_check import PART_BYTES, ask_for, gathered
+from sql.types.text_cache import text_cache
 from sql.types.unicode import lower
 
 _WILDCARD: Final = re.compile(r"[%_\\]")
 
+_SHORT_REPLACEMENT: Final = 256
 
-@lru_cache(maxsize=1024)
+
+@text_cache(maxsize=1024)
 def like_matcher(pattern: str) -> Callable[[str], Any]:
     """Return a test for a LIKE pattern with backslash as its escape; 22025 for a bad one."""
     body = pattern.strip("%")
@@ -297,8 +299,23 @@ def _regexp_like(value: str, pattern: str, flags: str = "") -> bool:
     return compile_regex(pattern, _without_global(flags, "regexp_like")).search(value) is not None
 
 
-@lru_cache(maxsize=256)
 def _replacement(template: str) -> Callable[[re.Match[str]], str]:
+    """Return what replaces the matches of one call. A long text counts against the memory."""
+    expand, size = _expansion(template), 0
+    if len(template) <= _SHORT_REPLACEMENT:
+        return expand
+
+    def counted(match: re.Match[str]) -> str:
+        nonlocal size
+        size += len(text := expand(match))
+        ask_for(size)
+        return text
+
+    return counted
+
+
+@text_cache(maxsize=256)
+def _expansion(template: str) -> Callable[[re.Match[str]], str]:
     r"""Return the function behind ``\1`` and ``\&`` in a replacement text."""
     if "\\" not in template:
         return lambda _match: template

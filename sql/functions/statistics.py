@@ -15,6 +15,7 @@ from typing import Any, Final
 from sql.functions.implementation import AggregateImplementation, register_aggregate
 from sql.types import numeric
 from sql.types.floats import float_overflow
+from sql.types.long_integers import decimal_of, integer_of
 
 _NAN: Final = Decimal("NaN")
 _ZERO: Final = Decimal(0)
@@ -63,11 +64,11 @@ def _root(value: Decimal, scale: int) -> Decimal:
     sign, digits, exponent = value.as_tuple()
     assert not sign
     assert isinstance(exponent, int)
-    scaled = int("".join(map(str, digits))) * 10 ** (2 * scale + exponent)
+    scaled = integer_of(Decimal((0, digits, 0))) * 10 ** (2 * scale + exponent)
     root = math.isqrt(scaled)
     if scaled - root * root > root:
         root += 1
-    return Decimal((0, tuple(map(int, str(root))), -scale))
+    return Decimal((0, decimal_of(root).as_tuple().digits, -scale))
 
 
 def _is_infinite(value: float) -> bool:

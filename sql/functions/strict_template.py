@@ -6,7 +6,6 @@ template describes decides the type.
 Source: PostgreSQL docs, "SQL/JSON Path Operators and Methods": ``datetime(template)``.
 """
 
-from functools import lru_cache
 from typing import Final
 
 from sql.errors import InvalidDatetimeFormat
@@ -16,6 +15,7 @@ from sql.functions.zones import in_range
 from sql.types.base import Datum, SqlType
 from sql.types.calendar import USECS_PER_DAY, USECS_PER_SECOND, round_half_away
 from sql.types.catalog import DATE, TIME, TIMESTAMP, TIMESTAMPTZ, TIMETZ
+from sql.types.text_cache import text_cache
 
 _SEPARATORS: Final = frozenset("-./,':; ")
 _FRACTIONS: Final = ("MS", "US", *(f"FF{digits}" for digits in range(1, 7)))
@@ -76,7 +76,7 @@ class _StrictReader(TemplateReader):
         self._at += 1
 
 
-@lru_cache(maxsize=256)
+@text_cache(maxsize=256)
 def _type_of(template: str) -> SqlType:
     """Return the type of what a template describes; 22007 if it is none."""
     keywords = {item.keyword.upper() for item in parse_template(template)} - {"", "FX"}

@@ -27,6 +27,7 @@ from sql.functions.implementation import implements, register
 from sql.functions.inline import inline_global
 from sql.functions.long_text import concatenated, repeated
 from sql.functions.regex_unicode import pinned
+from sql.functions.trimming import trim_both, trim_left, trim_right
 from sql.types import unicode
 from sql.types.array import EMPTY_ARRAY, ArrayValue
 from sql.types.base import Datum, SqlType
@@ -70,9 +71,9 @@ def _bit_length(value: str) -> int:
 register("btrim(text)", lambda value: value.strip(" "), inline="{0}.strip(' ')")
 register("ltrim(text)", lambda value: value.lstrip(" "), inline="{0}.lstrip(' ')")
 register("rtrim(text)", lambda value: value.rstrip(" "), inline="{0}.rstrip(' ')")
-register("btrim(text,text)", str.strip)
-register("ltrim(text,text)", str.lstrip)
-register("rtrim(text,text)", str.rstrip)
+register("btrim(text,text)", trim_both)
+register("ltrim(text,text)", trim_left)
+register("rtrim(text,text)", trim_right)
 inline_global("_concatenated", concatenated)
 register("textcat(text,text)", concatenated, inline="_concatenated({0}, {1})")
 register("starts_with(text,text)", str.startswith, inline="{0}.startswith({1})")
@@ -356,7 +357,10 @@ class _FormatCall:
             )
         index = self._take(match["position"])
         text = self._text(kind, index)
-        return text.ljust(-width) if width < 0 else text.rjust(width)
+        if abs(width) <= len(text):
+            return text
+        padding = repeated(" ", abs(width) - len(text))
+        return concatenated(text, padding) if width < 0 else concatenated(padding, text)
 
     def _text(self, kind: str, index: int) -> str:
         value = self._values[index]

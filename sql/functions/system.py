@@ -62,6 +62,7 @@ from sql.types.catalog import (
 )
 from sql.types.encoding_numbers import ENCODINGS, encoding_number
 from sql.types.io import binary_output
+from sql.types.long_integers import decimal_of, integer_of
 from sql.types.network import socket_inet
 from sql.types.numeric import numeric_out
 from sql.types.timezone import find_zone, zone_names
@@ -252,7 +253,7 @@ def _size_pretty(size: int) -> str:
     for name, _limit, _unit in _SIZE_UNITS[1:]:
         if name == "PB" or abs(halves) < 20 * 1024 - 1:
             rounded = halves + 1 if halves >= 0 else halves - 1
-            return f"{_toward_zero(rounded, 2)} {name}"
+            return f"{decimal_of(_toward_zero(rounded, 2))} {name}"
         halves = _halve(halves, 10)
     raise AssertionError(size)
 
@@ -271,7 +272,7 @@ def _size_pretty_numeric(size: Decimal) -> str:
         return f"{numeric_out(size)} PB"
     if abs(size) < 10 * 1024:
         return f"{size:f} bytes"
-    return _size_pretty(int(size.to_integral_value(rounding=ROUND_HALF_UP)))
+    return _size_pretty(integer_of(size.to_integral_value(rounding=ROUND_HALF_UP)))
 
 
 _SIZE: Final = re.compile(r"\s*([+-]?(?:\d+\.?\d*|\.\d+)(?:[eE][+-]?\d+)?)\s*(\S.*?)?\s*")

@@ -37,6 +37,7 @@ from sql.errors import (
 )
 from sql.types.base import SqlType
 from sql.types.catalog import INT2, INT4
+from sql.types.long_integers import decimal_of, integer_of
 from sql.types.number_syntax import DIGITS, NON_DECIMAL, ONLY_PLAIN_DIGITS
 
 DIGITS_BEFORE_POINT_MAX: Final = 131_072
@@ -67,7 +68,7 @@ _USUAL: Final = Context(
 """Gives results that are exact and far from every limit, or raises: so they need no look."""
 _LONG: Final = 1000
 _SYNTAX: Final = re.compile(
-    r"[ \t\n\r\f\v]*(?:([+-]?(?:[0-9]+\.?[0-9]*|\.[0-9]+))(?:[eE]([+-]?[0-9]+))?"
+    r"[ \t\n\r\f\v]*(?:([+-]?(?:[0-9]++\.?[0-9]*+|\.[0-9]+))(?:[eE]([+-]?[0-9]+))?"
     r"|(?P<special>nan|[+-]?inf(?:inity)?))[ \t\n\r\f\v]*",
     re.IGNORECASE,
 )
@@ -102,9 +103,9 @@ def numeric_in(text: str) -> Decimal:
         if len(mantissa) <= SCALE_MAX:
             return value if value else value.copy_abs()
         return _checked(value)
-    if abs(int(exponent[:12])) >= 1 << 30:
+    if abs(float(exponent)) >= 1 << 30:
         raise _format_overflow()
-    return _scaled_input(Decimal(mantissa), int(exponent))
+    return _scaled_input(Decimal(mantissa), int(float(exponent)))
 
 
 def _rare_input(text: str) -> Decimal:
@@ -122,7 +123,7 @@ def non_decimal_in(text: str) -> Decimal:
     value = int(text, 0)
     if value.bit_length() > 4 * DIGITS_BEFORE_POINT_MAX:
         raise _format_overflow()
-    return _checked(Decimal(value))
+    return _checked(decimal_of(value))
 
 
 def _scaled_input(mantissa: Decimal, exponent: int) -> Decimal:
@@ -314,9 +315,7 @@ def div_truncate(left: Decimal, right: Decimal) -> Decimal:
         return _divide_special(left, right)
     if not right:
         raise DivisionByZero("division by zero")
-    numerator, denominator = _as_integers(left, right)
-    whole = abs(numerator) // abs(denominator)
-    return _checked(Decimal(-whole if (numerator < 0) != (denominator < 0) else whole))
+    return _checked(_EXACT.divide_int(left, right))
 
 
 def round_numeric(value: Decimal, digits: int = 0) -> Decimal:
@@ -376,12 +375,12 @@ def sqrt(value: Decimal) -> Decimal:
     result_weight = int((weight + 1) * 4 / 2) - 1
     scale = max(SIGNIFICANT_DIGITS_MIN - result_weight, scale_of(value), 0)
     scale = min(scale, DISPLAY_SCALE_MAX)
-    return _to_scale(Decimal(_integer_root(value, scale)).scaleb(-scale, _EXACT), scale)
+    return _to_scale(decimal_of(_integer_root(value, scale)).scaleb(-scale, _EXACT), scale)
 
 
 def _integer_root(value: Decimal, scale: int) -> int:
     """Return the root times ``10**scale``, rounded to nearest (a half cannot occur exactly)."""
-    shifted = int(value.scaleb(2 * scale + 2, _EXACT).to_integral_value(ROUND_DOWN))
+    shifted = integer_of(value.scaleb(2 * scale + 2, _EXACT).to_integral_value(ROUND_DOWN))
     root, last = divmod(math.isqrt(shifted), 10)
     return root + 1 if last >= 5 else root
 

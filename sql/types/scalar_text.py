@@ -30,7 +30,7 @@ _SIGNED: Final = re.compile(rf"\s*([+-]?(?:({NON_DECIMAL})|{DIGITS}))\s*", re.AS
 _UNSIGNED: Final = re.compile(r"\s*([+-]?(?:(0[xX][0-9a-fA-F]+)|[0-9]+))\s*", re.ASCII)
 _DIGITS: Final = re.compile(r"[+-]?[0-9]+")
 FLOAT_PATTERN: Final = re.compile(
-    r"[+-]?(?:(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][+-]?[0-9]+)?"
+    r"[+-]?(?:(?:[0-9]++\.?[0-9]*+|\.[0-9]+)(?:[eE][+-]?[0-9]+)?"
     r"|(?P<hex>0[xX](?:[0-9a-fA-F]+\.?[0-9a-fA-F]*|\.[0-9a-fA-F]+)(?:[pP][+-]?[0-9]+)?)"
     r"|(?P<word>nan|inf(?:inity)?))",
     re.IGNORECASE,

@@ -15,6 +15,7 @@ import sys
 import unicodedata
 from bisect import bisect_left, bisect_right
 from functools import cache
+from itertools import groupby
 from typing import TYPE_CHECKING, Final, Literal
 
 from sql.types import unicode_table as table
@@ -250,8 +251,28 @@ def is_assigned(text: str) -> bool:
     return is_settled(text) or _unassigned().search(text) is None
 
 
+_UNSORTED_MAX: Final = 2000
+"""The library sorts combining marks by insertion, which takes minutes for a million in a row."""
+
+
+@cache
+def _many_marks() -> re.Pattern[str]:
+    marks = members(of_category("Mn")) + members(of_category("Mc"))
+    return re.compile(f"[{marks}\uff9e\uff9f]{{64,}}")  # The last two decompose to marks.
+
+
+def _sorted_marks(form: NormalForm, marks: str) -> str:
+    decomposed = "".join(
+        [unicodedata.normalize("NFKD" if "K" in form else "NFD", m) for m in marks]
+    )
+    runs = groupby(decomposed, lambda each: unicodedata.combining(each) > 0)
+    return "".join([each for _, run in runs for each in sorted(run, key=unicodedata.combining)])
+
+
 def normalize(form: NormalForm, text: str) -> str:
     """Return a normal form. That of assigned characters is the same in every later version."""
+    if len(text) > _UNSORTED_MAX and not text.isascii():
+        text = _many_marks().sub(lambda marks: _sorted_marks(form, marks[0]), text)
     if is_settled(text):
         return unicodedata.normalize(form, text)
     parts = _unassigned().split(text)

@@ -5,11 +5,11 @@ Source: PostgreSQL docs, "intarray".
 
 import re
 from collections.abc import Iterator
-from functools import lru_cache
 from typing import Final
 
 from sql.errors import SqlSyntaxError
 from sql.extensions.boolean_query import BooleanOperator, to_postfix, to_text
+from sql.types.text_cache import text_cache
 
 NUMBER_CHARACTERS_MAX: Final = 15
 _TOKEN: Final = re.compile(r"([-0-9][0-9]*)|[^ ]")
@@ -22,7 +22,7 @@ def read_query(text: str) -> str:
     return to_text(to_postfix(_tokens(text)))
 
 
-@lru_cache(maxsize=256)
+@text_cache(maxsize=256)
 def postfix_of(query: str) -> list[int | BooleanOperator]:
     """Parse a datum; nobody may change the list."""
     return to_postfix(_tokens(query))

@@ -5,7 +5,6 @@ Source: PostgreSQL docs, "ltree", "Definitions".
 
 import re
 from collections.abc import Callable
-from functools import lru_cache
 from typing import Final, NamedTuple
 
 from sql.errors import ProgramLimitExceeded, SqlSyntaxError
@@ -18,6 +17,7 @@ from sql.extensions.ltree.paths import (
     syntax_error,
 )
 from sql.extensions.ltree.words import LabelWord, read_word
+from sql.types.text_cache import text_cache
 
 _SHORT_CHARACTERS_MAX: Final = 500
 _OPEN_LEVELS_MAX: Final = 2
@@ -138,7 +138,7 @@ def matcher(query: str) -> Callable[[str], bool]:
     )
 
 
-@lru_cache(maxsize=256)
+@text_cache(maxsize=256)
 def _as_regex(query: str) -> re.Pattern[str] | None:
     """Translate a pattern that needs little going back, for labels with a dot behind each."""
     levels = levels_of(query)
@@ -179,7 +179,7 @@ def _follows(path: str, query: str) -> bool:
     return reached[-1] == count
 
 
-@lru_cache(maxsize=256)
+@text_cache(maxsize=256)
 def _steps(query: str) -> list[tuple[Callable[[str], bool] | None, int, int]]:
     return [(_test(level), level.low, level.high) for level in levels_of(query)]
 

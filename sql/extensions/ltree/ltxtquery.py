@@ -4,13 +4,13 @@ Source: PostgreSQL docs, "ltree", "Definitions".
 """
 
 from collections.abc import Iterator
-from functools import lru_cache
 from typing import Final
 
 from sql.errors import InvalidParameterValue, SqlSyntaxError
 from sql.extensions.boolean_query import BooleanOperator, holds, to_postfix, to_text
 from sql.extensions.ltree.paths import label_end, labels_of
 from sql.extensions.ltree.words import LabelWord, read_word
+from sql.types.text_cache import text_cache
 
 WORD_BYTES_MAX: Final = 255
 
@@ -20,7 +20,7 @@ def read_ltxtquery(text: str) -> str:
     return to_text(to_postfix(_tokens(text)))
 
 
-@lru_cache(maxsize=256)
+@text_cache(maxsize=256)
 def postfix_of(query: str) -> list[LabelWord | BooleanOperator]:
     """Parse a datum; nobody may change the list."""
     return to_postfix(_tokens(query))

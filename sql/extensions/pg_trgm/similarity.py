@@ -18,6 +18,7 @@ from sql.extensions.pg_trgm.trigrams import (
     words_of,
 )
 from sql.types.scalar_text import to_float4
+from sql.types.text_cache import text_cache
 
 _GAP: Final = -1
 _ENOUGH: Final = -2
@@ -160,7 +161,7 @@ class _WordTest(dict[bytes, int]):
         return most >= self._least and self._best(self._wanted, words, threshold) >= threshold
 
 
-@lru_cache(maxsize=4)
+@text_cache(maxsize=4)
 def _kept_test(sought: str, threshold: float, *, is_strict: bool) -> Callable[[str], bool]:
     # A statement asks for its test with each batch of rows.
     return _WordTest(sought, threshold, is_strict=is_strict).test

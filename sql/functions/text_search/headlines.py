@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import re
 from dataclasses import dataclass
-from functools import lru_cache
 from itertools import accumulate, starmap
 from typing import TYPE_CHECKING, Final
 
@@ -15,6 +14,7 @@ from sql.errors import InvalidParameterValue, SqlSyntaxError
 from sql.functions.text_search.matching import QUERIES_MAX, Evaluator
 from sql.functions.text_search.parser import BLANK, TAG, TYPE_OF
 from sql.types.scalar_text import int4_in
+from sql.types.text_cache import text_cache
 from sql.types.tsquery import items_of
 from sql.types.tsvector import POSITION_MAX
 
@@ -70,7 +70,7 @@ def _pairs(text: str) -> Iterator[tuple[str, str]]:
         raise SqlSyntaxError(f'invalid parameter list format: "{text}"')
 
 
-@lru_cache(QUERIES_MAX)
+@text_cache(QUERIES_MAX)
 def headline_options(text: str) -> HeadlineOptions:
     """Read ``name=value, ...``; 42601, 22023."""
     options = HeadlineOptions()

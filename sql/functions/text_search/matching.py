@@ -9,6 +9,7 @@ from functools import lru_cache, reduce
 from operator import or_
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from sql.types.text_cache import text_cache
 from sql.types.tsquery import NOT, Connective, Item, Operand, items_of
 from sql.types.tsvector import END, START, unpack_marks
 
@@ -188,7 +189,7 @@ def _chained(part: Branch | Operand, sign: str) -> list[Branch | Operand]:
     return part.parts if isinstance(part, Branch) and part.sign == sign else [part]
 
 
-@lru_cache(QUERIES_MAX)
+@text_cache(QUERIES_MAX)
 def matcher(query: str) -> Test:
     """Return the test of vectors for a query."""
     items = items_of(query)

@@ -22,6 +22,7 @@ from sql.functions.text_search.matching import (
     Evaluator,
     marks_finder,
 )
+from sql.types.text_cache import text_cache
 from sql.types.tsquery import Connective, Operand, items_of
 from sql.types.tsvector import POSITION_MAX, START, columns_of, unpack_marks
 
@@ -65,7 +66,7 @@ def weights_in(given: ArrayValue) -> Weights:
     return weights
 
 
-@lru_cache(QUERIES_MAX)
+@text_cache(QUERIES_MAX)
 def frequency_ranker(query: str, weights: Weights, method: int) -> Callable[[bytes], float]:
     """Return ts_rank of vectors."""
     items = items_of(query)
@@ -158,7 +159,7 @@ def _nearness(weight: float, other: float, distance: int) -> float:
     return _single(math.sqrt(_single(_single(weight * other) * _single(factor))))
 
 
-@lru_cache(QUERIES_MAX)
+@text_cache(QUERIES_MAX)
 def cover_ranker(query: str, weights: Weights, method: int) -> Callable[[bytes], float]:
     """Return ts_rank_cd of vectors."""
     evaluator = Evaluator(items_of(query))

@@ -10,11 +10,11 @@ from __future__ import annotations
 
 import re
 from copy import deepcopy
-from functools import lru_cache
 from typing import Any, Final, Literal
 
 import msgspec
 
+from sql.types.text_cache import text_cache
 from sql.types.xml import declaration_of, escaped, etree, parsed
 
 _TOKEN: Final = re.compile(
@@ -54,7 +54,7 @@ class XPathAnswer(msgspec.Struct, frozen=True, array_like=True):
     detail: str = ""
 
 
-@lru_cache(maxsize=256)
+@text_cache(maxsize=256)
 def _anchored(path: str, anchor: str) -> str:
     """Put something before each relative location path that is not inside a predicate."""
     tokens = list(_TOKEN.finditer(path))
@@ -78,7 +78,7 @@ def _anchored(path: str, anchor: str) -> str:
     return "".join((*parts, path[end:]))
 
 
-@lru_cache(maxsize=256)
+@text_cache(maxsize=256)
 def _compiled(path: str, namespaces: tuple[tuple[str, str], ...]) -> Any:
     return etree().XPath(path, namespaces=dict(namespaces), regexp=False, smart_strings=False)
 

@@ -8,7 +8,6 @@ Source: PostgreSQL docs, "The SQL/JSON Path Language", "jsonpath Type".
 
 from collections.abc import Callable
 from decimal import Decimal
-from functools import lru_cache
 from typing import Final, TypeGuard, get_args
 
 from sql.errors import (
@@ -54,6 +53,7 @@ from sql.types.jsonpath.node import (
 from sql.types.jsonpath.output import jsonpath_text
 from sql.types.numeric import numeric_in
 from sql.types.scalar_text import decode_utf8
+from sql.types.text_cache import text_cache
 
 NESTING_MAX: Final = 100
 """Levels of parentheses, and operators of one rank in a row, that may stand in each other."""
@@ -94,7 +94,7 @@ def jsonpath_in(text: str) -> str:
     return jsonpath_text(_Parser(text).read())
 
 
-@lru_cache(maxsize=1024)
+@text_cache(maxsize=1024)
 def parse_jsonpath(text: str) -> JsonPath:
     """Return the nodes of a datum."""
     return _Parser(text).read()
